@@ -291,12 +291,12 @@ export const COORDINATOR_OPTIONS = {
   'gateway.streamsPerClientMax': defineLiveOption(
     z.number().int().min(1).max(10_000),
     64,
-    'Maximum number of concurrent requests from one client address. Further requests are queued.',
+    'Maximum number of concurrent requests from one client address, of which half may submit jobs. Further requests are queued.',
   ),
   'gateway.streamsPerNodeMax': defineOption(
     z.number().int().min(1).max(400),
     256,
-    'Maximum number of concurrent requests to one node.',
+    'Maximum number of concurrent requests to one node, of which half may submit jobs.',
   ),
 } as const;
 

@@ -3,10 +3,19 @@
  * can send hundreds in a second. `KeyedSemaphore` is not used because its limit cannot change at runtime.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import {
+  getSubmissionSlots,
+  SUBMISSION_SLOT_WAIT_MS,
+  SubmissionQueue,
+} from '../../protocol/runtime/http/submission-queue.js';
 import { gatewayErrors } from '../errors.js';
 
 export const QUEUED_REQUESTS_PER_CLIENT_MAX = 1024;
 export const GATEWAY_REQUEST_QUEUE_TIMEOUT_MS = 30_000;
+/** The gateway carries the submissions of all nodes, so it pauses less than a node does. */
+const SUBMISSION_PACE = { idleShare: 0.3, pauseMsMax: 10 };
+/** Number of queued and running submissions from which the nodes are asked to pace them. */
+const BURST_SUBMISSIONS_MIN = 64;
 
 interface Client {
   underWay: number;
@@ -17,32 +26,70 @@ interface Client {
 export class PerClientConcurrencyLimiter {
   /** State per client address. Contains only addresses with a request in progress. */
   private readonly clients = new Map<string, Client>();
+  private readonly submissions: SubmissionQueue;
+  private openSubmissions = 0;
 
   constructor(
-    private readonly deps: { clock: Pick<Clock, 'after'> },
+    private readonly deps: { clock: Clock },
     private readonly options: { streamsPerClientMax: number },
-  ) {}
+  ) {
+    this.submissions = new SubmissionQueue(deps, SUBMISSION_PACE);
+  }
+
+  get hasSubmissionBurst(): boolean {
+    return this.openSubmissions >= BURST_SUBMISSIONS_MIN && this.submissions.hasOtherRequests;
+  }
 
   /**
    * Waits for a request slot and returns a function that releases it, which must be called once.
    * @throws `gateway/too-many-streams`, or the signal's reason
    */
-  async take(address: string, signal?: AbortSignal): Promise<() => void> {
+  take(address: string, signal?: AbortSignal): Promise<() => void> {
+    this.submissions.noteOtherRequest();
+    return this.takeSlot(address, signal);
+  }
+
+  /** Like `take`, for a job submission. Submissions queue among themselves first, so other requests overtake them. */
+  async takeForSubmission(address: string, signal?: AbortSignal): Promise<() => void> {
+    const slots = () => getSubmissionSlots(this.options.streamsPerClientMax);
+    const held: (() => void)[] = [];
+    const release = () => {
+      this.openSubmissions--;
+      for (const releaseSlot of held) releaseSlot();
+    };
+    this.openSubmissions++;
+    try {
+      held.push(await this.enter(`${address} submissions`, slots, SUBMISSION_SLOT_WAIT_MS, signal));
+      await this.submissions.turn();
+      signal?.throwIfAborted();
+      held.push(await this.takeSlot(address, signal));
+      return release;
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  private takeSlot(address: string, signal?: AbortSignal): Promise<() => void> {
+    return this.enter(address, () => this.options.streamsPerClientMax, GATEWAY_REQUEST_QUEUE_TIMEOUT_MS, signal);
+  }
+
+  private async enter(address: string, slots: () => number, waitMs: number, signal?: AbortSignal): Promise<() => void> {
     const client = this.clients.get(address) ?? { underWay: 0, line: new Set() };
     this.clients.set(address, client);
-    if (client.line.size === 0 && client.underWay < this.options.streamsPerClientMax) client.underWay++;
-    else await this.wait(client, signal);
+    if (client.line.size === 0 && client.underWay < slots()) client.underWay++;
+    else await this.wait(client, waitMs, signal);
     return () => {
       client.underWay--;
       for (const admit of client.line) {
-        if (client.underWay >= this.options.streamsPerClientMax) break;
+        if (client.underWay >= slots()) break;
         admit();
       }
       if (client.underWay === 0) this.clients.delete(address);
     };
   }
 
-  private wait(client: Client, signal: AbortSignal | undefined): Promise<void> {
+  private wait(client: Client, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
     const tooMany = () => gatewayErrors('too-many-streams', { max: this.options.streamsPerClientMax });
     signal?.throwIfAborted();
     if (client.line.size >= QUEUED_REQUESTS_PER_CLIENT_MAX) throw tooMany();
@@ -61,7 +108,7 @@ export class PerClientConcurrencyLimiter {
         leaveQueue();
         reject(signal?.aborted ? signal.reason : tooMany());
       };
-      const cancel: Cancel = this.deps.clock.after(GATEWAY_REQUEST_QUEUE_TIMEOUT_MS, giveUp);
+      const cancel: Cancel = this.deps.clock.after(waitMs, giveUp);
       signal?.addEventListener('abort', giveUp);
       client.line.add(admit);
     });

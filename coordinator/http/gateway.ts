@@ -10,6 +10,7 @@ import type { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js
 import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { isJobSubmission } from '../../protocol/runtime/http/submission-queue.js';
 import {
   type BrowserToNodeLatencies,
   formatLatencyCookie,
@@ -117,7 +118,9 @@ export class CoordinatorHttpGateway {
     let release: (() => void) | undefined;
     const gone = getClientDisconnectSignal(request.raw.socket);
     try {
-      release = await this.clientLimiter.take(client, gone);
+      release = await (isJobSubmission(request.raw)
+        ? this.clientLimiter.takeForSubmission(client, gone)
+        : this.clientLimiter.take(client, gone));
       const visit: RequestContext = {
         facts,
         client,
@@ -307,6 +310,7 @@ export class CoordinatorHttpGateway {
     return {
       client,
       entrance: getTunnelPeer(request.raw),
+      isInBurst: this.clientLimiter.hasSubmissionBurst,
       proto: protocol.slice(0, -1),
       host: request.headers.host ?? host,
     };

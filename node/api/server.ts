@@ -16,6 +16,11 @@ import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-sheddi
 import { ensureRequestId } from '../../protocol/runtime/http/request-id.js';
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import {
+  isJobSubmission,
+  SUBMISSION_BURST_HEADER,
+  SubmissionQueue,
+} from '../../protocol/runtime/http/submission-queue.js';
+import {
   DEFAULT_HTTP_CONNECTION_LIMITS,
   enforceConnectionLimits,
   TCP_LISTEN_BACKLOG,
@@ -26,7 +31,7 @@ import {
   splitHostPort,
   toHttpListenError,
 } from '../../protocol/runtime/p2p/listen.js';
-import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
+import { getTunnelPeer, isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { accountHomeErrors } from '../network/homes/home-errors.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
@@ -77,6 +82,7 @@ export interface ApiServer {
 }
 
 const HEADERS_TIMEOUT_MS = 30_000;
+const SUBMISSION_PACE = { idleShare: 0.65, pauseMsMax: 110 };
 const STOP_GRACE_MS = 5_000;
 
 export async function createApiServer(deps: ApiServerDeps, options: ApiServerOptions): Promise<ApiServer> {
@@ -116,6 +122,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       'x-content-type-options': 'nosniff',
       'referrer-policy': 'same-origin',
     });
+  const submissions = new SubmissionQueue(deps, SUBMISSION_PACE);
   app.addHook('onRequest', async (request, reply) => {
     stamp(request, reply);
     abortOnIdleBody(request.raw, reply.raw);
@@ -125,6 +132,11 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Hold requests until startup completes, or a member would respond as a standalone node. Public routes are exempt,
     // because the coordinator probes this node's URL during startup.
     if (!request.routeOptions.config?.public) await options.opening;
+    if (!isJobSubmission(request.raw)) return submissions.noteOtherRequest();
+    const isInBurst = getTunnelPeer(request.raw) !== undefined && SUBMISSION_BURST_HEADER in request.headers;
+    const isBackedUp = await submissions.turn(isInBurst);
+    // Only accepted submissions count, so that a caller who may not run jobs cannot slow them down.
+    if (isBackedUp) reply.raw.once('finish', () => reply.statusCode < 300 && deps.jobs.throttleStarts?.());
   });
   const shedding = createLoadSheddingHooks();
   app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);

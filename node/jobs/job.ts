@@ -51,6 +51,8 @@ export interface JobService extends JobStateSource {
   /** Sets the administrator's job lock: jobs are accepted, but only uploads start. A restart clears the lock. */
   lock(active: boolean): void;
   readonly isLocked: boolean;
+  /** Spaces out the starts of tools for a moment, because submissions are backed up. */
+  throttleStarts?(): void;
 }
 
 export interface JobSubmitOptions {

@@ -334,6 +334,10 @@ export class JobManager implements JobService, LifecycleService {
     this.keeper.dispatcher.intake.lock(active);
   }
 
+  throttleStarts(): void {
+    this.keeper.dispatcher.throttle.engage();
+  }
+
   get isLocked(): boolean {
     return this.keeper.dispatcher.intake.isLocked;
   }

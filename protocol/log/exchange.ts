@@ -62,8 +62,8 @@ export { ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX };
  * directory, so this equals the directory's stream limit.
  */
 const ORIGIN_CHECK_CONCURRENCY = LIBP2P_PROTOCOL_LIMITS.directory.outboundStreamsMax;
-/** Entries processed per event loop turn. Verifying and applying them takes about 20 ms. */
-const ENTRIES_PER_TURN = 100;
+/** Entries processed per event loop turn. Verifying and applying them takes about 3 ms. */
+const ENTRIES_PER_TURN = 16;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** A base64 string. The syntax is not checked, because invalid input fails the hash chain verification. */
 const base64 = z.string().max(LIBP2P_PROTOCOL_LIMITS.log.messageBytesMax);

@@ -1,6 +1,6 @@
 /**
- * Reads the log for peers, always from disk. Memory may hold uncommitted entries, and an entry that was sent to a peer
- * but then lost in a failed write would fork the segment.
+ * Reads the log for peers, from disk or from a cache of committed entries. An account's state may hold uncommitted
+ * entries, and one that was sent to a peer but then lost in a failed write would fork the segment.
  */
 
 import {
@@ -12,6 +12,7 @@ import {
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { KeyValueStore, StoreKeyRange } from '../runtime/store/store.js';
 import type { AccountLogJournalItem } from './account-log.js';
+import type { JournalTailCache } from './journal-tail.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey, keyRangeUnder, toSortableKey } from './namespaces.js';
 import {
   type AccountLogRowParser,
@@ -36,14 +37,24 @@ import type { AccountLogSegmentAuthenticator } from './trust.js';
 export const ACCOUNT_LOG_JOURNAL_READ_ITEMS_MAX = 10_000;
 const HEADS_MAX = 1000;
 
+interface JournalEnd {
+  writer: AccountLogWriterProcessId;
+  last: number;
+}
+
 export interface AccountLogReplicationReaderDeps {
   store: Pick<KeyValueStore, 'get' | 'iterate'>;
   rows: AccountLogRowParser;
   trust: Pick<AccountLogSegmentAuthenticator, 'self' | 'signHead'>;
+  /** Returns the cache of this process's latest entries, unless the disk may have entries that it lacks. */
+  tail?: () => JournalTailCache | undefined;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
 export class AccountLogReplicationReader {
+  /** The journals as last read from disk. Only that of the writer `current` can have grown since. */
+  private listed: { current: AccountLogWriterProcessId; writers: JournalEnd[] } | undefined;
+
   constructor(private readonly deps: AccountLogReplicationReaderDeps) {}
 
   async *accounts(after = ''): AsyncIterable<string> {
@@ -76,7 +87,7 @@ export class AccountLogReplicationReader {
   }
 
   async entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
-    return (await this.chained(key, seq))?.entry;
+    return this.deps.tail?.()?.entry(key, seq) ?? (await this.chained(key, seq))?.entry;
   }
 
   /**
@@ -122,6 +133,9 @@ export class AccountLogReplicationReader {
     through = Number.POSITIVE_INFINITY,
   ): Promise<LogSegmentEntryBatch | undefined> {
     const { store, rows, trust } = this.deps;
+    const limit = Math.min(maxBytes, ACCOUNT_LOG_BATCH_BYTES_MAX);
+    const cached = this.deps.tail?.()?.run(key, from, through, limit);
+    if (cached !== undefined && !this.deps.isErased?.(key.account)) return cached;
     const text = formatSegmentKey(key);
     const headerBytes = await store.get(ACCOUNT_LOG_DB_NAMESPACES.segment, text);
     if (headerBytes === undefined || this.deps.isErased?.(key.account)) return undefined;
@@ -145,7 +159,6 @@ export class AccountLogReplicationReader {
     let end = { length: 0, hash: start };
     let hash = start;
     let bytesRead = 0;
-    const limit = Math.min(maxBytes, ACCOUNT_LOG_BATCH_BYTES_MAX);
     // A batch from this node's own segment may end at any entry, not only at a signed head, so do not read past
     // `through`.
     const until = heads ? last : Math.min(last, Math.max(first, through));
@@ -196,6 +209,10 @@ export class AccountLogReplicationReader {
       lt: keyRangeUnder(writer).lt,
       limit: Math.min(Math.max(0, limit), ACCOUNT_LOG_JOURNAL_READ_ITEMS_MAX),
     };
+    const markErased = (item: AccountLogJournalItem): AccountLogJournalItem =>
+      this.deps.isErased?.(item.key.account) ? { ...item, isErased: true } : item;
+    const cached = this.deps.tail?.()?.journal(writer, first, range.limit);
+    if (cached !== undefined) return cached.map(markErased);
     for await (const [name, bytes] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.journal, range)) {
       const expected = `${writer}/${toSortableKey(first + items.length)}`;
       if (name !== expected) throw rows.corrupt(ACCOUNT_LOG_DB_NAMESPACES.journal, expected, 'it is missing');
@@ -205,14 +222,23 @@ export class AccountLogReplicationReader {
         name,
         bytes,
       );
-      const item = { position: first + items.length, key: { account, epoch, writer }, seq };
-      items.push(this.deps.isErased?.(account) ? { ...item, isErased: true } : item);
+      items.push(markErased({ position: first + items.length, key: { account, epoch, writer }, seq }));
     }
     return items;
   }
 
-  async writers(): Promise<{ writer: AccountLogWriterProcessId; last: number }[]> {
-    const writers: { writer: AccountLogWriterProcessId; last: number }[] = [];
+  async writers(): Promise<JournalEnd[]> {
+    const end = this.deps.tail?.()?.end;
+    if (end === undefined) return this.readWriters();
+    if (this.listed?.current !== end.writer) this.listed = { current: end.writer, writers: await this.readWriters() };
+    return this.listed.writers.map(({ writer, last }) => ({
+      writer,
+      last: writer === end.writer ? Math.max(last, end.position) : last,
+    }));
+  }
+
+  private async readWriters(): Promise<JournalEnd[]> {
+    const writers: JournalEnd[] = [];
     for await (const [writer, bytes] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.writer)) {
       const { last } = this.deps.rows.json(
         logJournalLastPositionSchema,

@@ -46,6 +46,7 @@ import { UPDATE_TIME_CLOCK_LEAD_MS_MAX } from './change-times.js';
 import { type ValidatedDraftLogEntry, validateDraftEntry } from './draft-check.js';
 import { accountLogErrors } from './errors.js';
 import { FutureTimestampWarner } from './future-dates.js';
+import { JournalTailCache } from './journal-tail.js';
 import { AccountLogReplicationReader } from './log-reader.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
@@ -106,6 +107,7 @@ export class StoreAccountLog implements AccountLog {
   private readonly reader: AccountLogReplicationReader;
   private readonly memory: CachedAccountOperationRunner;
   private readonly shareable: OwnerAndSharingIndex;
+  private readonly tail: JournalTailCache;
   private readonly futureDates: FutureTimestampWarner;
   private readonly sealed = new Map<string, number>();
   /** Accounts whose stored log was deleted. Entries that this process wrote for them may come back from a peer. */
@@ -122,7 +124,16 @@ export class StoreAccountLog implements AccountLog {
     const { isErased } = deps;
     this.futureDates = new FutureTimestampWarner(deps);
     this.rows = new AccountLogRowParser({ folder: options.folder });
-    this.reader = new AccountLogReplicationReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
+    this.tail = new JournalTailCache(deps.trust);
+    // A write that was reported as failed may have reached the disk.
+    const tail = () => (this.memory.isInDoubt || this.tail.end?.writer !== this.writer ? undefined : this.tail);
+    this.reader = new AccountLogReplicationReader({
+      store: deps.store,
+      rows: this.rows,
+      trust: deps.trust,
+      tail,
+      isErased,
+    });
     this.memory = new CachedAccountOperationRunner(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
@@ -169,10 +180,11 @@ export class StoreAccountLog implements AccountLog {
         await this.deps.store.commit(also);
         return { entries: [], view: state.view };
       }
-      const { entries, segment, ops, needed } = this.memory.whole(() => this.stageOwn(state, lease, payloads));
+      const { entries, chained, segment, ops, needed } = this.memory.whole(() => this.stageOwn(state, lease, payloads));
       const journal = this.writtenBy(Number.POSITIVE_INFINITY);
       this.needs.tell(needed);
       await this.memory.commit(state, segment, ops.concat(also));
+      this.tail.add(segment, chained, journal.position);
       this.emit({ account, entries, own: true, journal });
       return { entries, view: state.view };
     });
@@ -274,9 +286,10 @@ export class StoreAccountLog implements AccountLog {
     });
   }
 
-  unload(account: string): Promise<void> {
+  async unload(account: string): Promise<void> {
     this.unloaded.add(account);
-    return this.memory.unload(account);
+    await this.memory.unload(account);
+    this.tail.clear();
   }
 
   unseal(account: string): void {
@@ -333,7 +346,7 @@ export class StoreAccountLog implements AccountLog {
     const applied = this.memory.nextApplied(state);
     const journal = this.ownJournal.add(entries, applied);
     const { ops, needed } = applyAccountLogEntriesInMemory(state, segment, chained, applied);
-    return { segment, entries, ops: ops.concat(journal), needed };
+    return { segment, entries, chained, ops: ops.concat(journal), needed };
   }
 
   private openSegment(

@@ -13,6 +13,7 @@ import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
+import { isJobSubmission, SUBMISSION_BURST_HEADER, SUBMISSION_SLOT_WAIT_MS } from '../runtime/http/submission-queue.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import {
   identifyTunnel,
@@ -42,6 +43,8 @@ export interface ForwardedRequestOrigin {
   host: string;
   /** The PeerId of the node that relayed the request to the coordinator. */
   entrance?: string | undefined;
+  /** Whether a burst of submissions competes with other requests at the gateway. */
+  isInBurst?: boolean;
 }
 
 export interface HttpProxyRequestOptions {
@@ -79,6 +82,7 @@ export const UNPARSED_BODY_BYTES_MIN = 16 * 2 ** 20;
 const ENTRANCE_HEADER = 'x-galaxy-entrance';
 const PROXY_HEADERS = new Set([
   ENTRANCE_HEADER,
+  SUBMISSION_BURST_HEADER,
   TUNNEL_ID_HEADER,
   'forwarded',
   'x-forwarded-for',
@@ -97,12 +101,15 @@ export function proxyRequestToNode(
   options: HttpProxyRequestOptions = {},
 ): Promise<HttpProxyOutcome> {
   const { clock, places } = deps;
-  // Deadlines are costly, so create one only if the request has to wait for a slot.
-  const slot = places.hasRoom(target.peerId)
-    ? places.take(target.peerId)
-    : runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 2, undefined, (limit) =>
-        places.take(target.peerId, limit),
-      );
+  const isSubmission = isJobSubmission(request);
+  const waitMs = isSubmission ? SUBMISSION_SLOT_WAIT_MS : LIBP2P_PROTOCOL_LIMITS.http.deadlineMs / 2;
+  // Deadlines are costly, so create one only if the request may have to wait for a slot.
+  const slot =
+    !isSubmission && places.hasRoom(target.peerId)
+      ? places.take(target.peerId)
+      : runWithTimeout(clock, waitMs, undefined, (limit) =>
+          isSubmission ? places.takeForSubmission(target.peerId, limit) : places.take(target.peerId, limit),
+        );
   return slot.then(
     (release) => send(deps, request, response, target, forwarded, options).finally(release),
     (error: unknown) => ({ kind: 'unreached', error: asError(error) }),
@@ -264,6 +271,7 @@ function headersForNode(
   headers['x-forwarded-for'] = forwarded.client;
   headers['x-forwarded-proto'] = forwarded.proto;
   headers['x-forwarded-host'] = forwarded.host;
+  if (forwarded.isInBurst) headers[SUBMISSION_BURST_HEADER] = '1';
   if (forwarded.entrance !== undefined) headers[ENTRANCE_HEADER] = forwarded.entrance;
   return headers;
 }

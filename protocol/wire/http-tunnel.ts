@@ -8,6 +8,7 @@ import http from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { asError, defineErrors } from '../runtime/errors.js';
+import { getSubmissionSlots } from '../runtime/http/submission-queue.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -211,11 +212,30 @@ export class KeyedSemaphore {
    * Acquires a slot and returns an idempotent release function.
    * @throws `tunnel/busy`, or the signal's reason
    */
-  async take(key: string, signal?: AbortSignal): Promise<() => void> {
+  take(key: string, signal?: AbortSignal): Promise<() => void> {
+    return this.enter(key, this.options.placesMax, signal);
+  }
+
+  /** Like `take`, for a job submission. Submissions queue among themselves first, so other requests overtake them. */
+  async takeForSubmission(key: string, signal?: AbortSignal): Promise<() => void> {
+    const releaseShare = await this.enter(`${key} submissions`, getSubmissionSlots(this.options.placesMax), signal);
+    try {
+      const release = await this.take(key, signal);
+      return () => {
+        release();
+        releaseShare();
+      };
+    } catch (error) {
+      releaseShare();
+      throw error;
+    }
+  }
+
+  private async enter(key: string, places: number, signal?: AbortSignal): Promise<() => void> {
     signal?.throwIfAborted();
     const { placesMax, waitingMax } = this.options;
     const full = () => tunnelErrors('busy', { max: placesMax });
-    const limit = this.keys.get(key) ?? new Semaphore(placesMax, { max: waitingMax, full });
+    const limit = this.keys.get(key) ?? new Semaphore(places, { max: waitingMax + placesMax - places, full });
     this.keys.set(key, limit);
     await limit.enter(signal);
     let isReleased = false;

@@ -3,7 +3,7 @@
  * home only when this node reports no effects. Log writes do not know their request, so each request runs in its own
  * async context.
  * Before Node 24, async contexts slow down every promise. They are therefore enabled only on member nodes, and only
- * during requests that are not already safe to repeat.
+ * until the first effect of requests that are not already safe to repeat.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -19,7 +19,8 @@ const UNKNOWN: EffectState = { any: true };
 export class HttpRequestSideEffectTracker {
   private readonly current = new AsyncLocalStorage<EffectState>();
   private readonly requests = new WeakMap<FastifyRequest, EffectState>();
-  private trackedCount = 0;
+  /** The open requests that have had no effect so far. */
+  private readonly watched = new Set<EffectState>();
 
   constructor(private readonly isInNetwork: () => boolean = () => true) {}
 
@@ -33,23 +34,24 @@ export class HttpRequestSideEffectTracker {
     }
     const state: EffectState = { any: false };
     this.requests.set(request, state);
-    this.trackedCount += 1;
-    raw.once('close', this.leave);
+    this.watched.add(state);
+    raw.once('close', () => this.leave(state));
     this.current.run(state, handle);
   }
 
   /** Records that the request in the current async context has changed something, or may have. */
   note(): void {
     const state = this.current.getStore();
-    if (state !== undefined) state.any = true;
+    if (state === undefined) return;
+    state.any = true;
+    this.leave(state);
   }
 
   hasNone(request: FastifyRequest): boolean {
     return this.requests.get(request)?.any !== true;
   }
 
-  private readonly leave = (): void => {
-    this.trackedCount -= 1;
-    if (this.trackedCount === 0) this.current.disable();
-  };
+  private leave(state: EffectState): void {
+    if (this.watched.delete(state) && this.watched.size === 0) this.current.disable();
+  }
 }

@@ -54,6 +54,7 @@ import {
 import { isUnrunnableOnThisNodeError, prepareJobRun } from './prepared-run.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
 import type { ToolProgramResolver } from './run-sandbox.js';
+import { JobStartThrottle } from './start-throttle.js';
 
 export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   queue: JobQueue<TrackedJob>;
@@ -106,6 +107,7 @@ const RECORDING = 'recording the start of the job';
 
 export class JobDispatcher {
   readonly intake: JobStartGate;
+  readonly throttle: JobStartThrottle;
   readonly router: JobRouter;
   /** Run times observed on this machine since the node started, used for wait estimates. */
   readonly runTimes = new RecentJobDurationStats();
@@ -121,6 +123,7 @@ export class JobDispatcher {
     private readonly events: JobDispatcherEvents,
   ) {
     this.intake = new JobStartGate(options.startsClosed, () => this.pump());
+    this.throttle = new JobStartThrottle({ clock: deps.clock, onResume: () => this.pump() });
     this.router = new JobRouter(deps, options);
     this.slots = new JobSlotAllocator(deps, {
       get batchSlots() {
@@ -136,8 +139,10 @@ export class JobDispatcher {
   /** Dispatches queued jobs until the queue is empty or no slot is free. */
   pump(): void {
     while (!this.stopped) {
-      const item = this.slots.take(this.intake.takes);
+      const { takes } = this.intake;
+      const item = this.slots.take(takes === 'all' && this.throttle.isPausing ? 'uploads' : takes);
       if (item === undefined) return;
+      if (item.note.fetch === undefined) this.throttle.noteStart();
       this.hold(item);
     }
   }
@@ -203,6 +208,7 @@ export class JobDispatcher {
   /** Stops starting jobs, and ignores all further messages from handlers. */
   stop(): void {
     this.stopped = true;
+    this.throttle.stop();
   }
 
   /** Waits until `isDone` returns true, re-checking whenever a job is released. Rejects if the signal aborts. */

@@ -411,7 +411,9 @@ export class BlobReplicator implements LifecycleService {
     let placement = chooseHolders(request, free);
     if (placement.missing > 0 && free.length < open.length) placement = chooseHolders(request, open);
     const isRarest = need.have.size === (need.is === 'repair' ? 1 : 0);
-    for (const holder of placement.chosen) pushes.add(holder, blob, size, isRarest);
+    // The best holder always gets the blob immediately, so batching does not prolong the time without a copy.
+    for (const [rank, holder] of placement.chosen.entries())
+      pushes.add(holder, blob, size, isRarest, rank > 0 && !round.isLeaving);
     if (placement.missing === 0) return;
     this.hasParked = true;
     // If no holder has rejected the blob or is failing, only a new holder or freed space can help. Both trigger a

@@ -69,6 +69,9 @@ const logShape = z.object({ position: z.number().int().nonnegative(), storeId: z
 const foreignShape = z.object({ storeId: z.string(), digest: z.string(), entries: size });
 type Foreign = z.output<typeof foreignShape>;
 
+/** Number of journal positions without blobs after which the cursor is saved anyway. */
+const CURSOR_STEP = 256;
+
 const NS_LOG = 'ledger.log';
 const NS_FOREIGN = 'ledger.foreign';
 const NS_CURSOR = 'ledger.cursor';
@@ -170,7 +173,12 @@ export class ReplicationLedger implements LifecycleService {
     blobs: readonly { blob: BlobId; size: number }[],
     cursor?: { writer: string; position: number },
   ): Promise<BlobId[]> {
-    return this.lock.share(() => this.trackNow(blobs, cursor));
+    const step = (position: number) => Math.ceil(position / CURSOR_STEP);
+    if (blobs.length > 0 || cursor === undefined || step(cursor.position) !== step(this.cursor(cursor.writer)))
+      return this.lock.share(() => this.trackNow(blobs, cursor));
+    // The cursor alone is not worth an fsync: after a restart, these entries are scanned again and yield no blobs.
+    this.cursors.set(cursor.writer, Math.max(cursor.position, this.cursor(cursor.writer)));
+    return Promise.resolve([]);
   }
 
   /** Starts tracking the blobs of an account whose former home was lost. Their missing copies count as repairs. */

@@ -30,6 +30,7 @@ import {
 } from './holders.js';
 import { AccountLogPushCache, buildLegacyAccountLogPush, buildNextAccountLogPush } from './journal-push.js';
 import type { ReplicationLedger } from './ledger.js';
+import { isJobProgress, LogPartnerPacer } from './log-pacing.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
 import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
@@ -66,6 +67,7 @@ interface Worker {
   foreign: WakeupSignal;
   controller: AbortController;
   progress: AccountLogReplicaPeerProgress;
+  pacer: LogPartnerPacer;
   isSibling: boolean;
 }
 
@@ -119,9 +121,17 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   async start(): Promise<void> {
     this.releases.push(
-      this.deps.log.onApplied(({ account, own }) => {
-        if (!own) this.onForeignEntries(account);
-        else for (const { journal } of this.workers.values()) journal.wake();
+      this.deps.log.onApplied(({ account, own, entries }) => {
+        if (!own) return this.onForeignEntries(account);
+        // Placement rules may exclude the quickest partner.
+        const canWait = isJobProgress(entries) && !this.deps.separate?.has(account);
+        for (const { journal, pacer } of this.workers.values()) {
+          if (!canWait) pacer.hurry();
+          journal.wake();
+        }
+      }),
+      this.progressed.add(() => {
+        for (const { pacer } of this.workers.values()) pacer.review();
       }),
       this.deps.leases.onChange((account) => this.onForeignEntries(account)),
       this.deps.holders.onChange(() => this.assign()),
@@ -240,6 +250,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   private wake(peer: string): void {
     const worker = this.workers.get(peer);
+    worker?.pacer.hurry();
     worker?.journal.wake();
     worker?.foreign.wake();
   }
@@ -350,11 +361,14 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     );
     const holder = findHolder(holders, peer);
     const isSibling = holder?.kind === 'node' && holder.domain === holders.domain;
+    const secondHolders = () =>
+      [...this.workers.values()].filter((one) => !one.isSibling && one.progress.isResponding).map(({ pacer }) => pacer);
     const worker = {
       journal: new WakeupSignal(clock),
       foreign: new WakeupSignal(clock),
       controller: new AbortController(),
       progress,
+      pacer: new LogPartnerPacer({ clock, secondHolders }),
       isSibling,
     };
     this.workers.set(peer, worker);
@@ -364,7 +378,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
       );
     const queried = new Set<string>();
     run('log', worker.journal, (width, signal) =>
-      this.sendPending(peer, progress, queried, width, signal).catch((error: unknown) => {
+      this.sendPending(peer, worker, queried, width, signal).catch((error: unknown) => {
         // Query the holder's position again, because it may have been restarted or reinstalled.
         queried.clear();
         progress.failed(error);
@@ -378,12 +392,14 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   private async sendPending(
     peer: string,
-    progress: AccountLogReplicaPeerProgress,
+    { progress, pacer }: Worker,
     queried: Set<string>,
     width: number,
     signal: AbortSignal,
   ): Promise<boolean> {
     const { lane, ledger, log } = this.deps;
+    await pacer.untilDue(signal);
+    if (this.paused || signal.aborted) return false;
     let sent = false;
     let isBehind = false;
     for (const { writer, last } of await log.writers()) {
@@ -399,14 +415,15 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
       const response = await this.withDeadline(signal, (limit) =>
-        progress.track(writer, this.pushAllowed(peer, push, last, width, limit)),
+        progress.track(writer, pacer.track(this.pushAllowed(peer, push, last, width, limit))),
       );
       await this.confirm(writer, peer, response.position, response.storeId);
       sent = true;
       isBehind ||= response.position < last;
     }
     if (queried.size > 0) progress.succeeded();
-    if (!isBehind) progress.hasCaughtUp = true;
+    if (isBehind) pacer.hurry();
+    else progress.hasCaughtUp = true;
     return sent;
   }
 

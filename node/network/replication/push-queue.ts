@@ -13,6 +13,8 @@ export interface BlobPushBatchSizeLimits {
 export class BlobPushQueue {
   private readonly first = new Set<BlobId>();
   private readonly later = new Set<BlobId>();
+  /** Whether a blob has been added that must not wait for others to share its push. */
+  isUrgent = false;
 
   get size(): number {
     return this.first.size + this.later.size;

@@ -4,6 +4,7 @@
  * replicator uses two instances, so that new data never queues behind a slow repair.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
+import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
@@ -14,6 +15,7 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
 import type { BlobTransferChannel, ReplicaHolder, TransferRateLimiter } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
+import { PushAllowance } from './push-allowance.js';
 import { type BlobPushBatchSizeLimits, BlobPushQueue } from './push-queue.js';
 
 /**
@@ -37,6 +39,8 @@ const BUSY = 'blobs/busy';
 const BUSY_MS = 2000;
 /** Minimum size of a push that is used to measure the transfer rate. Smaller ones mostly measure latency. */
 const MEASURED_BYTES_MIN = 2 ** 20;
+/** Number of queued blobs that justify a push of their own, even if none is urgent. */
+const BATCHED_BLOBS_MAX = 32;
 
 export interface BlobPushSchedulerDeps {
   lane: Pick<BlobTransferChannel, 'send'>;
@@ -62,6 +66,7 @@ export class BlobPushScheduler {
   /** The blobs that are queued or in transfer, each with its size and target holders. */
   private readonly placed = new Map<BlobId, { size: number; peers: Set<string> }>();
   private readonly running = new Map<string, AbortController>();
+  private readonly allowances = new Map<string, PushAllowance>();
   private repository: string | undefined;
   /** The backoff state of each holder whose last push failed or found it busy. */
   private readonly backoffs = new Map<string, { failures: number; until: number }>();
@@ -103,10 +108,18 @@ export class BlobPushScheduler {
     return ms > 0 ? Math.round((bytes * 1000) / ms) : undefined;
   }
 
-  add({ peer, kind }: Pick<ReplicaHolder, 'peer' | 'kind'>, blob: BlobId, size: number, isRarest: boolean): void {
+  /** Queues a blob. With `canWait`, a small one may be held back briefly, to share a push with later ones. */
+  add(
+    { peer, kind }: Pick<ReplicaHolder, 'peer' | 'kind'>,
+    blob: BlobId,
+    size: number,
+    isRarest: boolean,
+    canWait = false,
+  ): void {
     if (kind === 'repository') this.repository = peer;
     const queue = this.queues.get(peer) ?? new BlobPushQueue();
     queue.add(blob, isRarest);
+    queue.isUrgent ||= !canWait || size > SMALL_BLOB_BYTES_MAX || queue.size >= BATCHED_BLOBS_MAX;
     this.queues.set(peer, queue);
     const placed = this.placed.get(blob) ?? { size, peers: new Set() };
     placed.peers.add(peer);
@@ -131,13 +144,14 @@ export class BlobPushScheduler {
     }
   }
 
-  /** Starts a push to each holder that is ready. Returns the delay in ms until the next backoff expires. */
+  /** Starts a push to each holder that is ready. Returns the delay in ms until the next holder is. */
   step(): number {
     const now = this.deps.clock.monotonic();
     let next = Number.POSITIVE_INFINITY;
     for (const [peer, queue] of this.queues) {
       if (this.running.has(peer) || !this.hasSlotFor(peer)) continue;
-      const until = this.backoffs.get(peer)?.until ?? 0;
+      const allowance = this.allowances.get(peer) ?? new PushAllowance();
+      const until = Math.max(this.backoffs.get(peer)?.until ?? 0, queue.isUrgent ? 0 : now + allowance.delayMs(now));
       if (until > now) {
         next = Math.min(next, until - now);
         continue;
@@ -147,6 +161,8 @@ export class BlobPushScheduler {
       this.queues.delete(peer);
       if (queue.size > 0) this.queues.set(peer, queue);
       if (blobs.length === 0) continue;
+      allowance.spend(now);
+      this.allowances.set(peer, allowance);
       const controller = new AbortController();
       this.running.set(peer, controller);
       this.deps.background.run(`blobs to ${peer}`, (signal) => this.push(peer, blobs, [signal, controller.signal]));

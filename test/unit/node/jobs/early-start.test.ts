@@ -1,5 +1,6 @@
 /** Tests that a job that can start immediately needs only one commit, and does not overtake earlier jobs. */
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { JobStartThrottle } from '../../../../node/jobs/dispatch/start-throttle.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import {
   ANNA_ACCOUNT_ID,
@@ -73,6 +74,18 @@ describe('the start of a job', () => {
     expect(await attempts((await fixture.submit('true', { input: first.output })).job)).toEqual([]);
     fixture.jobs.lock(true);
     expect(await attempts((await fixture.submit('true')).job)).toEqual([]);
+  });
+
+  it('is spaced out for queued jobs while submissions are backed up, and resumes by itself', async () => {
+    fixture.jobs.lock(true);
+    const jobs = [await fixture.submit('1'), await fixture.submit('2')];
+    for (const { job } of jobs) await fixture.untilState(job, 'queued');
+    const starts = vi.spyOn(JobStartThrottle.prototype, 'noteStart');
+    fixture.jobs.throttleStarts();
+    fixture.jobs.lock(false);
+    expect(starts).toHaveBeenCalledTimes(1);
+    starts.mockRestore();
+    await fixture.fake.until(2);
   });
 
   it('does not overtake a job whose submission is still being committed', async () => {

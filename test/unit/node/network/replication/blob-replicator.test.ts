@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
+import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../node/network/replication/push-allowance.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
   advanceClockUntil,
@@ -63,6 +64,18 @@ describe('blob replication', () => {
     expect(lanes.sent.filter(({ peer }) => peer === 'repo')).toHaveLength(2);
     expect(lanes.sent.every(({ blobs }) => blobs.length <= 512)).toBe(true);
     expect(lanes.sent.flatMap(({ blobs }) => blobs)).toHaveLength(2000);
+    await replicator.stop();
+  });
+
+  it('sends the first copies of a stream of small blobs immediately, and the second ones in batches', async () => {
+    const { clock, lanes, replicator, track, safe, copies } = await createFixture();
+    for (const blob of names(100)) {
+      await track(blob);
+      await advanceClockUntil(clock, async () => (await copies(blob)).length > 0, 0);
+    }
+    clock.advance(PUSH_INTERVAL_MS);
+    await advanceClockUntil(clock, safe, 0);
+    expect(lanes.sent.length).toBeLessThanOrEqual(100 + 2 * (PUSH_BURST + 2));
     await replicator.stop();
   });
 

@@ -3,6 +3,7 @@ import { createServingFailureDomainLookup } from '../../../../../node/network/re
 import { buildNextAccountLogPush } from '../../../../../node/network/replication/journal-push.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { AccountLogReplicator } from '../../../../../node/network/replication/log-replicator.js';
+import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../node/network/replication/push-allowance.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
 import { encodeJsonMessage } from '../../../../../protocol/wire/rpc.js';
@@ -17,6 +18,7 @@ import {
   datasetCreated,
   historyCreated,
   historyRenamed,
+  jobSubmitted,
   openTestLog,
   removeTestLogs,
   toHexEntityId,
@@ -79,6 +81,31 @@ describe('journal replication', () => {
     await advanceUntilSettled(clock, replicator.flushed(new AbortController().signal));
     expect(replicator.partners().every((peer) => position(peer) === 2)).toBe(true);
     expect(lanes.pushed.some(({ peer }) => peer === 'sister')).toBe(false);
+    await replicator.stop();
+  });
+
+  it('sends a stream of jobs to one partner immediately and to the others in batches, unless that partner fails', async () => {
+    const { clock, mine, replicator, position, lanes, holders } = await createFixture();
+    await replicator.start();
+    let last = 0;
+    const upToDate = () => replicator.partners().filter((peer) => position(peer) === last);
+    const submit = async () => {
+      last += 1;
+      await mine.log.append(ACCOUNT, () => [jobSubmitted(toHexEntityId(last), toHexEntityId(0xc000))]);
+      await advanceClockUntil(clock, () => upToDate().length > 0, 0);
+    };
+    while (last < 100) await submit();
+    expect(lanes.pushed.length).toBeLessThanOrEqual(100 + 2 * PUSH_BURST);
+    clock.advance(PUSH_INTERVAL_MS);
+    await advanceClockUntil(clock, () => upToDate().length === 3, 0);
+
+    last += 1;
+    await mine.log.append(ACCOUNT, () => [historyRenamed('not a job')]);
+    await advanceClockUntil(clock, () => upToDate().length === 3, 0);
+
+    await submit();
+    holders.of(upToDate()[0] as string).failing = true;
+    await submit();
     await replicator.stop();
   });
 

@@ -1,0 +1,109 @@
+/**
+ * Lets other requests overtake a burst of job submissions (docs/design/decisions/094-busy-networks.md). Submissions
+ * start one at a time, and while other requests arrive, only after the event loop has been idle. A started submission
+ * holds nothing, so a slow one cannot block the queue.
+ */
+import type { IncomingMessage } from 'node:http';
+import { type Clock, sleep, yieldToEventLoop } from '../clock.js';
+
+/** Waiting time and queue length beyond which submissions start regardless of other work. */
+export const SUBMISSION_WAIT_MS_MAX = 30_000;
+const QUEUED_MAX = 10_000;
+/** How long a submission may wait for a proxy slot. Longer than for other requests, which overtake it. */
+export const SUBMISSION_SLOT_WAIT_MS = 90_000;
+/** Queue length from which submissions count as a burst. */
+const BURST_MIN = 24;
+/** Waiting time from which submissions count as backed up. */
+const BACKED_UP_MS = 250;
+/** How long after another request further ones are expected. The web client polls every 3 s. */
+const OTHERS_ACTIVE_MS = 5000;
+/** The longest time for which arriving submissions postpone the next start. */
+const ARRIVALS_MS_MAX = 100;
+const PROBE_MS = 2;
+/** How late a timer may fire on an idle event loop. */
+const PROBE_LATE_MS = 1;
+
+/** Marks a proxied submission as part of a burst at the gateway, of which a node may see only a trickle. */
+export const SUBMISSION_BURST_HEADER = 'x-galaxy-burst';
+
+const SUBMISSION_PATH = /^\/api\/(tools|jobs|workflows\/[^/?]+\/(invocations|usage))\/?(\?|$)/;
+
+/** Whether a request runs a tool or a workflow. Multipart forms are uploads, and do not count. */
+export function isJobSubmission({
+  method,
+  url,
+  headers,
+}: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): boolean {
+  return method === 'POST' && SUBMISSION_PATH.test(url ?? '') && !headers['content-type']?.startsWith('multipart/');
+}
+
+/** Returns how many of a limit's concurrent requests may be submissions. The rest stay free for other requests. */
+export function getSubmissionSlots(slots: number): number {
+  return Math.ceil(slots / 2);
+}
+
+export interface SubmissionPace {
+  /** The share of the time that the event loop should be idle during a burst. */
+  idleShare: number;
+  /** The longest pause between two submissions, so that other work cannot starve them. */
+  pauseMsMax: number;
+}
+
+export class SubmissionQueue {
+  private readonly waiting: { start: (isBackedUp: boolean) => void; since: number; isInBurst: boolean }[] = [];
+  private isRunning = false;
+  private othersActiveUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    private readonly deps: { clock: Clock },
+    private readonly pace: SubmissionPace,
+  ) {}
+
+  get hasOtherRequests(): boolean {
+    return this.deps.clock.monotonic() < this.othersActiveUntil;
+  }
+
+  noteOtherRequest(): void {
+    this.othersActiveUntil = this.deps.clock.monotonic() + OTHERS_ACTIVE_MS;
+  }
+
+  /**
+   * Waits until a submission may start, which is immediately unless another has just started. `isInBurst` reports a
+   * burst that is queued elsewhere. Returns whether submissions are backed up in this queue.
+   */
+  turn(isInBurst = false): Promise<boolean> {
+    return new Promise((start) => {
+      this.waiting.push({ start, since: this.deps.clock.monotonic(), isInBurst });
+      if (!this.isRunning) void this.run();
+    });
+  }
+
+  private async run(): Promise<void> {
+    const { waiting } = this;
+    this.isRunning = true;
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+      const now = this.deps.clock.monotonic();
+      const isPaced = next.isInBurst || (waiting.length >= BURST_MIN && this.hasOtherRequests);
+      next.start(isPaced && now - next.since >= BACKED_UP_MS);
+      if (waiting.length > QUEUED_MAX || now - next.since >= SUBMISSION_WAIT_MS_MAX) continue;
+      await (isPaced ? this.pause(now) : yieldToEventLoop());
+    }
+    this.isRunning = false;
+  }
+
+  private async pause(since: number): Promise<void> {
+    const { clock } = this.deps;
+    const elapsedMs = () => clock.monotonic() - since;
+    // Node accepts one connection per turn, so turns must be short while a burst is still connecting.
+    for (let queued = -1; this.waiting.length > queued && elapsedMs() < ARRIVALS_MS_MAX; ) {
+      queued = this.waiting.length;
+      await yieldToEventLoop();
+    }
+    // A timer that fires on time shows that both the event loop and a core are free.
+    for (let idleMs = 0; idleMs < this.pace.idleShare * elapsedMs() && elapsedMs() < this.pace.pauseMsMax; ) {
+      const before = elapsedMs();
+      await sleep(clock, PROBE_MS);
+      if (elapsedMs() - before < PROBE_MS + PROBE_LATE_MS) idleMs += PROBE_MS;
+    }
+  }
+}
