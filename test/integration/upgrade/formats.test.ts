@@ -73,6 +73,27 @@ async function contentsOf(path: string, only = /^/): Promise<Record<string, stri
 }
 
 /**
+ * Adds a copy of the folder as it was at one moment, unless `states` has that state. LevelDB compacts an open store on
+ * its own thread, so the copy is repeated if a file changed or vanished meanwhile.
+ */
+function addCrashState(path: string, states: Map<string, string>): void {
+  const stateOf = (folder: string) => JSON.stringify(hashFilesInFolder(folder));
+  for (let attempt = 0; attempt < 100; attempt += 1) {
+    try {
+      const state = stateOf(path);
+      if (states.has(state)) return;
+      const copy = copyOf(path);
+      if (stateOf(copy) !== state || stateOf(path) !== state) continue;
+      states.set(state, copy);
+      return;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
+  }
+  throw new Error(`${path} changed during each of 100 copies`);
+}
+
+/**
  * Runs `work` and returns a copy of the folder for each possible crash point: after each rename, link, removal and
  * commit.
  */
@@ -82,10 +103,7 @@ async function collectCrashStates(
 ): Promise<string[]> {
   const path = copyOf(from);
   const states = new Map<string, string>();
-  const snapshot = () => {
-    const state = JSON.stringify(hashFilesInFolder(path));
-    if (!states.has(state)) states.set(state, copyOf(path));
-  };
+  const snapshot = () => addCrashState(path, states);
   for (const name of ['renameSync', 'linkSync', 'rmSync'] as const) {
     const real = fs[name] as (...args: unknown[]) => void;
     vi.spyOn(fs, name).mockImplementation((...args: unknown[]) => {
