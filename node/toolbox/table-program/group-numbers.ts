@@ -31,7 +31,10 @@ export class GroupNumbers {
 
   /** Starts the next group. Call it after each result, because a calculation may overwrite the numbers. */
   clear(): void {
-    if (this.file !== undefined) closeSync(this.file);
+    if (this.file !== undefined) {
+      closeSync(this.file);
+      rmSync(this.path);
+    }
     this.file = undefined;
     this.count = 0;
     this.buffered = 0;
@@ -117,10 +120,7 @@ export class GroupNumbers {
   }
 
   private spill(): void {
-    if (this.file === undefined) {
-      this.file = openSync(this.path, 'w+');
-      rmSync(this.path);
-    }
+    this.file ??= openSync(this.path, 'w+');
     appendFileSync(this.file, new Uint8Array(this.values.buffer, 0, 8 * this.buffered));
     this.buffered = 0;
   }

@@ -19,7 +19,6 @@ export class LineSorter {
   sort(chunks: Iterable<string>, { keys, isStable }: SortOrder): Generator<string, void> {
     const path = this.workspace.createPath();
     const file = openSync(path, 'w+');
-    rmSync(path);
     const runs: RunReader[] = [];
     const out = new SortBuffer(4 * CHUNK_BYTES);
     const write = (bytes: Buffer) => writeFileSync(file, bytes);
@@ -39,16 +38,17 @@ export class LineSorter {
       }
     }
     finishRun();
-    return mergeRuns(file, runs);
+    return mergeRuns(path, file, runs);
   }
 }
 
-function* mergeRuns(file: number, runs: RunReader[]): Generator<string, void> {
+function* mergeRuns(path: string, file: number, runs: RunReader[]): Generator<string, void> {
   try {
     const merge = new RunMerge(runs);
     for (let chunk = merge.readChunk(); chunk !== ''; chunk = merge.readChunk()) yield chunk;
   } finally {
     closeSync(file);
+    rmSync(path);
   }
 }
 

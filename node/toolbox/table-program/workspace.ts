@@ -10,7 +10,10 @@ export class TableWorkspace {
     readonly blockBytesMax = 48 * 2 ** 20,
   ) {}
 
-  /** Returns an unused path. The node removes the job's working folder, also after a failure. */
+  /**
+   * Returns an unused path. A file must keep its name while it is open, because the node measures a job's disk use by
+   * listing its folder. The node removes that folder, also after a failure.
+   */
   createPath(): string {
     return join(this.folder, `spill-${this.files++}`);
   }

@@ -1,12 +1,13 @@
 /** Runs Sort, Group and Join on seeded tables with small memory limits, so that they use their temporary files. */
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { formatFloatGeneral } from '../../../../node/toolbox/cheetah/decimal.js';
 import { runTableGroupByTool } from '../../../../node/toolbox/table-program/group.js';
 import { GroupNumbers } from '../../../../node/toolbox/table-program/group-numbers.js';
 import { type JoinToolParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
+import { LineSorter } from '../../../../node/toolbox/table-program/line-sorter.js';
 import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
 import {
   formatSignificantDigits,
@@ -85,6 +86,22 @@ it.each(BLOCK_BYTES)('lists and counts the texts of groups with blocks of %i byt
   const args = ['1', '0', 'None', 'cat,3', 'unique,3', 'cat_uniq,3', 'mode,3'];
   expect(run(bytes, (out, workspace) => runTableGroupByTool(input, out, args, workspace))).toEqual(toLines(expected));
   expect(readdirSync(scratch.path).some((name) => name.startsWith('spill'))).toBe(bytes === BLOCK_BYTES[0]);
+});
+
+it("keeps temporary files in the job's folder while they use space, so that the node can measure them", () => {
+  const sizes = () => readdirSync(scratch.path).map((name) => statSync(join(scratch.path, name)).size);
+  const workspace = new TableWorkspace(scratch.path, 5000);
+  const lines = times(2000, (index) => `${index}\n`).join('');
+  const sorted = new LineSorter(workspace).sort([lines], { keys: [], isStable: false });
+  expect(sizes()[0]).toBeGreaterThanOrEqual(lines.length);
+  expect([...sorted].join('')).toHaveLength(lines.length);
+  expect(sizes()).toEqual([]);
+
+  const numbers = new GroupNumbers(workspace.createPath(), 8000);
+  for (let value = 0; value <= 2000; value++) numbers.add(value);
+  expect(sizes()).toEqual([16_000]);
+  numbers.clear();
+  expect(sizes()).toEqual([]);
 });
 
 it('calculates the same bits from a file as in memory', () => {
