@@ -115,7 +115,8 @@ export interface BlobStore extends LifecycleService {
    */
   put(source: AsyncIterable<Uint8Array>, options?: { sizeMax?: number; signal?: AbortSignal }): Promise<BlobRef>;
   /**
-   * Moves a closed file into the store, by renaming it or, across file systems, by copying it.
+   * Moves a closed file into the store, by renaming it or, across file systems, by copying it. `own` saves hashing
+   * and copying a file that the node wrote itself.
    * @throws `blobs/not-a-file` (a symbolic link or folder), `blobs/changed`
    */
   adopt(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback, own?: OwnFileFacts): Promise<BlobRef>;

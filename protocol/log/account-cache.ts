@@ -174,11 +174,12 @@ export class AccountViewCache {
           .commit([buildAccountLogSummaryPutOp(account, clock.last, substitute, tally, substitute)])
           .catch(() => {});
       }
-      const isIndexed = purpose !== 'pass' && view.size > BACKGROUND_INDEX_RECORDS_MIN;
-      if (isIndexed || unchecked) {
+      const needsIndexing = purpose !== 'pass' && view.size > BACKGROUND_INDEX_RECORDS_MIN;
+      if (needsIndexing || unchecked) {
         this.background.run('index and verify an account log', async (signal) => {
           // The first change would otherwise build the view's indexes without yielding.
-          while (isIndexed && !signal.aborted && view.indexSome(BACKGROUND_INDEX_BATCH_SIZE)) await yieldToEventLoop();
+          while (needsIndexing && !signal.aborted && view.indexSome(BACKGROUND_INDEX_BATCH_SIZE))
+            await yieldToEventLoop();
           if (unchecked) await this.verifyInBackground(account, unchecked, signal);
         });
       }

@@ -34,6 +34,8 @@ export interface StoredAccountRecordIndex {
   times: Map<string, number>;
   /** The sequence number of the last change row. */
   last: number;
+  /** @deprecated Kept for programs written against 0.2.0. Always empty, because appends now compact the index. */
+  joining: KeyValueWriteOp[];
 }
 
 /** Converts a view's index changes to store operations. `last` is the number of the latest change row. */
@@ -145,10 +147,10 @@ export async function readRecordIndex(
   )) {
     times.set(key.slice(account.length + 1), parseChangeTime(rows, key, bytes));
   }
-  return { outlines, times, last: changes.at(-1)?.number ?? 0 };
+  return { outlines, times, last: changes.at(-1)?.number ?? 0, joining: [] };
 }
 
-/** Change times by `kind/id`. Those of collections are read on demand, because most are of pairs that no page shows. */
+/** Change times by `kind/id`. Those of collections are read on demand, because most are nested and never listed. */
 class StoredChangeTimes extends Map<string, number> {
   private readonly storedCollections: number;
 

@@ -58,7 +58,10 @@ export class AccountRecordIndex {
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
 
-  /** Loads stored summaries, with later ones replacing earlier ones. `areNew` promises that they replace none. */
+  /**
+   * Loads stored summaries, with later ones replacing earlier ones. `areNew` promises that they replace none.
+   * Call this only before the first query, because it does not update the secondary indexes.
+   */
   load(kind: string, batch: readonly AccountRecordIndexEntry[], areNew = false): void {
     const list = this.kinds.get(kind) ?? { positions: new Map<string, number>(), entries: [] };
     this.kinds.set(kind, list);

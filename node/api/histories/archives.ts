@@ -37,7 +37,7 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets } = deps;
 
   const download = async (request: FastifyRequest, reply: FastifyReply, view: AccountView, history?: string) =>
-    sendCollectionZip(deps, request, reply, view, entityIdParam(request.params), history);
+    loadAndSendCollectionZip(deps, request, reply, view, entityIdParam(request.params), history);
 
   app.get('/api/dataset_collections/:id/download', async (request, reply) =>
     download(request, reply, (await getReadableCollection(deps, request)).view),
@@ -67,23 +67,27 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   }
 };
 
+/** Like `sendCollectionZip`, but first reads the elements in batches, so that a long list does not block the node. */
+export async function loadAndSendCollectionZip(
+  ...[deps, request, reply, view, id, history]: Parameters<typeof sendCollectionZip>
+): Promise<unknown> {
+  const record = deps.collections.record(view, id, history);
+  await preloadCollectionElements(view, record, new EventLoopYielder('listing an archive'));
+  return sendCollectionZip(deps, request, reply, view, id, history);
+}
+
 /**
  * Sends the readable datasets of a collection as a zip archive.
  * @throws the errors of `DatasetCollectionService.get`
  */
-export async function sendCollectionZip(
+export function sendCollectionZip(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   reply: FastifyReply,
   view: AccountView,
   id: string,
   history?: string,
-): Promise<unknown> {
-  await preloadCollectionElements(
-    view,
-    deps.collections.record(view, id, history),
-    new EventLoopYielder('listing an archive'),
-  );
+): unknown {
   const item = deps.collections.get(view, id, history);
   // The files that a failed job did write can still be downloaded, but an empty archive would look like a result.
   if (item.population.is === 'new' || item.record.elements.length === 0) requirePopulated(view, item.record);

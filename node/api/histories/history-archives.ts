@@ -15,7 +15,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type InvocationArchiveDepKeys, sendInvocationExport } from '../workflows/invocation-archives.js';
-import { sendCollectionZip } from './archives.js';
+import { loadAndSendCollectionZip } from './archives.js';
 import { sendHistoryItemArchive } from './content-stores.js';
 import {
   parseArchiveExportRequest,
@@ -167,7 +167,7 @@ async function send(
   mayRead?: ReadPermissionCheck,
 ): Promise<unknown> {
   const { histories, datasets } = deps;
-  if (wanted.of === 'collection') return sendCollectionZip(deps, request, reply, view, wanted.collection);
+  if (wanted.of === 'collection') return loadAndSendCollectionZip(deps, request, reply, view, wanted.collection);
   if (wanted.of === 'invocation') return sendInvocationExport(deps, reply, view, wanted);
   if (wanted.of === 'item') return sendHistoryItemArchive(deps, reply, view, wanted);
   const history = histories.own(view, wanted.history);
