@@ -54,12 +54,13 @@ export class PerClientConcurrencyLimiter {
     const slots = () => getSubmissionSlots(this.options.streamsPerClientMax);
     const held: (() => void)[] = [];
     const release = () => {
-      this.openSubmissions--;
       for (const releaseSlot of held) releaseSlot();
     };
-    this.openSubmissions++;
     try {
       held.push(await this.enter(`${address} submissions`, slots, SUBMISSION_SLOT_WAIT_MS, signal));
+      // Submissions beyond an address's share do not count, so that one client cannot slow down the whole network.
+      this.openSubmissions++;
+      held.push(() => this.openSubmissions--);
       await this.submissions.turn();
       signal?.throwIfAborted();
       held.push(await this.takeSlot(address, signal));

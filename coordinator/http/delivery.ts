@@ -75,7 +75,7 @@ export class GatewayRequestForwarder {
     const { homeAnew, takesWord, forwarded, signal } = plan;
     const [first, ...others] = plan.nodes;
     let node = first as CoordinatorPeerView;
-    const until = this.deps.clock.monotonic() + GATEWAY_WAIT_FOR_HOME_NODE_MS;
+    let until = this.deps.clock.monotonic() + GATEWAY_WAIT_FOR_HOME_NODE_MS;
     const isLate = () => this.deps.clock.monotonic() >= until;
     for (let attempts = 1; ; attempts++) {
       const { peerId, name } = node.record;
@@ -84,6 +84,9 @@ export class GatewayRequestForwarder {
       const outcome = await proxyRequestToNode(this.deps, request, response, { peerId, name }, forwarded, options);
       if (outcome.kind === 'answered') return node;
       signal.throwIfAborted();
+      // A submission may have been queued for a long time. That must not use up its wait for the new home.
+      if (attempts === 1 && outcome.kind === 'moved')
+        until = this.deps.clock.monotonic() + GATEWAY_WAIT_FOR_HOME_NODE_MS;
       if (outcome.kind !== 'moved') {
         const data = {
           request: request.headers[REQUEST_ID_HEADER],

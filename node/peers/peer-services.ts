@@ -16,7 +16,7 @@ import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
-import type { Random } from '../../protocol/runtime/random.js';
+import { type Random, systemRandom } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
@@ -52,7 +52,7 @@ export interface PeerProtocolServersDeps {
   /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: (() => boolean) | undefined;
   clock: Clock;
-  random: Random;
+  random?: Random;
   log: Logger;
 }
 
@@ -98,7 +98,7 @@ export async function servePeerProtocols(deps: PeerProtocolServersDeps): Promise
   const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
   const access = { ...rights.toBlobs(), whyNotGiven };
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
-  const fastTunnels = createFastTunnels(deps);
+  const fastTunnels = createFastTunnels({ ...deps, random: deps.random ?? systemRandom });
   await fastTunnels.serve();
   await host.handle(LIBP2P_PROTOCOLS.http, LIBP2P_PROTOCOL_LIMITS.http, async (stream) => {
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {

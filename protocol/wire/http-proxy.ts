@@ -129,6 +129,8 @@ function send(
     body = new ReplayableRequestBody(request, NO_BUFFERING),
   }: HttpProxyRequestOptions,
 ): Promise<HttpProxyOutcome> {
+  // A client that left while it waited for its slot emits no further `close`, so the request would hang.
+  if (response.destroyed) return Promise.resolve({ kind: 'unreached', error: new Error('the client disconnected') });
   return new Promise((resolve) => {
     let reached = false;
     let isSettled = false;

@@ -1,7 +1,7 @@
 /**
  * Lets other requests overtake a burst of job submissions (docs/design/decisions/094-busy-networks.md). Submissions
- * start one at a time, and while other requests arrive, only after the event loop has been idle. A started submission
- * holds nothing, so a slow one cannot block the queue.
+ * start one at a time, and while other requests arrive, only after the event loop has been idle. The queue does not
+ * wait for a submission to finish, so a slow one cannot block it.
  */
 import type { IncomingMessage } from 'node:http';
 import { type Clock, sleep, yieldToEventLoop } from '../clock.js';

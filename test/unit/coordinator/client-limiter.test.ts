@@ -23,3 +23,17 @@ it('a request leaves the queue on timeout or disconnect, and a raised limit appl
   await Promise.all(next);
   expect(clock.timersLeft).toBe(0);
 });
+
+it('reports a burst of submissions from many addresses, but not from one', async () => {
+  const limiter = new PerClientConcurrencyLimiter({ clock: new ManualClock() }, { streamsPerClientMax: 2 });
+  await limiter.take('reader');
+  const first = limiter.takeForSubmission('script');
+  for (let count = 0; count < 100; count++) void limiter.takeForSubmission('script');
+  await first;
+  expect(limiter.hasSubmissionBurst).toBe(false);
+  const others = Array.from({ length: 63 }, (_, index) => limiter.takeForSubmission(`user ${index}`));
+  const release = await others[0];
+  expect(limiter.hasSubmissionBurst).toBe(true);
+  release?.();
+  expect(limiter.hasSubmissionBurst).toBe(false);
+});

@@ -7,8 +7,11 @@ import { once } from 'node:events';
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { GATEWAY_WAIT_FOR_HOME_NODE_MS, GatewayRequestForwarder } from '../../../coordinator/http/delivery.js';
+import type { CoordinatorPeerView } from '../../../coordinator/members/peer.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { discardBodyAfterResponse } from '../../../protocol/runtime/http/rest-of-body.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import {
   type HttpProxyOutcome,
   type HttpProxyRequestOptions,
@@ -63,6 +66,8 @@ async function open(node: Handler, options: { proxy?: HttpProxyRequestOptions; p
   });
   return {
     network,
+    front,
+    agent,
     places,
     outcomes,
     port,
@@ -281,6 +286,31 @@ describe('the proxy outcome', () => {
   });
 });
 
+it('the gateway resends a submission whose account moved while it was queued for a long time', async () => {
+  let queuedMs = 0;
+  const { front, agent, places, ask } = await open((_request, response) => {
+    if (queuedMs > 0) return void response.end('accepted');
+    queuedMs = 2 * GATEWAY_WAIT_FOR_HOME_NODE_MS;
+    response.writeHead(410, { 'x-galaxy-moved': '1', 'x-galaxy-effect': 'none' }).end();
+  });
+  const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + queuedMs };
+  const forwarder = new GatewayRequestForwarder({ agent, places, clock, log: silentLogger });
+  const node = { record: { peerId: 'node', name: 'Uppsala' } } as CoordinatorPeerView;
+  front.removeAllListeners('request').on('request', (request, response) =>
+    forwarder
+      .deliver(request, response, {
+        nodes: [node],
+        homeAnew: async () => node,
+        takesWord: false,
+        forwarded: { client: '192.0.2.1', proto: 'https', host: 'net.example' },
+        headersFrom: () => ({}),
+        signal: new AbortController().signal,
+      })
+      .catch((error: Error) => response.end(error.message)),
+  );
+  expect((await ask({ method: 'POST', path: '/api/tools' }, Buffer.from('{}'))).body.toString()).toBe('accepted');
+});
+
 it('a second burst of requests reuses the streams of the first', async () => {
   const burst = 40;
   const held: ServerResponse[] = [];
@@ -293,6 +323,20 @@ it('a second burst of requests reuses the streams of the first', async () => {
 });
 
 describe('a client that disconnects', () => {
+  it('while it waits for a slot does not keep that slot', async () => {
+    const { front, port, over, places, outcomes } = await open(() => {}, { placesMax: 1 });
+    const release = await places.take('node');
+    const request = http.request({ port, host: '127.0.0.1', agent: false, method: 'POST', path: '/api/tools' });
+    request.on('error', () => {}).end('{}');
+    const [, response] = (await once(front, 'request')) as [IncomingMessage, ServerResponse];
+    request.destroy();
+    await once(response, 'close');
+    const ended = over();
+    release();
+    await ended;
+    expect([outcomes[0]?.kind, places.taken('node')]).toEqual(['unreached', 0]);
+  });
+
   it('during the response closes the response on the node, and releases its slot', async () => {
     let closed = Promise.resolve<unknown>(undefined);
     const { port, over, places } = await open((_request, response) => {
