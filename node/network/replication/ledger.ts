@@ -92,6 +92,8 @@ export class ReplicationLedger implements LifecycleService {
   /** The confirmations of segments written by other nodes, by holder and then by account. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
   private readonly cursors = new Map<string, number>();
+  /** The writers whose cursor was saved since the start. */
+  private readonly savedWriters = new Set<string>();
   private restoredWriters = new Set<string>();
   /** The store id of each holder's confirmations; an empty string while they span several stores. */
   private readonly stores = new Map<string, string>();
@@ -174,9 +176,10 @@ export class ReplicationLedger implements LifecycleService {
     cursor?: { writer: string; position: number },
   ): Promise<BlobId[]> {
     const step = (position: number) => Math.ceil(position / CURSOR_STEP);
-    if (blobs.length > 0 || cursor === undefined || step(cursor.position) !== step(this.cursor(cursor.writer)))
-      return this.lock.share(() => this.trackNow(blobs, cursor));
-    // The cursor alone is not worth an fsync: after a restart, these entries are scanned again and yield no blobs.
+    const isNearSaved =
+      cursor && this.savedWriters.has(cursor.writer) && step(cursor.position) === step(this.cursor(cursor.writer));
+    if (blobs.length > 0 || !isNearSaved) return this.lock.share(() => this.trackNow(blobs, cursor));
+    // The cursor alone is not worth an fsync: the next start scans these entries again, and then saves the cursor.
     this.cursors.set(cursor.writer, Math.max(cursor.position, this.cursor(cursor.writer)));
     return Promise.resolve([]);
   }
@@ -413,7 +416,10 @@ export class ReplicationLedger implements LifecycleService {
       (row, blob) => row ?? { size: sizes.get(blob) ?? 0, since, by },
       cursor === undefined ? [] : [json(NS_CURSOR, cursor.writer, cursor.position)],
     );
-    if (cursor) this.cursors.set(cursor.writer, Math.max(cursor.position, this.cursor(cursor.writer)));
+    if (cursor) {
+      this.cursors.set(cursor.writer, Math.max(cursor.position, this.cursor(cursor.writer)));
+      this.savedWriters.add(cursor.writer);
+    }
     if (added.length > 0) this.listeners.tell({ blobs: added, log: false });
     return added;
   }

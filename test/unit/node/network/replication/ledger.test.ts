@@ -87,6 +87,18 @@ describe('the ledger', () => {
     open.pop();
     expect((await openLedger(folder)).ledger.cursor('w')).toBe(4);
   });
+
+  it('saves the cursor of an earlier writer at the next start, so that its entries are not scanned at every start', async () => {
+    const first = await openLedger();
+    await first.ledger.track([{ blob: 'b1', size: 5 }], { writer: 'w', position: 4 });
+    await first.store.close();
+    open.pop();
+    const second = await openLedger(first.folder);
+    await second.ledger.track([], { writer: 'w', position: 9 });
+    await second.store.close();
+    open.pop();
+    expect((await openLedger(first.folder)).ledger.cursor('w')).toBe(9);
+  });
 });
 
 describe('the ledger on an in-memory store', () => {
