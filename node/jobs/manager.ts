@@ -356,6 +356,10 @@ export class JobManager implements JobService, LifecycleService {
     returnWaitingJobsToBorrowers(this.jobSide, 'that node is leaving');
   }
 
+  accountsWithQueuedJobs(): Set<string> {
+    return this.keeper.accountsWithQueuedJobs();
+  }
+
   /** Resumes dispatching jobs after a cancelled drain. */
   resumeTaking(): void {
     this.keeper.dispatcher.intake.resume();

@@ -133,6 +133,12 @@ export class JobTracker {
     return [...this.table.values()].filter((item) => item.account === account);
   }
 
+  accountsWithQueuedJobs(): Set<string> {
+    const accounts = new Set<string>();
+    for (const { account, phase } of this.table.values()) if (phase === 'queued') accounts.add(account);
+    return accounts;
+  }
+
   local(job: string): InMemoryActiveJobState | undefined {
     const item = this.table.get(job);
     return item && this.prospects.describe(item);

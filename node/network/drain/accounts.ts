@@ -24,6 +24,7 @@ import {
   type NodeDrainStepContext,
   type NodeDrainStepResult,
 } from './step.js';
+import type { DrainJobControl } from './uploads.js';
 
 export interface AccountsDrainStepDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
@@ -35,6 +36,7 @@ export interface AccountsDrainStepDeps {
   assigned: () => AsyncIterable<string>;
   /** Closes the failed-over accounts that this node serves as a temporary home. */
   closeGuests?: (signal: AbortSignal) => Promise<void>;
+  jobs?: Pick<DrainJobControl, 'accountsWithQueuedJobs'>;
   clock?: Clock;
   logger: Logger;
 }
@@ -85,10 +87,9 @@ export class AccountsDrainStep implements NodeDrainStep {
     report({ objects: left });
     let failed = 0;
     let failure: unknown;
-    for (const account of waiting) {
+    for await (const account of this.inHandOverOrder(waiting, context)) {
       signal.throwIfAborted();
       try {
-        await this.waitForLogCopy(account, context);
         await this.handOverOne(account, signal);
         left -= 1;
         report({ objects: left });
@@ -124,19 +125,37 @@ export class AccountsDrainStep implements NodeDrainStep {
     return leases.current(account)?.epoch === 0 || Object.keys(await log.vector(account)).length === 0;
   }
 
-  /** Keeps serving an account with a long log until its next home has a copy. */
-  private async waitForLogCopy(account: string, { signal, since, now }: NodeDrainStepContext): Promise<void> {
-    const { log, handover, clock, logger } = this.deps;
-    if (now || !clock || countVectorEntries(await log.vector(account)) < LONG_ACCOUNT_LOG_ENTRIES_MIN) return;
+  /**
+   * Yields each account when it may move. One with a long log is served here until its next home has a copy, but only
+   * while it has no queued job, because this node starts no more jobs.
+   */
+  private async *inHandOverOrder(accounts: readonly string[], context: NodeDrainStepContext): AsyncGenerator<string> {
+    const { log, jobs } = this.deps;
+    const long = new Set<string>();
+    for (const account of accounts) {
+      if (countVectorEntries(await log.vector(account)) < LONG_ACCOUNT_LOG_ENTRIES_MIN) yield account;
+      else long.add(account);
+    }
+    for (const account of long) {
+      do {
+        for (const busy of jobs?.accountsWithQueuedJobs?.() ?? []) if (long.delete(busy)) yield busy;
+      } while (long.has(account) && (await this.isLogBeingCopied(account, context)));
+      if (long.delete(account)) yield account;
+    }
+  }
+
+  /** Has the account's next home copy its log, and waits briefly. Returns whether to wait again. */
+  private async isLogBeingCopied(account: string, { signal, since, now }: NodeDrainStepContext): Promise<boolean> {
+    const { handover, clock, logger } = this.deps;
+    if (now || !clock) return false;
     this.copiesEndMs ??= getDrainStepDeadline(clock, since, this.options.logCopiesMs);
-    const endMs = this.copiesEndMs;
     try {
-      let isReady = false;
-      while (!isReady && clock.monotonic() < endMs) isReady = (await handover.prepare?.(account, signal)) ?? true;
+      return clock.monotonic() < this.copiesEndMs && (await handover.prepare?.(account, signal)) === false;
     } catch (error) {
       signal.throwIfAborted();
       // An older coordinator lacks the call. The handover itself reports any other cause.
       logger.debug({ account, reason: describeError(error) }, 'failed to have a log copied before its handover');
+      return false;
     }
   }
 

@@ -27,6 +27,7 @@ export interface DrainJobControl {
   stopTaking(options: { keepUploads: boolean }): void;
   resumeTaking(): void;
   running(): { job: string; isUpload: boolean }[];
+  accountsWithQueuedJobs?(): ReadonlySet<string>;
   /** Number of accepted upload jobs without an outcome, whose content exists only on this node. */
   readonly uploadsLeft: number;
   /** Number of job outcomes that their account's home node has not acknowledged. */

@@ -41,6 +41,7 @@ import {
   DRAIN_INVENTORY_ITEMS_MAX,
   type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
+  LONG_ACCOUNT_LOG_ENTRIES_MIN,
   nodeDrainCalls,
   toInventoryMerkleLeaf,
 } from '../../../../../protocol/calls/handover.js';
@@ -274,6 +275,30 @@ describe('linked files', () => {
     );
     // An operator who started the drain with a signal only sees the log.
     expect(JSON.stringify(fixture.logged)).toContain('Not handed over: 3 linked files');
+    await node.stop();
+  });
+});
+
+describe('the accounts step', () => {
+  it('does not keep short logs or queued jobs waiting while a long log is copied', async () => {
+    const fixture = await createSmallDrainFixture();
+    const [idle, busy, short] = ['00000000000000a1', '00000000000000a2', '00000000000000a4'];
+    for (const long of [idle, busy]) fixture.accounts.set(long, { [`${long}/1/aa`]: LONG_ACCOUNT_LOG_ENTRIES_MIN });
+    fixture.addAccount(short);
+    const homed = () =>
+      [idle, busy, short].filter((one) => fixture.coordinator.homes.get(one)?.home === DRAINING_NODE_ID);
+    const queued = new Set<string>();
+    const homedDuringCopy: string[][] = [];
+    const prepare = async () => {
+      queued.add(busy);
+      return homedDuringCopy.push(homed()) === 2;
+    };
+    Object.assign(fixture.coordinator, { prepare });
+    Object.assign(fixture.jobs, { accountsWithQueuedJobs: () => queued });
+    const node = await fixture.start();
+    await node.drain.begin();
+    await advanceUntilSettled(fixture.clock, node.drain.done);
+    expect([...homedDuringCopy, homed()]).toEqual([[idle, busy], [idle], []]);
     await node.stop();
   });
 });
