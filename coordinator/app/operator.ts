@@ -47,8 +47,8 @@ export async function rehomeUsers(
   to: string,
 ): Promise<{ moved: number; to: string }> {
   const { peerId, name } = requireServingNode(registry, to);
-  const accounts =
-    'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
+  const from = 'from' in selector ? registry.find(selector.from).record.peerId : '';
+  const accounts = 'from' in selector ? directory.homedAt(from) : [selector.login];
   // Check all accounts before moving any, so that a rejection changes nothing.
   const allowed: string[] = [];
   for await (const login of accounts) {
@@ -60,12 +60,13 @@ export async function rehomeUsers(
   let moved = 0;
   for (const account of allowed) {
     const before = await directory.byId(account);
-    if (before !== undefined && before.home !== peerId && !(await homes.prepareMove(before, peerId))) {
-      await homes.prepareMove(before, peerId, LOG_COPY_TIMEOUT_MS);
-      // The node's state and the user's work may have changed during the copy.
-      requireServingNode(registry, peerId);
-      await homes.requireSafe(before, peerId);
-    }
+    if (before === undefined || ('from' in selector && before.home !== from)) continue;
+    // Waiting for a copy helps only while the current home serves the user.
+    if (before.home !== peerId && registry.get(before.home)?.routable)
+      await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });
+    // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
+    requireServingNode(registry, peerId);
+    await homes.requireSafe(before, peerId);
     const preferring = await directory.prefer(account, peerId);
     if (preferring.home === peerId) continue;
     await homes.move(preferring, peerId, 'requested by an operator');

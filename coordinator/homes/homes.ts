@@ -32,7 +32,7 @@ import type { AccountToolAndReferenceNeeds } from './demands.js';
 import { type AccountFailbackDecision, decideAccountFailback } from './failback.js';
 import { needsNodeThatChecksReferenceData } from './fit.js';
 import { chooseInterimHome } from './interim.js';
-import type { AccountLogCopier } from './log-copies.js';
+import type { AccountLogCopier, LogCopyRequest } from './log-copies.js';
 import { RecentAnonymousUsersPerNode } from './recent-visitors.js';
 import { type AccountFailoverDecisionInput, decideAccountFailover } from './rehome.js';
 
@@ -230,13 +230,14 @@ export class HomeNodeAssigner {
   async handOver(
     account: AccountDirectoryEntry,
   ): Promise<{ account: AccountDirectoryEntry; route: UserRoutingResult }> {
-    const { to, route, nodes, logEntries } = await this.chooseSuccessor(account);
+    const logEntries = await this.deps.logEntries(account.account);
+    const { to, route, nodes } = this.chooseSuccessor(account, logEntries, await this.deps.fit?.(account.account));
     return { account: await this.assignHome(account, to, nodes, logEntries), route };
   }
 
-  /** Has the node `to` copy the account's log if that is long. Returns whether the move may proceed after `waitMs`. */
-  async prepareMove(account: AccountDirectoryEntry, to: string, waitMs = 0): Promise<boolean> {
-    return (await this.deps.copier?.prepare(account, to, waitMs)) ?? true;
+  /** Has the node `to` copy the account's log if that is long. Returns whether the move may proceed. */
+  async prepareMove(account: AccountDirectoryEntry, to: string, request: LogCopyRequest = {}): Promise<boolean> {
+    return (await this.deps.copier?.prepare(account, to, request)) ?? true;
   }
 
   /**
@@ -246,15 +247,16 @@ export class HomeNodeAssigner {
   async prepareHandOver(account: AccountDirectoryEntry, waitMs: number): Promise<boolean> {
     const copy = this.deps.copier?.latest(account);
     // Finish a copy before choosing again, so that changes in load do not start one at every node.
-    const to = copy?.state === 'copying' ? copy.to : (await this.chooseSuccessor(account)).to;
-    return this.prepareMove(account, to, waitMs);
+    if (copy?.state === 'copying') return this.prepareMove(account, copy.to, { waitMs });
+    const logEntries = await this.deps.logEntries(account.account);
+    const { to } = this.chooseSuccessor(account, logEntries, await this.deps.fit?.(account.account));
+    return this.prepareMove(account, to, { waitMs });
   }
 
-  private async chooseSuccessor(account: AccountDirectoryEntry) {
+  private chooseSuccessor(account: AccountDirectoryEntry, logEntries: number, fit: Fit | undefined) {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
-    const logEntries = await this.deps.logEntries(account.account);
-    const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
+    const nodes = this.nodesFor(account, fit);
     const route = chooseBestNodeForUser(
       {
         ...(location ? { client: location } : {}),
@@ -267,7 +269,7 @@ export class HomeNodeAssigner {
     const rule = findBlockingPlacementRule(nodes, account.home);
     if (rule !== undefined) throw drainAndReceiptErrors('no-allowed-home', { account: account.account, reason: rule });
     if (route.node === undefined) throw drainAndReceiptErrors('no-new-home', { account: account.account });
-    return { to: route.node, route, nodes, logEntries };
+    return { to: route.node, route, nodes };
   }
 
   /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
@@ -294,21 +296,26 @@ export class HomeNodeAssigner {
 
   /**
    * Moves an account, counting it as load on the new home before any await. Otherwise the users of a dead node, who all
-   * reconnect together, would be sent to the same node. An interim home may stand in for the `chosen` node.
+   * reconnect together, would be sent to the same node. An interim home may stand in for the `chosen` node, and
+   * then both count the load.
    */
   private async assignHome(
-    { account, home }: AccountDirectoryEntry,
+    entry: AccountDirectoryEntry,
     chosen: string,
     nodes: readonly UserRoutingCandidateNode[],
     logEntries: number,
   ): Promise<AccountDirectoryEntry> {
     const { registry, directory } = this.deps;
-    const interim = chooseInterimHome({ home, to: chosen, logEntries }, nodes);
+    const { account, home } = entry;
+    // A home asks for a move only if the account prefers another node.
+    const isHandedOn = getPreferredHome(entry) !== undefined;
+    const interim = isHandedOn ? chooseInterimHome({ home, to: chosen, logEntries }, nodes) : undefined;
     const to = interim ?? chosen;
-    registry.assigned(to, account, estimateJobLoadPerUser(nodes));
+    const loaded = new Set([to, chosen]);
+    for (const peer of loaded) registry.assigned(peer, account, estimateJobLoadPerUser(nodes));
     const moved = await directory.rehome(account, home, to, interim && chosen);
     // A concurrent request has already moved the account to another node.
-    if (moved.home !== to) registry.arrived(to, account);
+    if (moved.home !== to) for (const peer of loaded) registry.arrived(peer, account);
     else if (interim !== undefined)
       this.deps.log.info(
         { account, interim, chosen },

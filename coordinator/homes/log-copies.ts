@@ -9,7 +9,7 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
-import { runWithTimeout, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
+import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { AccountDirectoryEntry } from '../directory/directory.js';
@@ -18,6 +18,8 @@ import type { AccountDirectoryEntry } from '../directory/directory.js';
 export const LOG_COPY_TIMEOUT_MS = 15 * 60_000;
 /** Maximum concurrent copies. They may all go to one node, which also serves users. */
 const CONCURRENT_COPIES_MAX = 4;
+/** Copies for idle users have their own slots, because a node's return can start hundreds of them. */
+const CONCURRENT_IDLE_COPIES_MAX = 2;
 const REMEMBERED_MAX = 10_000;
 
 export interface AccountLogCopierDeps {
@@ -29,18 +31,28 @@ export interface AccountLogCopierDeps {
   log: Logger;
 }
 
+export interface LogCopyRequest {
+  /** How long to wait for the copy. */
+  waitMs?: number;
+  /** Set for the failback of an idle user, for which nobody waits. */
+  isIdle?: boolean;
+}
+
 export interface AccountLogCopy {
   to: string;
   epoch: number;
   state: 'copying' | 'copied' | 'failed';
   /** The log's length when the copy was last known to be in progress. */
   entries: number;
+  isIdle: boolean;
   ended: Promise<void>;
+  cancel(): void;
 }
 
 export class AccountLogCopier implements LifecycleService {
   private readonly copies = new LruCache<string, AccountLogCopy>(REMEMBERED_MAX);
   private readonly slots = new Semaphore(CONCURRENT_COPIES_MAX);
+  private readonly idleSlots = new Semaphore(CONCURRENT_IDLE_COPIES_MAX);
   private readonly background: BackgroundTasks;
 
   constructor(private readonly deps: AccountLogCopierDeps) {
@@ -57,34 +69,47 @@ export class AccountLogCopier implements LifecycleService {
     return copy?.epoch === epoch ? copy : undefined;
   }
 
-  /** Starts a copy to `to` if one is needed, waits up to `waitMs` for it, and returns whether the move may proceed. */
-  async prepare(account: AccountDirectoryEntry, to: string, waitMs: number): Promise<boolean> {
+  /** Starts a copy to `to` if one is needed, waits for it as requested, and returns whether the move may proceed. */
+  async prepare(account: AccountDirectoryEntry, to: string, request: LogCopyRequest): Promise<boolean> {
+    const { waitMs = 0, isIdle = false } = request;
     const entries = (await this.deps.logEntries(account)) ?? LONG_ACCOUNT_LOG_ENTRIES_MIN;
     if (entries < LONG_ACCOUNT_LOG_ENTRIES_MIN) return true;
     let copy = this.copies.get(account.account);
     if (copy?.state === 'copying') copy.entries = entries;
-    if (copy?.to !== to || copy.epoch !== account.epoch || entries - copy.entries >= LONG_ACCOUNT_LOG_ENTRIES_MIN)
-      copy = this.begin(account, to, entries);
+    if (
+      copy?.to !== to ||
+      copy.epoch !== account.epoch ||
+      entries - copy.entries >= LONG_ACCOUNT_LOG_ENTRIES_MIN ||
+      (copy.state === 'copying' && copy.isIdle && !isIdle)
+    ) {
+      copy?.cancel();
+      copy = this.begin(account, { to, entries, isIdle });
+    }
     if (waitMs > 0) await waitAtMost(this.deps.clock, waitMs, copy.ended);
     return copy.state !== 'copying';
   }
 
-  private begin(account: AccountDirectoryEntry, to: string, entries: number): AccountLogCopy {
+  private begin(account: AccountDirectoryEntry, plan: Pick<AccountLogCopy, 'to' | 'entries' | 'isIdle'>) {
     const { clock, log } = this.deps;
+    const { to } = plan;
     this.background.signal.throwIfAborted();
     const { ended, end } = createDeferred();
-    const copy: AccountLogCopy = { to, epoch: account.epoch, state: 'copying', entries, ended };
+    const superseded = new AbortController();
+    const cancel = () => superseded.abort(new Error('another copy of the log has started'));
+    const copy: AccountLogCopy = { ...plan, epoch: account.epoch, state: 'copying', ended, cancel };
     this.copies.set(account.account, copy);
+    const slots = plan.isIdle ? this.idleSlots : this.slots;
     this.background.run('copy a log before a move', async (signal) => {
+      const limit = startDeadline(clock, LOG_COPY_TIMEOUT_MS, signal, superseded.signal);
       try {
-        await runWithTimeout(clock, LOG_COPY_TIMEOUT_MS, signal, (limit) =>
-          this.slots.run(() => this.catchUp(account, to, limit)),
-        );
+        await slots.enter(limit.signal);
+        await this.catchUp(account, to, limit.signal).finally(() => slots.leave());
         copy.state = 'copied';
       } catch (error) {
         copy.state = 'failed';
         log.info({ account: account.account, to, reason: describeError(error) }, 'failed to copy a log before a move');
       } finally {
+        limit.cancel();
         end();
       }
     });

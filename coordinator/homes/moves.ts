@@ -117,16 +117,19 @@ export class AccountMoveDecider {
   }
 
   /**
-   * Records tools that the user requested but the home lacks, unless the account's next home lacks them too.
+   * Records tools that the user requested but the home lacks, unless the nodes that it may go to lack them too: its
+   * preferred node, and the one for which its home stands in.
    * @returns Whether the account should move now.
    */
   async requested(account: AccountDirectoryEntry, needs: readonly ToolOrReferenceFingerprint[]): Promise<boolean> {
-    const catalog = this.deps.catalogs.of(getOnwardHome(account) ?? getPreferredHome(account) ?? account.home);
-    const used = needs.filter((need) => catalog?.has(need) ?? true);
+    const onward = getOnwardHome(account);
+    const isAt = (peer: string | undefined, need: ToolOrReferenceFingerprint) =>
+      peer !== undefined && (this.deps.catalogs.of(peer)?.has(need) ?? true);
+    const used = needs.filter((need) => isAt(getPreferredHome(account) ?? account.home, need) || isAt(onward, need));
     if (used.length === 0) return false;
     await this.deps.demands.record({ account: account.account, used });
     const move = await this.decide(account);
-    return move.go && move.isUrgent;
+    return move.go && move.isUrgent && (move.to !== onward || used.some((need) => isAt(onward, need)));
   }
 
   /**

@@ -78,7 +78,7 @@ export async function serveCoordinatorNodeDrainRpc(deps: CoordinatorNodeDrainRpc
       for (const one of known) {
         if (one?.home !== peer || !deps.homes.homecoming(one).go) continue;
         const move = (await deps.moves?.decide(one)) ?? deps.homes.homecoming(one);
-        if (move.go && (await deps.homes.prepareMove(one, move.to))) going.push(one.account);
+        if (move.go && (await deps.homes.prepareMove(one, move.to, { isIdle: true }))) going.push(one.account);
       }
       return { accounts: going };
     }),

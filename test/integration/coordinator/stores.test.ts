@@ -786,6 +786,36 @@ describe('the registry', () => {
     expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 2, 2, 0]);
   });
 
+  it.each([4999, 5000])('distributes accounts with %i entries that are handed over together', async (entries) => {
+    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
+    const { registry, members } = await build(store);
+    const directory = await openDirectory(store);
+    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
+    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
+    const known = { missing: async () => undefined, logEntries: async () => entries };
+    const homes = new HomeNodeAssigner(
+      { directory, registry, witnesses, ...known, clock, log: silentLogger },
+      { thresholds, wellMs: 60_000 },
+    );
+    const peers: string[] = [];
+    for (const [nodeNumber, name] of ['Freiburg', 'Uppsala', 'Uppsala', 'Uppsala'].entries()) {
+      const { peerId } = await NodeKey.generate();
+      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
+      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
+      await registry.admitted(peerId, hello(1), false);
+      registry.heard(peerId, { ...load(1), slots: 64 }, { ...more, logPartners: peers.slice(0, 1) });
+      peers.push(peerId);
+    }
+    const accounts = [];
+    for (const number of [1, 2, 3, 4, 5, 6]) {
+      accounts.push(await directory.byId((await directory.claim(claim(number), peers[1] as string)).account));
+    }
+    const moves = await Promise.all(accounts.map((account) => account && homes.handOver(account)));
+    const chosen = moves.map((move) => move?.account.onward?.to ?? move?.account.home);
+    expect(peers.map((peer) => chosen.filter((one) => one === peer).length)).toEqual([0, 0, 3, 3]);
+    expect(directory.homes(peers[0] as string)).toBe(entries < 5000 ? 0 : 6);
+  });
+
   it('leaves a peer marked dead when it refuses a redial after being declared dead', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
