@@ -175,6 +175,7 @@ async function openStored(
 ): Promise<OpenedView> {
   const { account } = request;
   const { outlines, times, last } = await readRecordIndex(deps, account);
+  outlines.storedBytes = row.tally?.bytes;
   const view = MaterialisedAccountView.stored(
     account,
     { outlines, times, read: createRecordReader(deps, request) },

@@ -33,9 +33,8 @@ export interface HistoryItemIds {
   readonly hidMax: number;
 }
 
-/** Reference counts of an account's blobs and tags, and its total size. */
-interface UsageCounts {
-  blobs: BlobSizeTotal;
+/** Reference counts of an account's tags. */
+interface TagCounts {
   tags: Map<string, number>;
   /** Cached sorted tags, cleared when a tag is added or removed. */
   sortedTags?: string[] | undefined;
@@ -54,7 +53,12 @@ export class AccountRecordIndex {
   readonly histories = new HistoryMembers((kind) => this.entriesOf(kind));
   /** Maps each `kind/id` to the records that derive from it. */
   private readonly dependents = new LazyHistoryItemIndex<string | Set<string>>(this.items(), indexSources);
-  private uses: UsageCounts | undefined;
+  private tagCounts: TagCounts | undefined;
+  /** The blobs of the first `countedDatasets` datasets. */
+  private blobs: BlobSizeTotal | undefined;
+  private countedDatasets = 0;
+  /** The total size that was stored with the index. It spares requests the count until a dataset's files change. */
+  storedBytes: number | undefined;
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
 
@@ -115,10 +119,11 @@ export class AccountRecordIndex {
     if (before && isSameRecordIndexEntry(before, summary)) return false;
     this.load(kind, [summary]);
     if (!summary.hidden && (before === undefined || before.hidden)) this.visible.get(kind)?.add(summary.id);
-    if (this.uses) {
-      countUses(this.uses, summary, 1);
-      if (before) countUses(this.uses, before, -1);
+    if (this.tagCounts) {
+      countTags(this.tagCounts, summary, 1);
+      if (before) countTags(this.tagCounts, before, -1);
     }
+    if (kind === 'dataset') this.recountBlobs(before, summary);
     if (kind === 'job' && this.open) {
       if (isOpen(summary)) this.open.add(summary.id);
       else this.open.delete(summary.id);
@@ -174,21 +179,35 @@ export class AccountRecordIndex {
 
   /** Returns the total size of all distinct blobs, and a sorted list of all tags. */
   usage(): { bytes: number; tags: string[] } {
-    const uses = this.allUses();
-    uses.sortedTags ??= [...uses.tags.keys()].sort();
-    return { bytes: uses.blobs.bytes, tags: uses.sortedTags.slice() };
+    if (!this.tagCounts) {
+      this.tagCounts = { tags: new Map() };
+      for (const kind of TAGGED_RECORD_KINDS) for (const one of this.entriesOf(kind)) countTags(this.tagCounts, one, 1);
+    }
+    this.tagCounts.sortedTags ??= [...this.tagCounts.tags.keys()].sort();
+    return { bytes: this.usedBytes(), tags: this.tagCounts.sortedTags.slice() };
   }
 
   usedBytes(): number {
-    return this.allUses().blobs.bytes;
+    return this.storedBytes ?? this.countBlobs(Number.POSITIVE_INFINITY).bytes;
   }
 
-  private allUses(): UsageCounts {
-    if (!this.uses) {
-      this.uses = { blobs: new BlobSizeTotal(this.entriesOf('dataset').length), tags: new Map() };
-      for (const kind of TAGGED_RECORD_KINDS) for (const one of this.entriesOf(kind)) countUses(this.uses, one, 1);
-    }
-    return this.uses;
+  private recountBlobs(before: AccountRecordIndexEntry | undefined, entry: AccountRecordIndexEntry): void {
+    const [removed, added] = [before && getCountedFiles(before), getCountedFiles(entry)];
+    if (areSame(removed?.flat(), added?.flat())) return;
+    this.storedBytes = undefined;
+    if (this.positionOf('dataset', entry.id) >= this.countedDatasets) return;
+    this.blobs?.count(added, 1);
+    this.blobs?.count(removed, -1);
+  }
+
+  /** Counts the blobs of up to `limit` more datasets. */
+  private countBlobs(limit: number): BlobSizeTotal {
+    const datasets = this.entriesOf('dataset');
+    const end = Math.min(datasets.length, this.countedDatasets + limit);
+    this.blobs ??= new BlobSizeTotal(datasets.length);
+    while (this.countedDatasets < end)
+      this.blobs.count(getCountedFiles(datasets[this.countedDatasets++] as AccountRecordIndexEntry), 1);
+    return this.blobs;
   }
 
   /** Returns the `kind/id` of each record that derives from the given one. */
@@ -197,9 +216,11 @@ export class AccountRecordIndex {
     return typeof found === 'string' ? [found] : (found ?? []);
   }
 
-  /** Builds one batch of the dependency index. Returns true while work remains. */
+  /** Builds one batch of the dependency index, or then of the blob counts. Returns true while work remains. */
   indexSome(count = INDEX_BATCH_SIZE): boolean {
-    return this.dependents.build(count);
+    if (this.dependents.build(count)) return true;
+    this.countBlobs(count);
+    return this.countedDatasets < this.entriesOf('dataset').length;
   }
 
   private *items(): Iterator<[IndexedHistoryItemKind, AccountRecordIndexEntry]> {
@@ -263,10 +284,13 @@ function indexSources(
   }
 }
 
-function countUses(uses: UsageCounts, { hidden, tags, files }: AccountRecordIndexEntry, by: 1 | -1): void {
-  if (hidden) return;
-  uses.blobs.count(files, by);
-  if (tags === undefined) return;
+function getCountedFiles(entry: AccountRecordIndexEntry): AccountRecordIndexEntry['files'] {
+  return entry.hidden ? undefined : entry.files;
+}
+
+function countTags(uses: TagCounts, entry: AccountRecordIndexEntry, by: 1 | -1): void {
+  const { tags } = entry;
+  if (tags === undefined || entry.hidden) return;
   for (const tag of tags) {
     const count = (uses.tags.get(tag) ?? 0) + by;
     if (count === 0 || !uses.tags.has(tag)) uses.sortedTags = undefined;

@@ -83,6 +83,29 @@ async function recordsOf({ store }: TestLog): Promise<StampedAccountRecord[]> {
   return rows.map(([, row]) => JSON.parse(Buffer.from(row).toString()) as StampedAccountRecord);
 }
 
+it('the total size is right at any stage of counting the blobs in the background', () => {
+  const blob = fc.option(fc.constantFrom('a', 'b', 'c'), { nil: undefined });
+  const step = fc.record({ id: fc.nat(5).map(String), blob, batches: fc.nat(3), isRead: fc.boolean() });
+  const sizeOf = (letter: string) => 10 ** 'abc'.indexOf(letter);
+  const filesOf = (letter?: string) => (letter ? { files: [[letter.repeat(12), sizeOf(letter)] as const] } : {});
+  fc.assert(
+    fc.property(fc.array(step), (steps) => {
+      const held = new Map<string, string | undefined>(Object.entries({ 0: 'a', 1: 'a', 2: 'b', 3: undefined }));
+      const index = new AccountRecordIndex();
+      for (const [id, letter] of held) index.load('dataset', [{ id, ...filesOf(letter) }]);
+      index.storedBytes = 11;
+      for (const { id, blob, batches, isRead } of steps) {
+        for (let batch = 0; batch < batches; batch++) index.indexSome(2);
+        held.set(id, blob);
+        index.set('dataset', { id, ...filesOf(blob) });
+        const total = [...new Set(held.values())].reduce((sum, letter) => sum + (letter ? sizeOf(letter) : 0), 0);
+        if (isRead) expect(index.usedBytes()).toBe(total);
+      }
+    }),
+    { seed: 7 },
+  );
+});
+
 describe('a view opened from the record index', () => {
   it('equals the result of applying all entries, however many were stored before and in any order of arrival', async () => {
     await fc.assert(
