@@ -47,8 +47,8 @@ export async function rehomeUsers(
   to: string,
 ): Promise<{ moved: number; to: string }> {
   const { peerId, name } = requireServingNode(registry, to);
-  const from = 'from' in selector ? registry.find(selector.from).record.peerId : '';
-  const accounts = 'from' in selector ? directory.homedAt(from) : [selector.login];
+  const accounts =
+    'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
   // Check all accounts before moving any, so that a rejection changes nothing.
   const allowed: string[] = [];
   for await (const login of accounts) {
@@ -60,7 +60,7 @@ export async function rehomeUsers(
   let moved = 0;
   for (const account of allowed) {
     const before = await directory.byId(account);
-    if (before === undefined || ('from' in selector && before.home !== from)) continue;
+    if (before === undefined) continue;
     // Waiting for a copy helps only while the current home serves the user.
     if (before.home !== peerId && registry.get(before.home)?.routable)
       await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });

@@ -45,6 +45,8 @@ export interface AccountLogCopy {
   /** The log's length when the copy was last known to be in progress. */
   entries: number;
   isIdle: boolean;
+  /** Set once a caller, such as an operator's command, has waited for the copy. */
+  isAwaited?: true;
   ended: Promise<void>;
   cancel(): void;
 }
@@ -75,7 +77,11 @@ export class AccountLogCopier implements LifecycleService {
     const entries = (await this.deps.logEntries(account)) ?? LONG_ACCOUNT_LOG_ENTRIES_MIN;
     if (entries < LONG_ACCOUNT_LOG_ENTRIES_MIN) return true;
     let copy = this.copies.get(account.account);
-    if (copy?.state === 'copying') copy.entries = entries;
+    if (copy?.state === 'copying') {
+      copy.entries = entries;
+      // A home's poll for another move must not cancel a copy that somebody waits for.
+      if (copy.isAwaited && waitMs === 0 && copy.epoch === account.epoch) return false;
+    }
     if (
       copy?.to !== to ||
       copy.epoch !== account.epoch ||
@@ -85,7 +91,10 @@ export class AccountLogCopier implements LifecycleService {
       copy?.cancel();
       copy = this.begin(account, { to, entries, isIdle });
     }
-    if (waitMs > 0) await waitAtMost(this.deps.clock, waitMs, copy.ended);
+    if (waitMs > 0) {
+      copy.isAwaited = true;
+      await waitAtMost(this.deps.clock, waitMs, copy.ended);
+    }
     return copy.state !== 'copying';
   }
 

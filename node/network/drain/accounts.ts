@@ -133,7 +133,9 @@ export class AccountsDrainStep implements NodeDrainStep {
     const { log, jobs } = this.deps;
     const long = new Set<string>();
     for (const account of accounts) {
-      if (countVectorEntries(await log.vector(account)) < LONG_ACCOUNT_LOG_ENTRIES_MIN) yield account;
+      // An unreadable log must not stop the other accounts. Its own handover reports the error.
+      const vector = await log.vector(account).catch(() => ({}));
+      if (countVectorEntries(vector) < LONG_ACCOUNT_LOG_ENTRIES_MIN) yield account;
       else long.add(account);
     }
     for (const account of long) {

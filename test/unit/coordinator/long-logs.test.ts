@@ -9,6 +9,7 @@ import { AdvertisedToolsAndReferenceData, fingerprintToolOrReference } from '../
 import { LONG_ACCOUNT_LOG_ENTRIES_MIN } from '../../../protocol/calls/handover.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
@@ -33,6 +34,26 @@ it('copies a log that somebody waits for ahead of those of idle users', async ()
   await queued?.ended;
   expect([queued?.state, copier.latest(entry('anna'))?.state]).toEqual(['failed', 'copied']);
   await copier.stop();
+});
+
+it("does not cancel an operator's copy for a failback", async () => {
+  const [started, finished] = [createDeferred(), createDeferred()];
+  const copier = new AccountLogCopier({
+    async copy(_to, _account, signal) {
+      started.end();
+      await raceWithAbortSignal(finished.ended, signal);
+      return { fetched: 1, isWhole: true };
+    },
+    logEntries: async () => LONG_ACCOUNT_LOG_ENTRIES_MIN,
+    clock: new ManualClock(),
+    log: silentLogger,
+  });
+  const waiting = copier.prepare(entry('anna'), 'chosen', { waitMs: 1000 });
+  await started.ended;
+  expect(await copier.prepare(entry('anna'), 'preferred', { isIdle: true })).toBe(false);
+  finished.end();
+  await waiting;
+  expect(copier.latest(entry('anna'))).toMatchObject({ to: 'chosen', state: 'copied' });
 });
 
 // Each node has one tool, which is named after it.
