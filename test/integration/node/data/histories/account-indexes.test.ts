@@ -393,10 +393,11 @@ it('indexes built in batches include changes made between batches', () => {
       moved.push(toHexEntityId(number));
     }
   }
-  expect(moved).toHaveLength(6);
+  // Two pauses are in the dependency index, and two in the blob counts.
+  expect(moved).toHaveLength(12);
   expect(outlines.itemsOf(other)?.datasets).toEqual(new Set(moved));
   expect(new Set(outlines.derivedFrom(`job/${other}`))).toEqual(new Set(moved.map((id) => `dataset/${id}`)));
-  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4996, 4996]);
+  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4992, 4992]);
 });
 
 it('a backlog runs one batch per tick for all waiters, and resolves even while it keeps growing', async () => {
