@@ -6,6 +6,7 @@
 import { createReadStream } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { disableV8Pretenuring, setV8HeapGrowth } from '../../../bin/cli/garbage.js';
 import { BLOB_BYTES_PER_PUSH, BLOBS_PER_PUSH } from '../../../node/network/replication/pushes.js';
 import type { BlobReadHandle, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
@@ -52,6 +53,9 @@ class TransferEndpoint implements TransferEndpointApi {
   private throttle: ThroughputLimiter | undefined;
 
   async open(folder: string) {
+    // A node collects garbage with these settings, which matter in a large transfer.
+    disableV8Pretenuring();
+    setV8HeapGrowth();
     const key = await NodeKey.generate();
     const gate = { admits: () => true };
     const host = await createLibp2pHost(
