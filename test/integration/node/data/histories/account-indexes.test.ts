@@ -251,7 +251,8 @@ function expectRowsOfRecords(view: AccountView, id: string, activity: LiveJobSta
   const items = getHistoryItems(withoutSummaries(view), id, activity);
   expect(rows).toHaveLength(items.length);
   for (const expected of items.map(toHistoryIndexRow)) {
-    const fields = Object.keys(expected).filter((field) => field !== 'facts');
+    // No filter reads the deprecated `files`, which only rows from records have.
+    const fields = Object.keys(expected).filter((field) => field !== 'facts' && field !== 'files');
     const read = (row: object = {}) =>
       fields.map((field) => [field, [Reflect.get(row, field) ?? ''].flat().sort().join()]);
     expect(read(rows.find((row) => row.id === expected.id))).toEqual(read(expected));
