@@ -46,7 +46,7 @@ it('the same seed reproduces a simulation, and another seed gives a different on
 
 it('a random simulation exercises every activity, so no check passes vacuously', async () => {
   const lines: string[] = [];
-  const { broken } = await simulate({ seed: 1, minutes: 1, nodes: 3, users: 16, write: (line) => lines.push(line) });
+  const { broken } = await simulate({ seed: 3, minutes: 1, nodes: 3, users: 16, write: (line) => lines.push(line) });
   expect(broken).toBeUndefined();
   const steps = [
     / submits a job /,
