@@ -128,14 +128,16 @@ describe('metrics', () => {
   });
 
   it('of the node report the upload, and that it is at risk with one copy', async () => {
-    const series = await eventually('the heartbeat has counted it', async () => {
+    // A scrape reuses the latest heartbeat's count, in which an upload that was still ending appears beside its file.
+    const series = await eventually('a heartbeat has counted the file, and no longer the upload', async () => {
       const now = parseMetricSeries(await nodeText());
-      return now.galaxy_copies_at_risk_bytes === TEXT.length && now['galaxy_jobs{state="ending"}'] === 0 && now;
+      return now.galaxy_copies_at_risk_bytes === TEXT.length && now.galaxy_copies_at_risk_files === 1 && now;
     });
     expect(series).toMatchObject({
       ...{ galaxy_ready: 1, galaxy_member: 1, galaxy_coordinator_connected: 1, galaxy_p2p_peers: 1 },
       ...{ galaxy_files_bytes: TEXT.length, galaxy_files_added_bytes_total: TEXT.length },
       ...{ galaxy_copies_at_risk_files: 1, galaxy_replication_lag_seconds: 0, galaxy_job_slots_used: 0 },
+      'galaxy_jobs{state="ending"}': 0,
       'galaxy_jobs_ended_total{kind="upload",outcome="ok"}': 1,
       'galaxy_job_wait_seconds_count{kind="upload"}': 1,
       'galaxy_job_run_seconds_count{kind="upload"}': 1,
