@@ -19,8 +19,8 @@ const CLEAR_LINE = process.stdout.isTTY ? '\r\u001b[K' : '';
 /** The line that vitest prints when a file has finished. */
 const FILE_DONE = /\.test\.ts \(\d+ tests?\b/g;
 const TEST_FAILED = /^ +× .*/gm;
-/** The test file and the first lines of the error, in vitest's report of a failed test. */
-const FAILURE_REPORT = /^ FAIL .*?(\S+\.test\.ts).*\n(?! FAIL )(?:.*\n){1,6}/gm;
+/** The test file and the error with its diff, up to the stack, in vitest's report of a failed test. */
+const FAILURE_REPORT = /^ FAIL .*?(\S+\.test\.ts).*\n(?! FAIL )(?:(?! ❯ | FAIL ).*\n){1,30}/gm;
 
 const timeoutFactor = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE) || 1);
 const endsAt = (Number(process.env.GALAXY_TEST_MINUTES) || Number.POSITIVE_INFINITY) * timeoutFactor * 60_000;
