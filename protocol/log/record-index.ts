@@ -145,9 +145,18 @@ export class AccountRecordIndex {
     return shown.inOrder();
   }
 
-  itemsOf(history: string): HistoryItemIds {
-    const ids = (kind: IndexedHistoryItemKind) => new Set(this.histories.idsIn(history, kind));
-    return { datasets: ids('dataset'), collections: ids('collection'), hidMax: this.histories.hidMax(history) };
+  /** @deprecated Kept for programs written against 0.2.0. Use `histories`, which builds no sets. */
+  itemsOf(history: string): HistoryItemIds | undefined {
+    const { histories } = this;
+    const ids = histories.liveIds(history);
+    if (ids === undefined) return undefined;
+    return {
+      datasets: ids.dataset,
+      collections: ids.collection,
+      get hidMax() {
+        return histories.hidMax(history);
+      },
+    };
   }
 
   withCollisions(): Iterable<string> {

@@ -51,8 +51,9 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
   }
 
   followItems(history: string, options?: { changesOnly: boolean }): ChangedHistoryItemIds {
-    const items = options?.changesOnly ? undefined : this.outlines.itemsOf(history);
-    const changed = { dataset: new Set(items?.datasets), collection: new Set(items?.collections) };
+    const ids = (kind: keyof ChangedHistoryItemIds) =>
+      new Set(options?.changesOnly ? [] : this.outlines.histories.idsIn(history, kind));
+    const changed = { dataset: ids('dataset'), collection: ids('collection') };
     this.itemSubscribers.set(history, [...(this.itemSubscribers.get(history) ?? []), changed]);
     return changed;
   }
