@@ -1,5 +1,6 @@
 import { hash } from '@node-rs/argon2';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { rehomeUsers } from '../../../coordinator/app/operator.js';
 import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/counters.js';
 import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
 import { NodeInvitationService } from '../../../coordinator/directory/invitations.js';
@@ -12,6 +13,7 @@ import { hasLeftLongAgo, type OperatorNodeListEntry } from '../../../coordinator
 import { MemberNodeRegistry } from '../../../coordinator/members/registry.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
+import { issueMemberCredential } from '../../../protocol/trust/credential.js';
 import { composeEpochFromCoordinatorTerm } from '../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
@@ -580,7 +582,6 @@ describe('the registry', () => {
     return { members, registry };
   };
   const withPeer = async () => {
-    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
     const built = await build(store);
     const { peerId } = await NodeKey.generate();
     const subject = { network: 'testnet', peerId, name: 'Uppsala', nodeNumber: 1, location: null };
@@ -588,6 +589,27 @@ describe('the registry', () => {
     const state = () => built.registry.get(peerId)?.record.state;
     const presence = () => built.registry.get(peerId)?.presence;
     return { ...built, peerId, state, presence };
+  };
+  /** Admits a node for each name. Every account's log has `entries` entries. */
+  const withHomes = async (names: string[], { entries = 0, startGraceMs = 15_000 } = {}) => {
+    const { registry, members } = await build(store);
+    const directory = await openDirectory(store);
+    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs };
+    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
+    const known = { missing: async () => undefined, logEntries: async () => entries };
+    const homes = new HomeNodeAssigner(
+      { directory, registry, witnesses, ...known, clock, log: silentLogger },
+      { thresholds, wellMs: 60_000 },
+    );
+    const peers: string[] = [];
+    for (const [nodeNumber, name] of names.entries()) {
+      const { peerId } = await NodeKey.generate();
+      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
+      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
+      await registry.admitted(peerId, hello(1), false);
+      peers.push(peerId);
+    }
+    return { registry, directory, homes, peers };
   };
 
   it('moves a node through joined, joining, serving, draining and drained, and back to joining', async () => {
@@ -707,30 +729,9 @@ describe('the registry', () => {
   it.each([3_600_000, -3_600_000])(
     'moves accounts only from a dead home node when the wall clock is shifted by %i ms',
     async (ms) => {
-      const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
-      const { registry, members } = await build(store);
-      const directory = await openDirectory(store);
-      const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
-      const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
-      const homes = new HomeNodeAssigner(
-        {
-          directory,
-          registry,
-          witnesses,
-          missing: async () => undefined,
-          logEntries: async () => 0,
-          clock,
-          log: silentLogger,
-        },
-        { thresholds, wellMs: 60_000 },
-      );
-      const [home, other] = [(await NodeKey.generate()).peerId, (await NodeKey.generate()).peerId];
+      const { registry, directory, homes, peers } = await withHomes(['Node 0', 'Node 1']);
+      const [home = '', other = ''] = peers;
       let sequence = 0;
-      for (const [nodeNumber, peerId] of [home, other].entries()) {
-        const subject = { network: 'testnet', peerId, name: `Node ${nodeNumber}`, nodeNumber, location: null };
-        await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
-        await registry.admitted(peerId, hello(1), false);
-      }
       const live = (seconds: number, ...peers: string[]) => {
         for (let second = 0; second < seconds; second++) {
           sequence += 1;
@@ -758,25 +759,8 @@ describe('the registry', () => {
   );
 
   it('distributes the accounts of a leaving node evenly within its institution, and none outside it', async () => {
-    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
-    const { registry, members } = await build(store);
-    const directory = await openDirectory(store);
-    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
-    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
-    const known = { missing: async () => undefined, logEntries: async () => 0 };
-    const homes = new HomeNodeAssigner(
-      { directory, registry, witnesses, ...known, clock, log: silentLogger },
-      { thresholds, wellMs: 60_000 },
-    );
-    const peers: string[] = [];
-    for (const [nodeNumber, name] of ['Uppsala', 'Uppsala', 'Uppsala', 'Freiburg'].entries()) {
-      const { peerId } = await NodeKey.generate();
-      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
-      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
-      await registry.admitted(peerId, hello(1), false);
-      registry.heard(peerId, load(1), more);
-      peers.push(peerId);
-    }
+    const { registry, directory, homes, peers } = await withHomes(['Uppsala', 'Uppsala', 'Uppsala', 'Freiburg']);
+    for (const peer of peers) registry.heard(peer, load(1), more);
     const [home = ''] = peers;
     for (const number of [1, 2, 3, 4]) {
       const account = await directory.byId((await directory.claim(claim(number), home)).account);
@@ -787,24 +771,11 @@ describe('the registry', () => {
   });
 
   it.each([4999, 5000])('distributes accounts with %i entries that are handed over together', async (entries) => {
-    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
-    const { registry, members } = await build(store);
-    const directory = await openDirectory(store);
-    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
-    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
-    const known = { missing: async () => undefined, logEntries: async () => entries };
-    const homes = new HomeNodeAssigner(
-      { directory, registry, witnesses, ...known, clock, log: silentLogger },
-      { thresholds, wellMs: 60_000 },
-    );
-    const peers: string[] = [];
-    for (const [nodeNumber, name] of ['Freiburg', 'Uppsala', 'Uppsala', 'Uppsala'].entries()) {
-      const { peerId } = await NodeKey.generate();
-      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
-      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
-      await registry.admitted(peerId, hello(1), false);
-      registry.heard(peerId, { ...load(1), slots: 64 }, { ...more, logPartners: peers.slice(0, 1) });
-      peers.push(peerId);
+    const { registry, directory, homes, peers } = await withHomes(['Freiburg', 'Uppsala', 'Uppsala', 'Uppsala'], {
+      entries,
+    });
+    for (const [index, peer] of peers.entries()) {
+      registry.heard(peer, { ...load(1), slots: 64 }, { ...more, logPartners: index === 0 ? [] : peers.slice(0, 1) });
     }
     const accounts = [];
     for (const number of [1, 2, 3, 4, 5, 6]) {
@@ -814,6 +785,24 @@ describe('the registry', () => {
     const chosen = moves.map((move) => move?.account.onward?.to ?? move?.account.home);
     expect(peers.map((peer) => chosen.filter((one) => one === peer).length)).toEqual([0, 0, 3, 3]);
     expect(directory.homes(peers[0] as string)).toBe(entries < 5000 ? 0 : 6);
+  });
+
+  it("rehomes a dead node's users without waiting for copies, including one who fails over meanwhile", async () => {
+    const { registry, directory, homes, peers } = await withHomes(['Uppsala', 'Freiburg', 'Oslo']);
+    const [dead = '', interim = '', chosen = ''] = peers;
+    const accounts: string[] = [];
+    for (const number of [1, 2]) accounts.push((await directory.claim(claim(number), dead)).account);
+    clock.advance(6000);
+    for (const peer of [interim, chosen]) registry.heard(peer, load(1), more);
+    const prepareMove = vi.spyOn(homes, 'prepareMove');
+    const move = homes.move.bind(homes);
+    vi.spyOn(homes, 'move').mockImplementationOnce(async (first, ...rest) => {
+      await directory.rehome(accounts.find((account) => account !== first.account) ?? '', dead, interim);
+      return move(first, ...rest);
+    });
+    await rehomeUsers({ registry, directory, homes }, { from: 'Uppsala' }, 'Oslo');
+    expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 0, 2]);
+    expect(prepareMove.mock.calls.map(([{ home }]) => home)).toEqual([interim]);
   });
 
   it('leaves a peer marked dead when it refuses a redial after being declared dead', async () => {
@@ -830,25 +819,8 @@ describe('the registry', () => {
   });
 
   it("distributes a dead node's users by their expected job load when they all arrive concurrently", async () => {
-    const { issueMemberCredential } = await import('../../../protocol/trust/credential.js');
-    const { registry, members } = await build(store);
-    const directory = await openDirectory(store);
-    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 0 };
-    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
-    const known = { missing: async () => undefined, logEntries: async () => 0 };
-    const homes = new HomeNodeAssigner(
-      { directory, registry, witnesses, ...known, clock, log: silentLogger },
-      { thresholds, wellMs: 60_000 },
-    );
-    const peers: string[] = [];
-    for (const [nodeNumber, name] of ['Uppsala', 'Freiburg', 'Oslo'].entries()) {
-      const { peerId } = await NodeKey.generate();
-      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
-      await members.merge([issueMemberCredential(key, subject, clock.now()).token]);
-      await registry.admitted(peerId, hello(1), false);
-      registry.heard(peerId, { ...load(1), queued: 190 }, more);
-      peers.push(peerId);
-    }
+    const { registry, directory, homes, peers } = await withHomes(['Uppsala', 'Freiburg', 'Oslo'], { startGraceMs: 0 });
+    for (const peer of peers) registry.heard(peer, { ...load(1), queued: 190 }, more);
     const [dead = '', ...others] = peers;
     const accounts = [];
     for (let number = 1; number <= 20; number++) {

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { findInventoryOrderError, signReceipt } from '../../../../../coordinator/drains/receipts.js';
 import { HeldAccountLeases } from '../../../../../node/accounts/held-leases.js';
 import type { UnderReplicatedDataSummary } from '../../../../../node/network/drain/handover.js';
@@ -299,6 +299,24 @@ describe('the accounts step', () => {
     await node.drain.begin();
     await advanceUntilSettled(fixture.clock, node.drain.done);
     expect([...homedDuringCopy, homed()]).toEqual([[idle, busy], [idle], []]);
+    await node.stop();
+  });
+
+  it('hands over the accounts that follow one with an unreadable log', async () => {
+    const fixture = await createSmallDrainFixture();
+    const [damaged, healthy] = ['00000000000000a1', '00000000000000a2'];
+    const isHandedOver = () => fixture.coordinator.homes.get(healthy)?.home !== DRAINING_NODE_ID;
+    const { log } = fixture;
+    vi.spyOn(fixture, 'log', 'get').mockReturnValue({
+      ...log,
+      // The log becomes readable only afterwards, which lets the drain finish.
+      vector: (account) =>
+        account === damaged && !isHandedOver() ? Promise.reject(new Error('unreadable')) : log.vector(account),
+    });
+    const node = await fixture.start();
+    await node.drain.begin();
+    await advanceUntilSettled(fixture.clock, node.drain.done);
+    expect(isHandedOver()).toBe(true);
     await node.stop();
   });
 });
