@@ -36,7 +36,8 @@ export const JOB_CGROUPS_DROP_IN = `# A control group for each job, outside the 
 [Service]
 Slice=${NODE_SLICE}
 # These settings make systemd enable the three controllers in the slice.
-CPUWeight=100
+# The CPU weight also favours the node over its jobs, whose group has the default of 100.
+CPUWeight=500
 MemoryAccounting=yes
 TasksAccounting=yes
 ExecStartPre=-+/bin/sh -ec 'cd /sys/fs/cgroup/system.slice/${NODE_SLICE}; mkdir -p galaxy-jobs; chown "$$USER" cgroup.procs galaxy-jobs galaxy-jobs/cgroup.subtree_control'

@@ -21,6 +21,8 @@ const PERIOD_US = 100_000;
 /** Fraction of the machine's memory that a job without a memory limit may use. */
 const MEMORY_SHARE = 0.9;
 const PROCESSES_MAX = 4096;
+/** A job's CPU weight is a fifth of the kernel's default, so that the node still responds when jobs occupy all cores. */
+const JOB_CPU_WEIGHT = { v1: 205, v2: 20 };
 
 export interface CgroupHostInfo {
   /** Where control groups are mounted. */
@@ -176,6 +178,8 @@ export function applyResourceLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   }
   // The kernel rejects a quota above the parent cgroup's, in which case the parent's quota applies.
   if (quota !== undefined) setIfAble(groups.cpu, isV1 ? 'cpu.cfs_quota_us' : 'cpu.max', quota);
+  if (isV1) setIfAble(groups.cpu, 'cpu.shares', JOB_CPU_WEIGHT.v1);
+  else setIfAble(groups.cpu, 'cpu.weight', JOB_CPU_WEIGHT.v2);
   const inMemory = (file: string) => quoteForShell(join(groups.memory, file));
   return {
     // On cgroup v1, move only the calling thread, which avoids a global lock that costs several milliseconds.

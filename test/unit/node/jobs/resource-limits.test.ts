@@ -44,6 +44,13 @@ it('selects the best available resource limit backend, starting from the configu
   ]).toEqual(['cgroup v1', 'prlimit', 'none', 'none']);
 });
 
+it('gives a run on cgroup v1 a fifth of the default 1024 CPU shares', () => {
+  const [memory, pids, cpu] = [join(root, 'memory'), join(root, 'pids'), join(root, 'cpu')];
+  const bounds = { by: 'cgroup v1', memory, pids, cpu };
+  applyResourceLimits({ folder: '/jobs/j-1', bounds, limits: { walltimeMs: null } } as JobRunSpec);
+  expect(readdirSync(cpu).map((group) => readFileSync(join(cpu, group, 'cpu.shares'), 'utf8'))).toEqual(['205']);
+});
+
 it("creates a cgroup v2 group with the run's limits, and a script that enters it", () => {
   const folder = join(root, 'service');
   const limits = { walltimeMs: null, memoryMbMax: 64, coresMax: 1.5, processesMax: 20 };
@@ -53,10 +60,10 @@ it("creates a cgroup v2 group with the run's limits, and a script that enters it
     limits,
   } as JobRunSpec);
   const group = join(folder, readdirSync(folder).find((name) => name.startsWith('galaxy-j-1-')) ?? '');
-  const written = ['memory.max', 'memory.swap.max', 'cpu.max', 'pids.max'].map((file) =>
+  const written = ['memory.max', 'memory.swap.max', 'cpu.max', 'pids.max', 'cpu.weight'].map((file) =>
     readFileSync(join(group, file), 'utf8'),
   );
-  expect(written).toEqual([String(64 * 2 ** 20), '0', '150000', '20']);
+  expect(written).toEqual([String(64 * 2 ** 20), '0', '150000', '20', '20']);
   expect([enter, after, existsSync(group)]).toEqual([
     expect.stringContaining(`${group}/cgroup.procs`),
     expect.stringContaining('memory.events'),
