@@ -88,7 +88,7 @@ export function runTableGroupByTool(
     }
     out.write('');
   };
-  const sorted = sorter.sort(readLineChunks(input), {
+  const sorted = sorter.sort(readChunksWithLineFeeds(input), {
     keys: [{ column: groupColumn, type: ignoreCase === '1' ? 'caseless' : 'text', isDescending: false }],
     isStable: ignoreCase !== '1' && operations.every(({ type }) => ORDER_INDEPENDENT.has(type)),
   });
@@ -114,6 +114,11 @@ export function runTableGroupByTool(
   });
   const report = `Grouped by c${groupColumn}${operations.map(({ type, column }) => `, ${type} of c${column}`).join('')}.`;
   return header ? `${report}\nSkipped line ${header.number}, which is a header.` : report;
+}
+
+/** Turns each lone CR into LF. `eachLine` ends a line at both, but the sorter does not, which would split groups. */
+function* readChunksWithLineFeeds(path: string): Generator<string, void> {
+  for (const chunk of readLineChunks(path)) yield chunk.includes('\r') ? chunk.replace(/\r(?!\n)/g, '\n') : chunk;
 }
 
 function parseOperation(specification: string): Operation {

@@ -88,6 +88,12 @@ it.each(BLOCK_BYTES)('lists and counts the texts of groups with blocks of %i byt
   expect(readdirSync(scratch.path).some((name) => name.startsWith('spill'))).toBe(bytes === BLOCK_BYTES[0]);
 });
 
+it.each(['\n', '\r\n', '\r'])('gives one row for each group if lines end in %j', (end) => {
+  const input = store('in', [[['a\t1', 'b\t2', 'a\t3', ''].join(end)]]);
+  const rows = run(5000, (out, workspace) => runTableGroupByTool(input, out, ['1', '0', 'None', 'sum,2'], workspace));
+  expect(rows).toEqual(['a\t4', 'b\t2']);
+});
+
 it("keeps temporary files in the job's folder while they use space, so that the node can measure them", () => {
   const sizes = () => readdirSync(scratch.path).map((name) => statSync(join(scratch.path, name)).size);
   const workspace = new TableWorkspace(scratch.path, 5000);
