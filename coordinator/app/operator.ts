@@ -50,17 +50,18 @@ export async function rehomeUsers(
   const accounts =
     'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
   // Check all accounts before moving any, so that a rejection changes nothing.
-  const allowed: string[] = [];
+  const allowed: { account: string; preferred: string | undefined }[] = [];
   for await (const login of accounts) {
     const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);
     if (account === undefined) throw coordinatorErrors('no-such-user', { login });
     await homes.requireSafe(account, peerId);
-    allowed.push(account.account);
+    allowed.push({ account: account.account, preferred: account.preferred });
   }
   let moved = 0;
-  for (const account of allowed) {
+  for (const { account, preferred } of allowed) {
     const before = await directory.byId(account);
-    if (before === undefined) continue;
+    // A later command, given while earlier accounts were copied, takes precedence. A failover keeps the preference.
+    if (before === undefined || before.preferred !== preferred) continue;
     // Waiting for a copy helps only while the current home serves the user.
     if (before.home !== peerId && registry.get(before.home)?.routable)
       await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });

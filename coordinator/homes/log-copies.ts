@@ -21,6 +21,8 @@ const CONCURRENT_COPIES_MAX = 4;
 /** Copies for idle users have their own slots, because a node's return can start hundreds of them. */
 const CONCURRENT_IDLE_COPIES_MAX = 2;
 const REMEMBERED_MAX = 10_000;
+/** How long after a wait a copy still counts as awaited, because a drain waits in a series of short calls. */
+const NEXT_WAIT_MS = 5000;
 
 export interface AccountLogCopierDeps {
   /** Has the node `to` fetch the account's log for a limited time; see `copyAccountLogCall`. */
@@ -45,8 +47,8 @@ export interface AccountLogCopy {
   /** The log's length when the copy was last known to be in progress. */
   entries: number;
   isIdle: boolean;
-  /** Set once a caller, such as an operator's command, has waited for the copy. */
-  isAwaited?: true;
+  /** The monotonic time until which a caller, such as an operator's command, waits for the copy. */
+  awaitedUntilMs?: number;
   ended: Promise<void>;
   cancel(): void;
 }
@@ -76,11 +78,12 @@ export class AccountLogCopier implements LifecycleService {
     const { waitMs = 0, isIdle = false } = request;
     const entries = (await this.deps.logEntries(account)) ?? LONG_ACCOUNT_LOG_ENTRIES_MIN;
     if (entries < LONG_ACCOUNT_LOG_ENTRIES_MIN) return true;
+    const nowMs = this.deps.clock.monotonic();
     let copy = this.copies.get(account.account);
     if (copy?.state === 'copying') {
       copy.entries = entries;
       // A home's poll for another move must not cancel a copy that somebody waits for.
-      if (copy.isAwaited && waitMs === 0 && copy.epoch === account.epoch) return false;
+      if (nowMs < (copy.awaitedUntilMs ?? 0) && waitMs === 0 && copy.epoch === account.epoch) return false;
     }
     if (
       copy?.to !== to ||
@@ -92,7 +95,7 @@ export class AccountLogCopier implements LifecycleService {
       copy = this.begin(account, { to, entries, isIdle });
     }
     if (waitMs > 0) {
-      copy.isAwaited = true;
+      copy.awaitedUntilMs = Math.max(copy.awaitedUntilMs ?? 0, nowMs + waitMs + NEXT_WAIT_MS);
       await waitAtMost(this.deps.clock, waitMs, copy.ended);
     }
     return copy.state !== 'copying';

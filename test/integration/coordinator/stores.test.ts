@@ -805,6 +805,20 @@ describe('the registry', () => {
     expect(prepareMove.mock.calls.map(([{ home }]) => home)).toEqual([interim]);
   });
 
+  it("does not undo a later command for one user while it rehomes all of a node's users", async () => {
+    const { peers, ...core } = await withHomes(['Uppsala', 'Freiburg', 'Oslo']);
+    for (const peer of peers) core.registry.heard(peer, load(1), more);
+    const users = [claim(1), claim(2)];
+    for (const user of users) await core.directory.claim(user, peers[0] as string);
+    vi.spyOn(core.homes, 'prepareMove').mockImplementationOnce(async (first) => {
+      const login = users.find(({ username }) => username !== first.username)?.username ?? '';
+      await rehomeUsers(core, { login }, 'Freiburg');
+      return true;
+    });
+    expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, to: 'Oslo' });
+    expect(peers.map((peer) => core.directory.homes(peer))).toEqual([0, 1, 1]);
+  });
+
   it('leaves a peer marked dead when it refuses a redial after being declared dead', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);

@@ -56,6 +56,28 @@ it("does not cancel an operator's copy for a failback", async () => {
   expect(copier.latest(entry('anna'))).toMatchObject({ to: 'chosen', state: 'copied' });
 });
 
+it('replaces a copy for which a cancelled drain no longer waits', async () => {
+  const [clock, started] = [new ManualClock(), createDeferred()];
+  const copier = new AccountLogCopier({
+    copy(_to, _account, signal) {
+      started.end();
+      return raceWithAbortSignal(new Promise<never>(() => {}), signal);
+    },
+    logEntries: async () => LONG_ACCOUNT_LOG_ENTRIES_MIN,
+    clock,
+    log: silentLogger,
+  });
+  const pollAfter = async (ms: number) => {
+    clock.advance(ms);
+    await copier.prepare(entry('anna'), 'other', {});
+    return copier.latest(entry('anna'))?.to;
+  };
+  const waiting = copier.prepare(entry('anna'), 'successor', { waitMs: 1000 });
+  await started.ended;
+  expect([await pollAfter(1100), await waiting, await pollAfter(60_000)]).toEqual(['successor', false, 'other']);
+  await copier.stop();
+});
+
 // Each node has one tool, which is named after it.
 it.each([
   { wanted: 'preferred', isPreferredBack: true, to: 'preferred' },
