@@ -1,5 +1,5 @@
 /**
- * A long log and a large file move between real processes of 0.2.0 and of this version. That release can neither copy a
+ * A long log and a large file move between real processes of 0.2.0 and of this version. 0.2.0 can neither copy a
  * log ahead nor proxy over a fast channel. The tests build on each other.
  */
 import { createHash } from 'node:crypto';
