@@ -360,7 +360,8 @@ export class DatasetCollectionService {
       for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
       return Object.keys(fields).length === 0 ? [] : [{ type: 'collection.updated', payload: { ...fields, id } }];
     });
-    if (change.deleted) this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
+    if (change.deleted && this.deps.activity.isStrictGalaxy)
+      this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
     return this.read(view, id);
   }
 

@@ -225,7 +225,8 @@ export class Datasets {
       }
       return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
     });
-    if (change.deleted) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
+    if (change.deleted && this.deps.activity.isStrictGalaxy)
+      this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     return this.get(view, id);
   }
 

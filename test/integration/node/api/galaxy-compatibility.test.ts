@@ -5,8 +5,8 @@ import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
 
-async function withHistory() {
-  const api = await openTestApi();
+async function withHistory(options?: Parameters<typeof openTestApi>[0]) {
+  const api = await openTestApi(options);
   const ana = await api.user('ana');
   const history = (await ana.post('/api/histories', { name: 'work' })).body.id as string;
   const paste = async (text: string) => (await ana.paste(history, text)).body.outputs[0].id as string;
@@ -36,7 +36,6 @@ it('cancels a job when all its outputs are deleted, by any endpoint', async () =
   const input = await paste('text');
   const deletions: ((job: { outputs: { id: string }[] }) => Promise<unknown>)[] = [
     ({ outputs }) => ana.delete(`/api/datasets/${outputs[0]?.id}`),
-    ({ outputs }) => ana.put(`/api/datasets/${outputs[0]?.id}`, { deleted: true }),
     ({ outputs }) => ana.put(`/api/datasets/${outputs[0]?.id}`, { purged: true }),
     ({ outputs }) => ana.delete(`/api/histories/${history}/contents/${outputs[0]?.id}?purge=true`),
     ({ outputs }) =>
@@ -60,6 +59,17 @@ it('cancels a job when all its outputs are deleted, by any endpoint', async () =
   const waiting = (await bob.paste(id, 'text')).body.jobs[0].id;
   await root.delete(`/api/users/${bob.account}`);
   await vi.waitFor(() => expect(jobs.cancelled).toContain(waiting), HANG_MS);
+});
+
+it.each([false, true])('setting `deleted` cancels a job only with api.strictGalaxy: %s', async (isStrict) => {
+  const { ana, history, paste, run, jobs } = await withHistory({ 'api.strictGalaxy': isStrict });
+  const input = await paste('text');
+  const [first, second, gone] = [await run(input), await run(input), await run(input)];
+  await ana.put(`/api/datasets/${first.outputs[0].id}`, { deleted: true });
+  await ana.put(`/api/histories/${history}/contents/${second.outputs[0].id}`, { deleted: true });
+  await ana.delete(`/api/datasets/${gone.outputs[0].id}`);
+  const cancelled = (isStrict ? [first, second, gone] : [gone]).map((created) => created.jobs[0].id);
+  await vi.waitFor(() => expect(new Set(jobs.cancelled)).toEqual(new Set(cancelled)), HANG_MS);
 });
 
 it('does not cancel a job whose output is deleted with stop_job=false, and allows undeleting the output', async () => {

@@ -111,8 +111,8 @@ it('a collection whose elements are unknown never becomes an empty copy', async 
   expect((await list([(await list([one])).body.id], 'hdca')).body).toMatchObject({ collection_type: 'list:list' });
 });
 
-it('a datatype stays fixed while a job uses the dataset, and marking the output as deleted cancels the job', async () => {
-  const { ana, one, split, contents } = await setUp();
+it('a datatype stays fixed while a job uses the dataset, and with api.strictGalaxy `deleted` cancels the job', async () => {
+  const { ana, one, split, contents } = await setUp({ 'api.strictGalaxy': true });
   const run = await split(one);
   const retype = async () => (await ana.put(`${contents}/${one}`, { datatype: 'tabular' })).status;
   expect(await retype()).toBe(400);
