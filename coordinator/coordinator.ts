@@ -27,7 +27,7 @@ import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
 import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
-import { inviteNode, rehomeUsers, revokeNode } from './app/operator.js';
+import { inviteNode, type RehomeResult, rehomeUsers, revokeNode } from './app/operator.js';
 import type { DashboardSignInControl } from './app/operator-page.js';
 import type { ActiveOrStandbyServices, CoordinatorListenAddresses } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
@@ -119,7 +119,7 @@ export interface Coordinator {
    * Moves one user, or all users of a node, to a new home node, which becomes their preferred node.
    * @throws `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`
    */
-  rehome(who: { login: string } | { from: string }, to: string): Promise<{ moved: number; to: string }>;
+  rehome(who: { login: string } | { from: string }, to: string): Promise<RehomeResult>;
   status(): CoordinatorStatus;
   /**
    * Adds a standby and returns the signed coordinator list for its data folder.

@@ -1,5 +1,7 @@
 /** `galaxy-coordinator revoke` and `rehome`: revoke a node's membership, and move accounts between nodes. */
+
 import type { Command } from 'commander';
+import type { RehomeResult } from '../../coordinator/app/operator.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
@@ -32,11 +34,12 @@ export function addRevokeAndRehomeCommands(program: Command): void {
     .action((login: string | undefined, flags: CommonCliFlags & { from?: string; to: string }) =>
       runCommandAndExit(async () => {
         const args = { login: login ?? null, from: flags.from ?? null, to: flags.to };
-        const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as { moved: number; to: string };
+        const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as RehomeResult;
         printResult(flags, result, () => [
-          result.moved === 0
+          result.moved === 0 && !result.superseded
             ? `No accounts were moved: there were none, or ${result.to} is already their home node.`
             : `${pluralise(result.moved, 'account')} moved to ${result.to}.`,
+          ...(result.superseded ? [`A later command took over ${pluralise(result.superseded, 'account')}.`] : []),
         ]);
         return 0;
       }, flags),

@@ -41,39 +41,56 @@ export async function revokeNode(
   return { peerId, name };
 }
 
+export interface RehomeResult {
+  moved: number;
+  to: string;
+  /** The number of accounts that a later command took over, if any. */
+  superseded?: number;
+}
+
 export async function rehomeUsers(
   { registry, directory, homes }: Pick<CoordinatorCore, 'registry' | 'directory' | 'homes'>,
   selector: { login: string } | { from: string },
   to: string,
-): Promise<{ moved: number; to: string }> {
+): Promise<RehomeResult> {
   const { peerId, name } = requireServingNode(registry, to);
   const accounts =
     'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
   // Check all accounts before moving any, so that a rejection changes nothing.
-  const allowed: { account: string; preferred: string | undefined }[] = [];
+  const allowed: string[] = [];
   for await (const login of accounts) {
     const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);
     if (account === undefined) throw coordinatorErrors('no-such-user', { login });
     await homes.requireSafe(account, peerId);
-    allowed.push({ account: account.account, preferred: account.preferred });
+    allowed.push(account.account);
   }
-  let moved = 0;
-  for (const { account, preferred } of allowed) {
-    const before = await directory.byId(account);
-    // A later command, given while earlier accounts were copied, takes precedence. A failover keeps the preference.
-    if (before === undefined || before.preferred !== preferred) continue;
-    // Waiting for a copy helps only while the current home serves the user.
-    if (before.home !== peerId && registry.get(before.home)?.routable)
-      await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });
-    // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
-    requireServingNode(registry, peerId);
-    await homes.requireSafe(before, peerId);
-    const preferring = await directory.prefer(account, peerId);
-    if (preferring.home === peerId) continue;
-    await homes.move(preferring, peerId, 'requested by an operator');
-    moved += 1;
+  const command = Symbol('rehome');
+  const isLatest = (account: string) => homes.rehomeCommands.get(account) === command;
+  for (const account of allowed) homes.rehomeCommands.set(account, command);
+  const result: RehomeResult = { moved: 0, to: name };
+  try {
+    for (const account of allowed) {
+      const before = await directory.byId(account);
+      if (before === undefined) continue;
+      // Waiting for a copy helps only while the current home serves the user.
+      if (isLatest(account) && before.home !== peerId && registry.get(before.home)?.routable)
+        await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });
+      if (!isLatest(account)) {
+        result.superseded = (result.superseded ?? 0) + 1;
+        continue;
+      }
+      // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
+      requireServingNode(registry, peerId);
+      await homes.requireSafe(before, peerId);
+      const preferring = await directory.prefer(account, peerId);
+      if (preferring.home === peerId) continue;
+      await homes.move(preferring, peerId, 'requested by an operator');
+      result.moved += 1;
+    }
+    return result;
+  } finally {
+    for (const account of allowed.filter(isLatest)) homes.rehomeCommands.delete(account);
   }
-  return { moved, to: name };
 }
 
 function requireServingNode(registry: CoordinatorCore['registry'], to: string): { peerId: string; name: string } {

@@ -67,6 +67,8 @@ export interface HomeNodeAssignerOptions {
 }
 
 export class HomeNodeAssigner {
+  /** The latest unfinished `rehome` command for each account. Commands overlap while they wait for copies. */
+  readonly rehomeCommands = new Map<string, symbol>();
   private readonly visitors: RecentAnonymousUsersPerNode;
 
   constructor(

@@ -805,18 +805,23 @@ describe('the registry', () => {
     expect(prepareMove.mock.calls.map(([{ home }]) => home)).toEqual([interim]);
   });
 
-  it("does not undo a later command for one user while it rehomes all of a node's users", async () => {
+  it.each([
+    { who: 'being copied', to: 'Freiburg', counts: [0, 1, 1] },
+    { who: 'next', to: 'Freiburg', counts: [0, 1, 1] },
+    { who: 'next', to: 'Uppsala', counts: [1, 0, 1] },
+  ])('lets a later command to $to overrule a rehome for the user who is $who', async ({ who, to, counts }) => {
     const { peers, ...core } = await withHomes(['Uppsala', 'Freiburg', 'Oslo']);
     for (const peer of peers) core.registry.heard(peer, load(1), more);
     const users = [claim(1), claim(2)];
     for (const user of users) await core.directory.claim(user, peers[0] as string);
     vi.spyOn(core.homes, 'prepareMove').mockImplementationOnce(async (first) => {
-      const login = users.find(({ username }) => username !== first.username)?.username ?? '';
-      await rehomeUsers(core, { login }, 'Freiburg');
+      const user = who === 'next' ? users.find(({ username }) => username !== first.username) : first;
+      await rehomeUsers(core, { login: user?.username ?? '' }, to);
       return true;
     });
-    expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, to: 'Oslo' });
-    expect(peers.map((peer) => core.directory.homes(peer))).toEqual([0, 1, 1]);
+    expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, superseded: 1, to: 'Oslo' });
+    expect(peers.map((peer) => core.directory.homes(peer))).toEqual(counts);
+    expect(core.homes.rehomeCommands.size).toBe(0);
   });
 
   it('leaves a peer marked dead when it refuses a redial after being declared dead', async () => {
