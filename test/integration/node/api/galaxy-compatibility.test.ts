@@ -31,7 +31,7 @@ it('does not delete a history dataset whose id is passed as a library dataset', 
   expect((await ana.get(`/api/datasets/${id}`)).body).toMatchObject({ deleted: false, purged: false });
 });
 
-it('cancels a job when all its outputs are deleted, by any endpoint', async () => {
+it('cancels a job when all its outputs are removed by DELETE, a purge or a bulk operation', async () => {
   const { ana, history, paste, run, jobs, user } = await withHistory();
   const input = await paste('text');
   const deletions: ((job: { outputs: { id: string }[] }) => Promise<unknown>)[] = [

@@ -126,6 +126,14 @@ it('a datatype stays fixed while a job uses the dataset, and with api.strictGala
   });
 });
 
+it('by default, marking an output collection as deleted does not cancel its job', async () => {
+  const { ana, one, split, contents, jobs } = await setUp();
+  const [kept, gone] = [await split(one), await split(one)];
+  await ana.put(`/api/dataset_collections/${kept.output_collections[0].id}`, { deleted: true });
+  await ana.delete(`${contents}/dataset_collections/${gone.output_collections[0].id}`);
+  await expect.poll(() => jobs.cancelled, { timeout: 10_000 }).toEqual([gone.jobs[0].id]);
+});
+
 it.each([false, true])('bulk deletion includes hidden elements only with api.strictGalaxy: %s', async (isStrict) => {
   const { ana, one, paste, list, contents } = await setUp({ 'api.strictGalaxy': isStrict });
   const [hidden, shared] = [await paste('b\n'), await paste('c\n')];
