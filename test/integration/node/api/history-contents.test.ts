@@ -132,6 +132,10 @@ it('by default, marking an output collection as deleted does not cancel its job'
   await ana.put(`/api/dataset_collections/${kept.output_collections[0].id}`, { deleted: true });
   await ana.delete(`${contents}/dataset_collections/${gone.output_collections[0].id}`);
   await expect.poll(() => jobs.cancelled, { timeout: 10_000 }).toEqual([gone.jobs[0].id]);
+  // The job that continues still locks its input's datatype.
+  expect((await ana.put(`${contents}/${one}`, { datatype: 'tabular' })).status).toBe(400);
+  const bulk = await ana.put(`${contents}/bulk`, { operation: 'change_datatype', params: { datatype: 'tabular' } });
+  expect(bulk.body).toMatchObject({ errors: [{ item: { id: one } }] });
 });
 
 it.each([false, true])('bulk deletion includes hidden elements only with api.strictGalaxy: %s', async (isStrict) => {
