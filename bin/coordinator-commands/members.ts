@@ -39,7 +39,9 @@ export function addRevokeAndRehomeCommands(program: Command): void {
           result.moved === 0 && !result.superseded
             ? `No accounts were moved: there were none, or ${result.to} is already their home node.`
             : `${pluralise(result.moved, 'account')} moved to ${result.to}.`,
-          ...(result.superseded ? [`A later command took over ${pluralise(result.superseded, 'account')}.`] : []),
+          ...(result.superseded
+            ? [`Another node was chosen meanwhile for ${pluralise(result.superseded, 'account')}.`]
+            : []),
         ]);
         return 0;
       }, flags),

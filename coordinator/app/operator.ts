@@ -44,7 +44,7 @@ export async function revokeNode(
 export interface RehomeResult {
   moved: number;
   to: string;
-  /** The number of accounts that a later command took over, if any. */
+  /** The number of accounts for which a later command, or the user, chose another node. */
   superseded?: number;
 }
 
@@ -56,41 +56,36 @@ export async function rehomeUsers(
   const { peerId, name } = requireServingNode(registry, to);
   const accounts =
     'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
-  // Check all accounts before moving any, so that a rejection changes nothing.
-  const allowed: string[] = [];
-  for await (const login of accounts) {
-    const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);
-    if (account === undefined) throw coordinatorErrors('no-such-user', { login });
-    await homes.requireSafe(account, peerId);
-    allowed.push(account.account);
-  }
-  const command = Symbol('rehome');
-  const isLatest = (account: string) => homes.rehomeCommands.get(account) === command;
-  for (const account of allowed) homes.rehomeCommands.set(account, command);
-  const result: RehomeResult = { moved: 0, to: name };
-  try {
+  return homes.choices.make(peerId, async (choice) => {
+    // Check all accounts before moving any, so that a rejection changes nothing.
+    const allowed: string[] = [];
+    for await (const login of accounts) {
+      const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);
+      if (account === undefined) throw coordinatorErrors('no-such-user', { login });
+      await homes.requireSafe(account, peerId);
+      allowed.push(account.account);
+    }
+    for (const account of allowed) choice.claim(account);
+    const result: RehomeResult = { moved: 0, to: name };
     for (const account of allowed) {
       const before = await directory.byId(account);
       if (before === undefined) continue;
       // Waiting for a copy helps only while the current home serves the user.
-      if (isLatest(account) && before.home !== peerId && registry.get(before.home)?.routable)
+      if (!choice.isSuperseded(account) && before.home !== peerId && registry.get(before.home)?.routable)
         await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });
-      if (!isLatest(account)) {
-        result.superseded = (result.superseded ?? 0) + 1;
-        continue;
-      }
-      // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
-      requireServingNode(registry, peerId);
-      await homes.requireSafe(before, peerId);
-      const preferring = await directory.prefer(account, peerId);
-      if (preferring.home === peerId) continue;
-      await homes.move(preferring, peerId, 'requested by an operator');
-      result.moved += 1;
+      const isApplied = await choice.apply(account, async () => {
+        // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
+        requireServingNode(registry, peerId);
+        await homes.requireSafe(before, peerId);
+        let current = await directory.prefer(account, peerId);
+        if (current.home !== peerId) result.moved += 1;
+        // A move does nothing if a failover has just changed the home, and is then repeated from there.
+        while (current.home !== peerId) current = await homes.move(current, peerId, 'requested by an operator');
+      });
+      if (!isApplied) result.superseded = (result.superseded ?? 0) + 1;
     }
     return result;
-  } finally {
-    for (const account of allowed.filter(isLatest)) homes.rehomeCommands.delete(account);
-  }
+  });
 }
 
 function requireServingNode(registry: CoordinatorCore['registry'], to: string): { peerId: string; name: string } {

@@ -28,6 +28,7 @@ import {
   withMeasuredLatencies,
 } from '../members/routing.js';
 import type { IndirectNodeProber } from '../members/witnesses.js';
+import { HomeNodeChoices } from './choices.js';
 import type { AccountToolAndReferenceNeeds } from './demands.js';
 import { type AccountFailbackDecision, decideAccountFailback } from './failback.js';
 import { needsNodeThatChecksReferenceData } from './fit.js';
@@ -67,8 +68,7 @@ export interface HomeNodeAssignerOptions {
 }
 
 export class HomeNodeAssigner {
-  /** The latest unfinished `rehome` command for each account. Commands overlap while they wait for copies. */
-  readonly rehomeCommands = new Map<string, symbol>();
+  readonly choices: HomeNodeChoices;
   private readonly visitors: RecentAnonymousUsersPerNode;
 
   constructor(
@@ -87,12 +87,13 @@ export class HomeNodeAssigner {
        */
       fit?: (account: string) => Promise<Fit>;
       /** Copies long logs before planned moves. If omitted, the new home fetches the log after the move. */
-      copier?: Pick<AccountLogCopier, 'prepare' | 'latest'>;
+      copier?: Pick<AccountLogCopier, 'prepare' | 'latest' | 'cancel'>;
       clock: Clock;
       log: Logger;
     },
     private readonly options: HomeNodeAssignerOptions,
   ) {
+    this.choices = new HomeNodeChoices(deps.copier);
     this.visitors = new RecentAnonymousUsersPerNode(deps.clock);
   }
 

@@ -73,6 +73,14 @@ export class AccountLogCopier implements LifecycleService {
     return copy?.epoch === epoch ? copy : undefined;
   }
 
+  /** Cancels a running copy to `to`. Unlike a failed copy, it is repeated if the account is to move there after all. */
+  cancel(account: string, to: string): void {
+    const copy = this.copies.get(account);
+    if (copy?.to !== to || copy.state !== 'copying') return;
+    copy.cancel();
+    this.copies.delete(account);
+  }
+
   /** Starts a copy to `to` if one is needed, waits for it as requested, and returns whether the move may proceed. */
   async prepare(account: AccountDirectoryEntry, to: string, request: LogCopyRequest): Promise<boolean> {
     const { waitMs = 0, isIdle = false } = request;
@@ -107,7 +115,7 @@ export class AccountLogCopier implements LifecycleService {
     this.background.signal.throwIfAborted();
     const { ended, end } = createDeferred();
     const superseded = new AbortController();
-    const cancel = () => superseded.abort(new Error('another copy of the log has started'));
+    const cancel = () => superseded.abort(new Error('another move has superseded this one'));
     const copy: AccountLogCopy = { ...plan, epoch: account.epoch, state: 'copying', ended, cancel };
     this.copies.set(account.account, copy);
     const slots = plan.isIdle ? this.idleSlots : this.slots;

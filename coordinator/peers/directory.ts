@@ -151,7 +151,10 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
       if (node === undefined) return { preferred: getPreferredHome(before) ?? peer };
       if (deps.registry.get(node)?.record.state !== 'serving') throw accountDirectoryErrors('no-such-node');
       deps.homes.requireAllowed(before, node);
-      await directory.prefer(account, node);
+      await deps.homes.choices.make(node, (choice) => {
+        choice.claim(account);
+        return choice.apply(account, () => directory.prefer(account, node));
+      });
       return { preferred: node };
     }),
     defineRpcHandler(accountDirectoryCalls.recall, async ({ account }, { peer }) => {

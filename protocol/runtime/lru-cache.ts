@@ -23,6 +23,10 @@ export class LruCache<K, V> {
     }
   }
 
+  delete(key: K): void {
+    this.entries.delete(key);
+  }
+
   /** Returns the cached value, or creates and caches it. Nothing is cached if the factory throws. */
   getOrMake(key: K, create: () => V): V {
     const value = this.entries.get(key) ?? create();

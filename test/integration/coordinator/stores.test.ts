@@ -11,6 +11,7 @@ import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
 import { hasLeftLongAgo, type OperatorNodeListEntry } from '../../../coordinator/members/peer.js';
 import { MemberNodeRegistry } from '../../../coordinator/members/registry.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { issueMemberCredential } from '../../../protocol/trust/credential.js';
@@ -821,7 +822,37 @@ describe('the registry', () => {
     });
     expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, superseded: 1, to: 'Oslo' });
     expect(peers.map((peer) => core.directory.homes(peer))).toEqual(counts);
-    expect(core.homes.rehomeCommands.size).toBe(0);
+  });
+
+  it('lets a later command overrule a rehome that is still checking its accounts', async () => {
+    const { peers, ...core } = await withHomes(['Uppsala', 'Freiburg', 'Oslo']);
+    for (const peer of peers) core.registry.heard(peer, load(1), more);
+    for (const number of [1, 2]) await core.directory.claim(claim(number), peers[0] as string);
+    vi.spyOn(core.homes, 'requireSafe').mockImplementationOnce(async ({ username }) => {
+      await rehomeUsers(core, { login: username }, 'Freiburg');
+    });
+    expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, superseded: 1, to: 'Oslo' });
+    expect(peers.map((peer) => core.directory.homes(peer))).toEqual([0, 1, 1]);
+  });
+
+  it.each(['an earlier command', 'a failover'])('rehomes an account that %s moves concurrently', async (cause) => {
+    const { peers, ...core } = await withHomes(['Uppsala', 'Freiburg', 'Oslo']);
+    const [first = '', other = '', chosen = ''] = peers;
+    for (const peer of peers) core.registry.heard(peer, load(1), more);
+    const { account, username: login } = await core.directory.claim(claim(1), first);
+    const prefer = core.directory.prefer.bind(core.directory);
+    let command: Promise<unknown> | undefined;
+    vi.spyOn(core.directory, 'prefer').mockImplementationOnce(async (...args) => {
+      const preferring = await prefer(...args);
+      if (cause === 'a failover') await core.directory.rehome(account, first, other);
+      else command = rehomeUsers(core, { login }, 'Oslo');
+      // The store is in memory, so the later command gets as far as it can within one turn.
+      await yieldToEventLoop();
+      return preferring;
+    });
+    const result = await rehomeUsers(core, { login }, cause === 'a failover' ? 'Oslo' : 'Freiburg');
+    expect((await command) ?? result).toEqual({ moved: 1, to: 'Oslo' });
+    expect(await core.directory.byId(account)).toMatchObject({ home: chosen, preferred: chosen });
   });
 
   it('leaves a peer marked dead when it refuses a redial after being declared dead', async () => {

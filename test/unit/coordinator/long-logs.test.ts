@@ -1,6 +1,7 @@
 /** The coordinator's decisions on accounts with long logs: the order of their copies, and interim homes. */
 import { expect, it } from 'vitest';
 import type { AccountDirectoryEntry } from '../../../coordinator/directory/directory.js';
+import { HomeNodeChoices } from '../../../coordinator/homes/choices.js';
 import { AccountToolAndReferenceNeedsStore } from '../../../coordinator/homes/demands.js';
 import { AccountLogCopier } from '../../../coordinator/homes/log-copies.js';
 import { AccountMoveDecider } from '../../../coordinator/homes/moves.js';
@@ -76,6 +77,34 @@ it('replaces a copy for which a cancelled drain no longer waits', async () => {
   await started.ended;
   expect([await pollAfter(1100), await waiting, await pollAfter(60_000)]).toEqual(['successor', false, 'other']);
   await copier.stop();
+});
+
+it.each([
+  { later: 'other', isApplied: false },
+  { later: 'chosen', isApplied: true },
+])('stops waiting for a copy only if a later choice names another node: %j', async ({ later, isApplied }) => {
+  const [started, finished] = [createDeferred(), createDeferred()];
+  const copier = new AccountLogCopier({
+    async copy(_to, _account, signal) {
+      started.end();
+      await raceWithAbortSignal(finished.ended, signal);
+      return { fetched: 1, isWhole: true };
+    },
+    logEntries: async () => LONG_ACCOUNT_LOG_ENTRIES_MIN,
+    clock: new ManualClock(),
+    log: silentLogger,
+  });
+  const choices = new HomeNodeChoices(copier);
+  const command = choices.make('chosen', async (choice) => {
+    choice.claim('anna');
+    await copier.prepare(entry('anna'), 'chosen', { waitMs: 1000 });
+    return choice.apply('anna', async () => {});
+  });
+  await started.ended;
+  await choices.make(later, async (choice) => choice.claim('anna'));
+  expect(copier.latest(entry('anna'))?.state).toBe(isApplied ? 'copying' : undefined);
+  if (isApplied) finished.end();
+  expect(await command).toBe(isApplied);
 });
 
 // Each node has one tool, which is named after it.
