@@ -77,7 +77,8 @@ export class ContentScanner {
   private addInflated(bytes: Buffer): void {
     const { text } = this;
     if (text === undefined) return;
-    const isWanted = text.size > 0 || STAYS_COMPRESSED.test(bytes.toString('latin1', 0, 1));
+    // NUL bytes indicate UTF-16 or binary data, whose last lines must not be judged as UTF-8.
+    const isWanted = text.size > 0 || (STAYS_COMPRESSED.test(bytes.toString('latin1', 0, 1)) && !bytes.includes(0));
     if (isWanted && text.size <= INFLATION_FREE_BYTES + INFLATION_MAX * this.hasher.size) {
       text.add(bytes);
       this.tail.add(bytes);

@@ -59,6 +59,7 @@ it.each([
   ['is truncated', () => member.subarray(0, -1)],
   ['has a wrong byte', () => Buffer.concat([member, member]).fill('N', 1000, 1001)],
   ['continues after padding', () => Buffer.concat([member, Buffer.alloc(9), member])],
+  ['holds UTF-16', () => gzipSync(Buffer.from(reads.toString(), 'utf16le'), { level: 0 })],
   ['expands too much', () => Buffer.concat([...Array(40).fill(gzipSync(Buffer.alloc(MiB, '>'))), member])],
 ])('only hashes a gzip file that %s', async (_, create) => {
   expect(Object.keys((await scan(create())) ?? {})).toEqual(['hashed']);
