@@ -11,7 +11,15 @@ import type { JobLaunchCommand } from '../runners/start.js';
 
 /** For each datatype, Galaxy's metadata name for its index file, and the command that creates the index. */
 const INDEXES: Readonly<Record<string, { name: string; program: string; line: string }>> = {
-  bam: { name: 'bam_index', program: 'samtools', line: 'samtools index -@ "$INDEX_THREADS" "$INDEX_FROM" "$INDEX_TO"' },
+  bam: {
+    name: 'bam_index',
+    program: 'samtools',
+    // A tool may bring an old samtools, whose `index` rejects the option for threads or takes it for a file name.
+    line: [
+      'samtools index -@ "$INDEX_THREADS" "$INDEX_FROM" "$INDEX_TO" && [ -s "$INDEX_TO" ]',
+      'samtools index "$INDEX_FROM" "$INDEX_TO"',
+    ].join(' || '),
+  },
   cram: { name: 'cram_index', program: 'samtools', line: 'samtools index "$INDEX_FROM" "$INDEX_TO"' },
   vcf_bgzip: { name: 'tabix_index', program: 'bcftools', line: 'bcftools index -t -o "$INDEX_TO" "$INDEX_FROM"' },
   bcf: { name: 'bcf_index', program: 'bcftools', line: 'bcftools index -c -o "$INDEX_TO" "$INDEX_FROM"' },

@@ -60,6 +60,12 @@ describe('the index of a file', () => {
     expect(readFileSync(metadataFiles?.[0]?.file ?? '', 'utf8')).toBe('index of\nsorted\n');
   });
 
+  it.each([1, 0])('is created by an old samtools that has no threads, and then exits with %i', async (code) => {
+    writeScript('samtools', `[ "$2" = -@ ] && exit ${code}; cp "$2" "$3"`);
+    const { metadataFiles } = await indexOutput('bam');
+    expect(metadataFiles?.map(({ file }) => readFileSync(file, 'utf8'))).toEqual(['sorted\n']);
+  });
+
   it.each([
     ['fails', 'echo half > "$INDEX_TO"; exit 1'],
     ['writes nothing', ': > "$INDEX_TO"'],
