@@ -329,6 +329,7 @@ describe('with too little free space', () => {
       const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, upload(name));
       await fixture.fake.until(jobs.push(job));
       fixture.fake.finish(job, lacking);
+      await fixture.until(() => (fixture.jobs.local(job)?.reason.includes('free space') ? true : undefined));
     }
     const waitForSpaceChecks = async () => {
       const before = checks;

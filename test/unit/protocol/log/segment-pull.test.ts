@@ -24,7 +24,8 @@ let writer: TestLog;
 let key: AccountLogSegmentKey;
 
 beforeAll(async () => {
-  writer = await openTestLog({ node: 'writer' });
+  // A store on disk could outlast the turns for which `advanceUntilSettled` waits.
+  writer = await openTestLog({ node: 'writer', wrap: () => new MemoryStore() });
   key = { account: ACCOUNT, epoch: 1, writer: writer.log.writer };
   const names = Array.from({ length: ENTRIES - 1 }, (_, index) => historyRenamed(`name ${index}`));
   await writer.log.append(ACCOUNT, () => [historyCreated(), ...names]);
