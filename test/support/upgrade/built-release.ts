@@ -60,6 +60,9 @@ function build(commit: string, folder: string): void {
     node('bin/build/protons.mjs');
     node('node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck', '--sourceMap', 'false');
     renameSync(aside, folder);
+  } catch (error) {
+    // Another test file may have built the release at the same time.
+    if (!existsSync(folder)) throw error;
   } finally {
     rmSync(aside, { recursive: true, force: true });
   }

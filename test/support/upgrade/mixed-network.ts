@@ -41,7 +41,10 @@ export function createMixedVersionNetwork(release: EarlierReleaseVersion, folder
       const { peers } = await listing();
       const statuses = await Promise.all(NODES.map(statusOf));
       const isServing = peers.every(({ state, presence }) => state === 'serving' && presence === 'alive');
-      return isServing && statuses.every((status) => status.network?.registered);
+      // The coordinator moves accounts to a node only after its first heartbeat, which reports the slots.
+      return (
+        isServing && peers.every(({ slots }) => slots > 0) && statuses.every((status) => status.network?.registered)
+      );
     });
   }
 
