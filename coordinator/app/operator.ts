@@ -71,8 +71,10 @@ export async function rehomeUsers(
       const before = await directory.byId(account);
       if (before === undefined) continue;
       // Waiting for a copy helps only while the current home serves the user.
-      if (!choice.isSuperseded(account) && before.home !== peerId && registry.get(before.home)?.routable)
-        await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS });
+      if (before.home !== peerId && registry.get(before.home)?.routable) {
+        const isWanted = () => !choice.isSuperseded(account);
+        await homes.prepareMove(before, peerId, { waitMs: LOG_COPY_TIMEOUT_MS, isWanted });
+      }
       const isApplied = await choice.apply(account, async () => {
         // The node's state, the rules and the user's work may have changed during this copy or an earlier one.
         requireServingNode(registry, peerId);

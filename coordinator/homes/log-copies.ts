@@ -38,6 +38,8 @@ export interface LogCopyRequest {
   waitMs?: number;
   /** Set for the failback of an idle user, for which nobody waits. */
   isIdle?: boolean;
+  /** Whether the move is still wanted. It is checked just before a copy starts. */
+  isWanted?(): boolean;
 }
 
 export interface AccountLogCopy {
@@ -86,6 +88,7 @@ export class AccountLogCopier implements LifecycleService {
     const { waitMs = 0, isIdle = false } = request;
     const entries = (await this.deps.logEntries(account)) ?? LONG_ACCOUNT_LOG_ENTRIES_MIN;
     if (entries < LONG_ACCOUNT_LOG_ENTRIES_MIN) return true;
+    if (request.isWanted?.() === false) return false;
     const nowMs = this.deps.clock.monotonic();
     let copy = this.copies.get(account.account);
     if (copy?.state === 'copying') {
@@ -106,7 +109,8 @@ export class AccountLogCopier implements LifecycleService {
       copy.awaitedUntilMs = Math.max(copy.awaitedUntilMs ?? 0, nowMs + waitMs + NEXT_WAIT_MS);
       await waitAtMost(this.deps.clock, waitMs, copy.ended);
     }
-    return copy.state !== 'copying';
+    // A copy that was cancelled or replaced meanwhile has not prepared the move.
+    return copy.state !== 'copying' && this.copies.get(account.account) === copy;
   }
 
   private begin(account: AccountDirectoryEntry, plan: Pick<AccountLogCopy, 'to' | 'entries' | 'isIdle'>) {

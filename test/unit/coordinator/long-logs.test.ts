@@ -97,14 +97,15 @@ it.each([
   const choices = new HomeNodeChoices(copier);
   const command = choices.make('chosen', async (choice) => {
     choice.claim('anna');
-    await copier.prepare(entry('anna'), 'chosen', { waitMs: 1000 });
-    return choice.apply('anna', async () => {});
+    const prepare = () =>
+      copier.prepare(entry('anna'), 'chosen', { waitMs: 1000, isWanted: () => !choice.isSuperseded('anna') });
+    return [await prepare(), await prepare(), await choice.apply('anna', async () => {})];
   });
   await started.ended;
   await choices.make(later, async (choice) => choice.claim('anna'));
   expect(copier.latest(entry('anna'))?.state).toBe(isApplied ? 'copying' : undefined);
   if (isApplied) finished.end();
-  expect(await command).toBe(isApplied);
+  expect(await command).toEqual([isApplied, isApplied, isApplied]);
 });
 
 // Each node has one tool, which is named after it.
