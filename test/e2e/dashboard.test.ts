@@ -68,8 +68,8 @@ describe('the operator of a real network', () => {
   async function beginGame(name: string, fault: 'Disconnect the node' | 'Kill the node'): Promise<void> {
     await page.getByLabel(/^\s*Node/).selectOption({ label: name });
     await page.getByLabel('Fault').selectOption({ label: fault });
-    // The disconnection must outlast the guaranteed failover time, or a slow failover would be graded as not tested.
-    if (fault === 'Disconnect the node') await page.getByLabel('Seconds').fill('12');
+    // The disconnection must outlast the failover and the audit of copies, or they would be graded as not tested.
+    if (fault === 'Disconnect the node') await page.getByLabel('Seconds').fill('20');
     await press('Begin');
     await press(fault);
   }

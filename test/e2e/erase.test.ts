@@ -1,10 +1,12 @@
 /** `galaxy-node user erase` with real processes. The tests of each group build on each other. */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import {
   createErasureTestUser,
   createMarkedUserData,
@@ -102,7 +104,7 @@ describe('in a network of four nodes, one of which is offline', () => {
   };
   const untilComplete = () =>
     expect
-      .poll(() => runUserEraseCommand(uppsala, { login: vera.id }), { timeout: 90_000, interval: 500 })
+      .poll(() => runUserEraseCommand(uppsala, { login: vera.id }), { timeout: PROCESS_HANG_MS, interval: 500 })
       .toMatchObject({ complete: true });
   const killAndSearch = async () => {
     await Promise.all([network.coordinator?.killGroup(), ...ids.map((id) => network.node(id).program.killGroup())]);

@@ -15,13 +15,14 @@ import {
   startTestWebServer,
 } from '../fixtures/node/remote/servers.js';
 import { TestBrowser } from '../support/chromium.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const scratch = scratchFolder();
 const registryServer = createServer(fakeTrsRegistry);
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { timeout: PROCESS_HANG_MS, interval: 100 };
 let url: string;
 let trs: string;
 let key: string;

@@ -1,8 +1,10 @@
 /** `galaxy-node user local-only` with real processes, checked on the holders' disks. */
+
 import { afterAll, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import type { UserDataPlacementReport } from '../../node/commands/user-placement.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import {
   createErasureTestUser,
   ERASED_USER_EMAIL,
@@ -57,7 +59,7 @@ it('leaves no dataset name or content of a local-only user at another institutio
     ((await sendControlCommand(folder, 'user-local-only', { login: ERASED_USER_EMAIL })) as UserDataPlacementReport)
       .outside;
   await expect
-    .poll(outside, { timeout: 60_000, interval: 500 })
+    .poll(outside, { timeout: PROCESS_HANG_MS, interval: 500 })
     .toMatchObject([{ state: 'erased' }, { state: 'erased' }]);
 
   const response = await fetch(`${coordinator.url}/api/datasets/${small}/display`, {

@@ -50,12 +50,15 @@ export async function startS3(folder: string, port?: number): Promise<S3Server> 
   };
 }
 
-/** Returns a free port low enough that the gRPC port, which SeaweedFS derives from it, does not exceed 65535. */
+/**
+ * Returns a free port. SeaweedFS also binds the port that is 10,000 higher. Both must be below Linux's range for
+ * outgoing connections, which other tests fill.
+ */
 function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', reject);
-    server.listen(10_000 + Math.floor(Math.random() * 30_000), '127.0.0.1', () => {
+    server.listen(10_000 + Math.floor(Math.random() * 10_000), '127.0.0.1', () => {
       const { port } = server.address() as { port: number };
       server.close(() => resolve(port));
     });

@@ -51,7 +51,9 @@ describe('drain verification at the coordinator', () => {
       { storeId: 'ab'.repeat(16) },
     );
     const line = await serveAsNode(peer);
-    await eventually(() => coordinator.peers().peers.find((row) => row.name === name)?.presence === 'alive');
+    await eventually(() =>
+      coordinator.peers().peers.some((row) => row.name === name && row.presence === 'alive' && row.state === 'serving'),
+    );
     stops.push(async () => {
       await line.stop();
       await peer.host.stop();

@@ -1,6 +1,7 @@
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, MASTER_KEY, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { untilNextMillisecond } from '../../../support/next-millisecond.js';
 
 afterEach(closeTestApis);
 
@@ -30,7 +31,10 @@ it('creates, renames, deletes, undeletes and purges a history', async () => {
 it('filters, orders, pages and counts histories', async () => {
   const { user } = await openTestApi();
   const ana = await user('ana');
-  for (const name of ['cherry', 'apple', 'banana']) await ana.post('/api/histories', { name });
+  for (const name of ['cherry', 'apple', 'banana']) {
+    await ana.post('/api/histories', { name });
+    await untilNextMillisecond();
+  }
   const names = async (query: string) =>
     (await ana.get(`/api/histories?${query}`)).body.map((h: { name: string }) => h.name);
   expect(await names('order=name-asc')).toEqual(['apple', 'banana', 'cherry']);

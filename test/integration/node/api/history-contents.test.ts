@@ -5,6 +5,7 @@ import { createDatatypes } from '../../../../node/formats/datatypes/datatype-reg
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, MASTER_KEY, openTestApi, type TestApiResponse } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
@@ -104,7 +105,7 @@ it('a collection whose elements are unknown never becomes an empty copy', async 
   expect(archive).toMatchObject({ status: 200, text: expect.not.stringContaining('"DatasetCollection"') });
   const waits = vi.spyOn(DatasetCollectionService.prototype, 'waitUntilPopulated');
   const nested = list([id], 'hdca');
-  await vi.waitFor(() => expect(waits).toHaveBeenCalled(), { timeout: 10_000 });
+  await vi.waitFor(() => expect(waits).toHaveBeenCalled(), { timeout: HANG_MS });
   await jobs.finish(ana.account, run.jobs[0].id, {}, { message: 'no space left' });
   expect(await nested).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('is incomplete') } });
   expect((await ana.get(`/api/dataset_collections/${id}/download`)).status).toBe(400);
@@ -119,7 +120,7 @@ it('a datatype stays fixed while a job uses the dataset, and with api.strictGala
   const bulk = await ana.put(`${contents}/bulk`, { operation: 'change_datatype', params: { datatype: 'tabular' } });
   expect(bulk.body).toMatchObject({ errors: [{ item: { id: one } }] });
   await ana.put(`/api/dataset_collections/${run.output_collections[0].id}`, { deleted: true });
-  await expect.poll(retype, { timeout: 10_000 }).toBe(200);
+  await expect.poll(retype).toBe(200);
   expect((await ana.put(`${contents}/${one}`, { metadata: { comment_lines: 1 } })).body).toMatchObject({
     metadata_comment_lines: 1,
     metadata_column_names: [],
@@ -131,7 +132,7 @@ it('by default, marking an output collection as deleted does not cancel its job'
   const [kept, gone] = [await split(one), await split(one)];
   await ana.put(`/api/dataset_collections/${kept.output_collections[0].id}`, { deleted: true });
   await ana.delete(`${contents}/dataset_collections/${gone.output_collections[0].id}`);
-  await expect.poll(() => jobs.cancelled, { timeout: 10_000 }).toEqual([gone.jobs[0].id]);
+  await expect.poll(() => jobs.cancelled).toEqual([gone.jobs[0].id]);
   // The job that continues still locks its input's datatype.
   expect((await ana.put(`${contents}/${one}`, { datatype: 'tabular' })).status).toBe(400);
   const bulk = await ana.put(`${contents}/bulk`, { operation: 'change_datatype', params: { datatype: 'tabular' } });

@@ -222,7 +222,9 @@ describe('a run whose supervisor', () => {
 
   it('is killed by the tool three times fails the job', async () => {
     await node.start();
-    const { job } = await fixture.submit('echo said; sleep 0.2; kill -9 $PPID; sleep 1000');
+    const { job } = await fixture.submit(
+      'echo said; until grep -qs said ../stdout; do sleep 0.02; done; kill -9 $PPID; sleep 1000',
+    );
     expect(await fixture.ended(job)).toMatchObject({
       stdout: 'said\n',
       state: 'error',

@@ -86,7 +86,9 @@ describe.each([
   });
 
   it('distinguishes a signal from an exit code', async () => {
-    expect(await run('sleep 0.1; kill -TERM $$')).toMatchObject({ exitCode: 143, isSignalled: true });
+    // dash reports a signal only once it waits for the tool, which it does after writing this marker.
+    const untilStarted = 'until [ -e "$(dirname "$PWD").run/started.$$" ]; do sleep 0.01; done; sleep 0.1';
+    expect(await run(`${untilStarted}; kill -TERM $$`)).toMatchObject({ exitCode: 143, isSignalled: true });
     expect(await run('exit 143')).toMatchObject({ exitCode: 143, isSignalled: false });
   });
 

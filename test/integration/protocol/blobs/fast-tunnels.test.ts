@@ -1,4 +1,5 @@
 /** Large HTTP bodies through a real proxy, real libp2p hosts and real TLS channels. */
+
 import { createCipheriv } from 'node:crypto';
 import { once } from 'node:events';
 import http from 'node:http';
@@ -17,6 +18,7 @@ import {
   TunnelAgent,
 } from '../../../../protocol/wire/http-tunnel.js';
 import { LIBP2P_PROTOCOL_LIMITS, LIBP2P_PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { FastChannelFixture } from './channel-fixture.js';
 
 const MiB = 2 ** 20;
@@ -28,7 +30,7 @@ const BODY = createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16)).u
 const FIRST_PART = 9 * MiB;
 const LENGTH = { 'content-length': BODY.length };
 const NEVER = new AbortController().signal;
-const WAIT = { timeout: 20_000, interval: 5 };
+const WAIT = { timeout: HANG_MS, interval: 5 };
 const cleanups: (() => unknown)[] = [];
 
 afterEach(async () => {

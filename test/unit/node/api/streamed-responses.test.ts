@@ -10,11 +10,11 @@ import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 const numbers = (length: number) => Array.from({ length }, (_, index) => index);
 
 async function serve(getBody: () => unknown, connectionTimeout = 0) {
-  const app = fastify({ forceCloseConnections: true, connectionTimeout });
+  const app = fastify({ forceCloseConnections: true });
   const logged: unknown[] = [];
   installJsonStreaming(app, { error: (fields: unknown) => void logged.push(fields) });
   // Like the real API server, do not close the connection just because a response is slow.
-  app.addHook('onRequest', async (_request, { raw }) => void raw.on('timeout', () => {}));
+  app.addHook('onRequest', async (_request, { raw }) => void raw.setTimeout(connectionTimeout, () => {}));
   const closed = new Promise((resolve) =>
     app.get('/', async (_request, { raw }) => {
       raw.once('close', resolve);

@@ -130,7 +130,8 @@ it('jobs are listed by tool, history, state and day, newest first', async () => 
   expect(await listed(`history_id=${history}`)).toHaveLength(3);
   expect(await listed('date_range_min=2100-01-01')).toEqual([]);
   expect(await listed('date_range_max=2001-01-01')).toEqual([]);
-  const today = new Date((await ana.get(`/api/jobs/${first}`)).body.update_time).toISOString().slice(0, 10);
+  const all: { update_time: string }[] = (await ana.get(`/api/jobs?history_id=${history}`)).body;
+  const [today] = all.map(({ update_time }) => update_time.slice(0, 10)).sort();
   expect(await listed(`date_range_min=${today}&date_range_max=2100-01-01`)).toHaveLength(3);
   expect((await ana.get('/api/jobs?date_range_min=yesterday')).status).toBe(400);
 });

@@ -1,4 +1,5 @@
 /** Tests the workflow API as Galaxy's editor, workflow lists and BioBlend use it. */
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -7,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { untilNextMillisecond } from '../../../support/next-millisecond.js';
 import { openToolApi } from './tool-api.js';
 
 const TOOL = `<tool id="join" name="Join" version="1.1" profile="23.0"><command>true</command><inputs>
@@ -266,7 +268,10 @@ it('other users can read and copy a workflow only after it is published', async 
 });
 
 it('sorts and pages the workflow list', async () => {
-  for (const name of ['Page b', 'Page a', 'Page c']) await add({ name });
+  for (const name of ['Page b', 'Page a', 'Page c']) {
+    await add({ name });
+    await untilNextMillisecond();
+  }
   const names = async (query: string) => {
     const { body, headers } = await user.get(`/api/workflows?search=page&${query}`);
     return [Number(headers.total_matches), ...body.map(({ name }) => name)];

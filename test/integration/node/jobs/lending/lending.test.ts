@@ -209,7 +209,8 @@ describe('faults', () => {
     pair.isCut = true;
     pair.clock.advance(LENT_JOB_RENEW_INTERVAL_MS);
     pair.finish(pair.peer, job, 'behind the cut');
-    await pair.until(() => pair.peer.jobs.local(job) === undefined);
+    // The clock must stand still while the peer writes to its disk, or the disconnection would not be brief.
+    await expect.poll(() => pair.peer.jobs.local(job)).toBeUndefined();
     pair.isCut = false;
     expect(await pair.outcome(job)).toMatchObject({ executor: 'node-b', attempt: 1 });
   });

@@ -5,9 +5,10 @@ import {
   type JsEvaluationResult,
 } from '../../../../../node/toolbox/user-tool/evaluation.js';
 import { WorkerJsIsolate } from '../../../../../node/toolbox/user-tool/isolate.js';
-import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { createInThreadIsolate } from '../../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
+import { HANG_MS } from '../../../../support/deadlines.js';
 
 const engine = createInThreadIsolate();
 
@@ -138,11 +139,8 @@ describe('the JavaScript engine', () => {
 });
 
 describe('the isolate', () => {
-  const isolate = (wallMs: number = JS_ISOLATE_LIMITS.wallMs) =>
-    new WorkerJsIsolate(
-      { clock: systemClock },
-      { entry: compileEntry('node/toolbox/user-tool/isolate-main.ts'), wallMs },
-    );
+  const isolate = (wallMs: number = JS_ISOLATE_LIMITS.wallMs, clock: Clock = systemClock) =>
+    new WorkerJsIsolate({ clock }, { entry: compileEntry('node/toolbox/user-tool/isolate-main.ts'), wallMs });
 
   it('responds in order, and again after being idle', async () => {
     const one = isolate();
@@ -152,7 +150,10 @@ describe('the isolate', () => {
   });
 
   it('terminates an uninterruptible loop and serves the next request', async () => {
-    const one = isolate(1500);
+    // Only the first request gets the short limit, which starting the next worker could exceed on a busy machine.
+    let timers = 0;
+    const after: Clock['after'] = (ms, run) => systemClock.after(timers++ === 0 ? ms : HANG_MS, run);
+    const one = isolate(1500, { ...systemClock, after });
     const endless = one.evaluate(request('Array.prototype.indexOf.call({ length: 2 ** 53 - 1 }, 1)'));
     const next = one.evaluate(request('"still here"'));
     expect(fault(await endless)?.reason).toBe('it did not finish within the time limit');

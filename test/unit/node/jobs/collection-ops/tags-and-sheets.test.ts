@@ -107,5 +107,5 @@ it('writes a sample sheet as a table, with its values unchanged', async () => {
   const input = toHdcaInput(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
   await operations.run('__SAMPLE_SHEET_TO_TABULAR__', { input, none_replace: '-' });
   const table = JSON.stringify('a\tx & ü\t2.5\tTRUE\nb\t-\t1\tFALSE\n');
-  await expect.poll(() => JSON.stringify(operations.fixture.fake.given), { timeout: 10_000 }).toContain(table);
+  await expect.poll(() => JSON.stringify(operations.fixture.fake.given)).toContain(table);
 });
