@@ -262,6 +262,8 @@ export interface AccountLogSendResult {
   storeId: string;
   /** The number of entries sent; 0 if the holder was up to date. */
   entries: number;
+  /** Set if the holder has entries that the sender lacks. */
+  holderHasMore?: true;
 }
 
 /** The client side of `/galaxy/log/1`. */
@@ -418,7 +420,8 @@ export class AccountLogExchangeClient {
         have += sent;
       }
     }
-    return { storeId, entries };
+    const holderHasMore = Object.entries(theirs).some(([name, { seq }]) => seq > (ours[name]?.seq ?? 0));
+    return { storeId, entries, ...(holderHasMore && { holderHasMore }) };
   }
 }
 
@@ -487,7 +490,7 @@ function assertAllowed(reason: string | undefined): void {
 }
 
 /** Whether the error rejects only one segment, so that the others can still be pulled. */
-function isSegmentRejection(error: unknown): boolean {
+export function isSegmentRejection(error: unknown): boolean {
   return isDomainError(error) && /^(log|exchange)\//.test(error.code) && error.code !== 'log/stopped';
 }
 

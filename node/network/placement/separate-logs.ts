@@ -4,6 +4,7 @@
  * accounts. From then on, each of them is synchronised and counted separately, with holders that its rules allow.
  */
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
+import { isSegmentRejection } from '../../../protocol/log/exchange.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -15,6 +16,7 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
+import type { AccountLogTransport } from '../homes/log-collector.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
 import {
   createInstitutionFailureDomainLookup,
@@ -35,7 +37,7 @@ export interface RestrictedAccountLogReplicatorDeps {
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   log: Pick<AccountLog, 'journal' | 'read' | 'onApplied' | 'writer' | 'writers'>;
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
-  lane: SingleAccountLogPushChannel;
+  lane: SingleAccountLogPushChannel & Pick<AccountLogTransport, 'pull'>;
   holders: ReplicaHolderList;
   /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
@@ -257,15 +259,32 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     return peers;
   }
 
+  /**
+   * Sends a holder what it lacks, and fetches what only it has. A holder that was unreachable during the takeover may
+   * have such entries, and no repository forwards those of a local-only account.
+   */
+  private async synchronise(account: string, peer: string, signal: AbortSignal): Promise<void> {
+    const { lane, logger } = this.deps;
+    const { holderHasMore } = await lane.offerAccount(peer, account, signal);
+    if (!holderHasMore) return;
+    try {
+      await lane.pull(peer, account, signal);
+    } catch (error) {
+      // Invalid entries will never be accepted, and do not devalue the holder's copy of the others.
+      if (!isSegmentRejection(error)) throw error;
+      logger.warn({ account, peer, reason: describeError(error) }, "rejected a holder's additional log entries");
+    }
+  }
+
   private async send(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
-    const { log, lane, clock, logger, storeOf } = this.deps;
+    const { log, clock, logger, storeOf } = this.deps;
     const limit = this.limits.get(peer) ?? new Semaphore(CONCURRENT_ACCOUNTS_MAX);
     this.limits.set(peer, limit);
     const offer = async () => {
       const { change } = copies;
       const storeId = storeOf(peer);
       const journal = (await log.writers()).find(({ writer }) => writer === log.writer);
-      await runWithTimeout(clock, OFFER_MS, signal, (deadline) => lane.offerAccount(peer, account, deadline));
+      await runWithTimeout(clock, OFFER_MS, signal, (deadline) => this.synchronise(account, peer, deadline));
       copies.confirmed.set(peer, { change, storeId, journal });
     };
     for (let failures = 0; !signal.aborted && this.isDue(account, copies, peer); ) {

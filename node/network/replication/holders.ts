@@ -2,7 +2,9 @@
  * The interfaces through which replication uses the network: the list of holders, and the channels that transfer data
  * to them. The adapters in node/peers implement them. A standalone node has no holders.
  */
+
 import type { BlobId, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
+import type { AccountLogSendResult } from '../../../protocol/log/exchange.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 
@@ -168,7 +170,7 @@ export interface AccountLogBatchPushChannel {
 
 export interface SingleAccountLogPushChannel {
   /** Sends a holder the entries of the account that it lacks, and resolves after its fsync. */
-  offerAccount(peer: string, account: string, signal: AbortSignal): Promise<{ storeId: string; entries: number }>;
+  offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult>;
 }
 
 export interface BlobPushResult {

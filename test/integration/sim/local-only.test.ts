@@ -55,6 +55,24 @@ describe('a local-only account', () => {
       },
     ));
 
+  it('recovers from a holder that was down while its home was restored from a backup', () =>
+    play(async (scene) => {
+      const { home, anna } = await localUser(scene);
+      anna.isLocalOnly = true;
+      const sibling = scene.node('Delft');
+      const backup = home.backUp();
+      const later = await storeFile(scene, anna, 'genome of another patient\n');
+      await scene.world.pass(10_000);
+      sibling.kill();
+      scene.putBack(home, backup);
+      home.rejoin();
+      await scene.restart(home);
+      await scene.untilAt(anna, home);
+      await scene.restart(sibling);
+      await scene.world.pass(30_000);
+      expect((await scene.result(anna, later.dataset)).text).toBe('genome of another patient\n');
+    }));
+
   it("has its outside copies fetched and erased, except other users' files, and can become a normal account again", () =>
     play(async (scene) => {
       const { world } = scene;
