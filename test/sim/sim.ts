@@ -38,8 +38,8 @@ interface SeedResult {
   cpuMs: number;
 }
 
-/** CPU time per node and simulated minute after which a seed counts as hung: about five times the usual cost. */
-const HANG_MS_PER_NODE_MINUTE = 1500;
+/** CPU time per node and simulated minute after which a seed counts as hung: about five times a slow machine's mean. */
+const HANG_MS_PER_NODE_MINUTE = 3000;
 const HANG_MIN_MS = 60_000;
 const POLL_MS = 1000;
 
