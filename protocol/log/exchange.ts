@@ -490,7 +490,7 @@ function assertAllowed(reason: string | undefined): void {
 }
 
 /** Whether the error rejects only one segment, so that the others can still be pulled. */
-export function isSegmentRejection(error: unknown): boolean {
+function isSegmentRejection(error: unknown): boolean {
   return isDomainError(error) && /^(log|exchange)\//.test(error.code) && error.code !== 'log/stopped';
 }
 

@@ -4,7 +4,6 @@
  * accounts. From then on, each of them is synchronised and counted separately, with holders that its rules allow.
  */
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
-import { isSegmentRejection } from '../../../protocol/log/exchange.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -58,6 +57,8 @@ interface ReplicationState {
   confirmed: Map<string, Confirmation>;
   /** The peers to which the account's log is being sent, each with its number of consecutive failures. */
   sending: Map<string, number>;
+  /** The holders from which entries that this node lacks are being fetched. */
+  fetching: Set<string>;
 }
 
 export class RestrictedAccountLogReplicator implements LifecycleService {
@@ -209,6 +210,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       change: 0,
       confirmed: new Map(),
       sending: new Map(),
+      fetching: new Set(),
     };
     this.served.set(account, copies);
     if (hasChanged) copies.change += 1;
@@ -260,32 +262,42 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   }
 
   /**
-   * Sends a holder what it lacks, and fetches what only it has. A holder that was unreachable during the takeover may
-   * have such entries, and no repository forwards those of a local-only account.
+   * Fetches the entries that only a holder has. One that was unreachable during the takeover may have some, and no
+   * repository forwards those of a local-only account. A failure does not affect the holder's confirmation.
    */
-  private async synchronise(account: string, peer: string, signal: AbortSignal): Promise<void> {
-    const { lane, logger } = this.deps;
-    const { holderHasMore } = await lane.offerAccount(peer, account, signal);
-    if (!holderHasMore) return;
-    try {
-      await lane.pull(peer, account, signal);
-    } catch (error) {
-      // Invalid entries will never be accepted, and do not devalue the holder's copy of the others.
-      if (!isSegmentRejection(error)) throw error;
-      logger.warn({ account, peer, reason: describeError(error) }, "rejected a holder's additional log entries");
+  private async fetch(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
+    const { lane, clock, logger } = this.deps;
+    for (let failures = 1; !signal.aborted && this.served.get(account) === copies; failures++) {
+      try {
+        await runWithTimeout(clock, OFFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
+        break;
+      } catch (error) {
+        if (failures === 1)
+          logger.info(
+            { account, peer, reason: describeError(error) },
+            "failed to fetch a holder's entries; will retry",
+          );
+      }
+      await sleep(clock, getExponentialDelayMs(failures, RETRY), signal).catch(() => {});
     }
+    copies.fetching.delete(peer);
   }
 
   private async send(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
-    const { log, clock, logger, storeOf } = this.deps;
+    const { log, lane, clock, logger, storeOf } = this.deps;
     const limit = this.limits.get(peer) ?? new Semaphore(CONCURRENT_ACCOUNTS_MAX);
     this.limits.set(peer, limit);
     const offer = async () => {
       const { change } = copies;
       const storeId = storeOf(peer);
       const journal = (await log.writers()).find(({ writer }) => writer === log.writer);
-      await runWithTimeout(clock, OFFER_MS, signal, (deadline) => this.synchronise(account, peer, deadline));
+      const sent = await runWithTimeout(clock, OFFER_MS, signal, (deadline) =>
+        lane.offerAccount(peer, account, deadline),
+      );
       copies.confirmed.set(peer, { change, storeId, journal });
+      if (!sent.holderHasMore || copies.fetching.has(peer)) return;
+      copies.fetching.add(peer);
+      this.background.run('fetch a restricted log', (stop) => this.fetch(account, copies, peer, stop));
     };
     for (let failures = 0; !signal.aborted && this.isDue(account, copies, peer); ) {
       try {
