@@ -822,6 +822,7 @@ describe('the registry', () => {
     });
     expect(await rehomeUsers(core, { from: 'Uppsala' }, 'Oslo')).toEqual({ moved: 1, superseded: 1, to: 'Oslo' });
     expect(peers.map((peer) => core.directory.homes(peer))).toEqual(counts);
+    expect(core.homes.choices).toHaveProperty('latest.size', 0);
   });
 
   it('lets a later command overrule a rehome that is still checking its accounts', async () => {
