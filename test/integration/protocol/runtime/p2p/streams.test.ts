@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { pipe } from 'it-pipe';
 import { afterEach, describe, expect, it } from 'vitest';
-import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
+import { type Clock, sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../../protocol/runtime/errors.js';
 import type { P2pByteStream, P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
 import { toStreamSink, toStreamSource } from '../../../../../protocol/wire/bulk.js';
@@ -16,12 +16,17 @@ import { deferred } from '../../../../fixtures/protocol/wire/fixture.js';
 const MiB = 1024 * 1024;
 const PROTOCOL = '/galaxy/test/1';
 const LIMITS = { inboundStreamsMax: 16, outboundStreamsMax: 16 };
+/**
+ * A clock on which every round trip takes no time. Receive windows grow with the measured round trip, so on the real
+ * clock a busy machine would look like a distant peer and get a larger window.
+ */
+const instantRoundTrips: Clock = { ...systemClock, monotonic: () => 0 };
 const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
-async function pair(hosts: TestHostPool): Promise<[P2pHost, P2pHost]> {
-  const [a, b] = [await hosts.start(), await hosts.start()];
+async function pair(hosts: TestHostPool, clock = systemClock): Promise<[P2pHost, P2pHost]> {
+  const [a, b] = [await hosts.start({ clock }), await hosts.start({ clock })];
   await connect(a, b);
   return [a, b];
 }
@@ -85,7 +90,7 @@ describe('bulk transfer between two hosts', () => {
   });
 
   it('a slow reader limits the sender to a lead of 8 MiB, in both directions', async () => {
-    const [a, b] = await pair(hosts);
+    const [a, b] = await pair(hosts, instantRoundTrips);
     for (const [reader, sender] of [
       [a, b],
       [b, a],
@@ -114,7 +119,7 @@ describe('bulk transfer between two hosts', () => {
   });
 
   it('a reader that does not read blocks the sender', async () => {
-    const [a, b] = await pair(hosts);
+    const [a, b] = await pair(hosts, instantRoundTrips);
     let sent = 0;
     const gone = deferred<unknown>();
     await b.handle(PROTOCOL, LIMITS, async (stream) => {
