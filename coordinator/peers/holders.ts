@@ -6,7 +6,7 @@ import { IdleTimeoutStream } from '../../protocol/blobs/guarded-stream.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { chunkLength, getBlobManifestByteLength, isValidChunk, verifyManifest } from '../../protocol/blobs/manifest.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { accountLogRpcCalls } from '../../protocol/log/exchange.js';
+import { accountLogRpcCalls } from '../../protocol/log/exchange-calls.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';

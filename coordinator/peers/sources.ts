@@ -2,7 +2,7 @@
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { BlobFetcher } from '../../protocol/blobs/fetch.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
-import { AccountLogExchangeClient } from '../../protocol/log/exchange.js';
+import { AccountLogExchangeClient } from '../../protocol/log/exchange-client.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';

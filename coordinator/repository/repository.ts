@@ -11,7 +11,7 @@ import type { ObjectStorageClient } from '../../protocol/blobs/bucket-storage.js
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { type AccountLogExchangePermissions, serveAccountLogProtocol } from '../../protocol/log/exchange.js';
+import { type AccountLogExchangePermissions, serveAccountLogProtocol } from '../../protocol/log/exchange-server.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';

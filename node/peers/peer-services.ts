@@ -12,7 +12,7 @@ import {
   MEMBER_NODE_LIST_PAGE_CHARS_MAX,
 } from '../../protocol/calls/members.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
+import { serveAccountLogProtocol } from '../../protocol/log/exchange-server.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';

@@ -7,7 +7,7 @@ import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { AccountLogExchangeClient, type AccountLogSendResult } from '../../protocol/log/exchange.js';
+import { AccountLogExchangeClient, type AccountLogSendResult } from '../../protocol/log/exchange-client.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';

@@ -18,7 +18,7 @@ import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
+import { serveAccountLogProtocol } from '../../protocol/log/exchange-server.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';

@@ -4,7 +4,7 @@
  */
 
 import type { BlobId, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
-import type { AccountLogSendResult } from '../../../protocol/log/exchange.js';
+import type { AccountLogSendResult } from '../../../protocol/log/exchange-client.js';
 import type { LogSegmentEntryBatch } from '../../../protocol/log/segment.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 

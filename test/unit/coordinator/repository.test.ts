@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { StandaloneLeases } from '../../../node/accounts/local-leases.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
-import { AccountLogExchangeClient } from '../../../protocol/log/exchange.js';
+import { AccountLogExchangeClient } from '../../../protocol/log/exchange-client.js';
 import { createLogSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
+import { accountLogRpcCalls } from '../../../../protocol/log/exchange-calls.js';
+import { AccountLogExchangeClient } from '../../../../protocol/log/exchange-client.js';
 import {
-  AccountLogExchangeClient,
   type AccountLogExchangePermissions,
-  accountLogRpcCalls,
   serveAccountLogProtocol,
-} from '../../../../protocol/log/exchange.js';
+} from '../../../../protocol/log/exchange-server.js';
 import type { LogSegmentEntryBatch } from '../../../../protocol/log/segment.js';
 import { splitEntryBatches } from '../../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
