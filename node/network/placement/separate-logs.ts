@@ -67,7 +67,8 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   private readonly served = new Map<string, ReplicationState>();
   /** Cache of the chosen holders for each set of placement rules, shared by the accounts with those rules. */
   private readonly chosen = new Map<string, string[]>();
-  private readonly limits = new Map<string, Semaphore>();
+  /** Each peer's concurrent transfers. The directions have separate limits, because writes wait for sending. */
+  private readonly limits = new Map<string, { send: Semaphore; fetch: Semaphore }>();
   private readonly progressed = new Listeners();
   private readonly background: BackgroundTasks;
   private readonly releases: (() => void)[] = [];
@@ -261,15 +262,29 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     return peers;
   }
 
+  private limitsOf(peer: string): { send: Semaphore; fetch: Semaphore } {
+    const limits = this.limits.get(peer) ?? {
+      send: new Semaphore(CONCURRENT_ACCOUNTS_MAX),
+      fetch: new Semaphore(CONCURRENT_ACCOUNTS_MAX),
+    };
+    this.limits.set(peer, limits);
+    return limits;
+  }
+
   /**
    * Fetches the entries that only a holder has. One that was unreachable during the takeover may have some, and no
    * repository forwards those of a local-only account. A failure does not affect the holder's confirmation.
    */
   private async fetch(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
     const { lane, clock, logger } = this.deps;
-    for (let failures = 1; !signal.aborted && this.served.get(account) === copies; failures++) {
+    const isServed = () => !signal.aborted && this.served.get(account) === copies;
+    const pull = async () => {
+      // The account may have moved away while this fetch waited for its turn.
+      if (isServed()) await runWithTimeout(clock, OFFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
+    };
+    for (let failures = 1; isServed(); failures++) {
       try {
-        await runWithTimeout(clock, OFFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
+        await this.limitsOf(peer).fetch.run(pull);
         break;
       } catch (error) {
         if (failures === 1)
@@ -285,8 +300,6 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
 
   private async send(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
     const { log, lane, clock, logger, storeOf } = this.deps;
-    const limit = this.limits.get(peer) ?? new Semaphore(CONCURRENT_ACCOUNTS_MAX);
-    this.limits.set(peer, limit);
     const offer = async () => {
       const { change } = copies;
       const storeId = storeOf(peer);
@@ -301,7 +314,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     };
     for (let failures = 0; !signal.aborted && this.isDue(account, copies, peer); ) {
       try {
-        await limit.run(offer);
+        await this.limitsOf(peer).send.run(offer);
         failures = 0;
       } catch (error) {
         if (failures++ === 0)

@@ -1,0 +1,90 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import {
+  RestrictedAccountLogReplicator,
+  type RestrictedAccountLogReplicatorDeps,
+} from '../../../../../node/network/placement/separate-logs.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+
+const HOLDER = 'sibling';
+const noChanges = () => () => {};
+
+/** Starts the replicator of a home with `count` local-only accounts, whose one holder has more entries of each. */
+async function startHome(count: number) {
+  const accounts = Array.from({ length: count }, (_, index) => `account ${index}`);
+  const leased = new Set(accounts);
+  const clock = new ManualClock();
+  const pulls: { account: string; succeed(): void; fail(): void }[] = [];
+  const deps = {
+    policy: {
+      rules: { accounts: new Map(accounts.map((account) => [account, {}])), onChange: noChanges },
+      ruleOf: () => ({}),
+      isLocalOnly: () => true,
+      originOf: () => 'home',
+      mayPlace: () => true,
+      factsOf: () => ({}),
+    },
+    store: { iterate: () => [] },
+    log: { onApplied: noChanges, writers: async () => [] },
+    leases: { current: (account: string) => (leased.has(account) ? {} : undefined), onChange: noChanges },
+    lane: {
+      offerAccount: async () => ({ storeId: 'store', entries: 0, holderHasMore: true }),
+      pull: (_peer: string, account: string, signal: AbortSignal) =>
+        new Promise<number>((resolve, reject) => {
+          signal.addEventListener('abort', () => reject(signal.reason));
+          pulls.push({ account, succeed: () => resolve(1), fail: () => reject(new Error('the connection was lost')) });
+        }),
+    },
+    holders: { list: () => [{ peer: HOLDER, serving: true, connected: true }], onChange: noChanges },
+    storeOf: () => 'store',
+    isPaused: () => false,
+    clock,
+    logger: silentLogger,
+  } as unknown as RestrictedAccountLogReplicatorDeps;
+  const replicator = new RestrictedAccountLogReplicator(deps, { partners: 1, maySendTo: null });
+  onTestFinished(() => replicator.stop());
+  await replicator.start();
+  await yieldToEventLoop();
+  const pass = async (ms: number) => {
+    await yieldToEventLoop();
+    clock.advance(ms);
+    await yieldToEventLoop();
+  };
+  return { accounts, leased, pulls, replicator, pass };
+}
+
+describe('fetching the entries that only a holder has', () => {
+  it("is retried until it succeeds, and the holder's copy counts meanwhile", async () => {
+    const { pulls, replicator, pass } = await startHome(1);
+    for (const attempt of [1, 2]) {
+      expect(pulls).toHaveLength(attempt);
+      pulls.at(-1)?.fail();
+      await pass(15_000);
+      expect(replicator.areAt(HOLDER)).toBe(true);
+    }
+    pulls.at(-1)?.succeed();
+    await pass(15_000);
+    expect(pulls).toHaveLength(3);
+  });
+
+  it('runs for eight accounts at once, delays no confirmation, and reaches every account', async () => {
+    const { accounts, pulls, replicator, pass } = await startHome(30);
+    expect(pulls).toHaveLength(8);
+    expect(replicator.areAt(HOLDER)).toBe(true);
+    for (const pull of pulls) {
+      pull.succeed();
+      await pass(0);
+    }
+    expect(pulls.map(({ account }) => account).sort()).toEqual(accounts.toSorted());
+  });
+
+  it('is neither retried nor started for accounts that have moved away', async () => {
+    const { leased, pulls, replicator, pass } = await startHome(9);
+    leased.clear();
+    replicator.reviewAll();
+    for (const pull of pulls) pull.fail();
+    await pass(15_000);
+    expect(pulls).toHaveLength(8);
+  });
+});
