@@ -27,9 +27,11 @@ import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
-const OFFER_MS = 10 * 60_000;
+const TRANSFER_MS = 10 * 60_000;
 const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
+/** Fetches back off further, because each attempt downloads entries again that this node may keep rejecting. */
+const FETCH_RETRY = { firstMs: 250, mostMs: 5 * 60_000 };
 
 export interface RestrictedAccountLogReplicatorDeps {
   policy: DataPlacementPolicy;
@@ -57,7 +59,9 @@ interface ReplicationState {
   confirmed: Map<string, Confirmation>;
   /** The peers to which the account's log is being sent, each with its number of consecutive failures. */
   sending: Map<string, number>;
-  /** The holders from which entries that this node lacks are being fetched. */
+  /** The holders that have entries which this node lacks. */
+  ahead: Set<string>;
+  /** The holders from which those entries are being fetched. */
   fetching: Set<string>;
 }
 
@@ -211,11 +215,13 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       change: 0,
       confirmed: new Map(),
       sending: new Map(),
+      ahead: new Set(),
       fetching: new Set(),
     };
     this.served.set(account, copies);
     if (hasChanged) copies.change += 1;
     for (const peer of this.holdersFor(account)) {
+      this.startFetch(account, copies, peer);
       if (copies.sending.has(peer) || !this.isDue(account, copies, peer)) continue;
       copies.sending.set(peer, 0);
       this.background.run('send a restricted log', (signal) => this.send(account, copies, peer, signal));
@@ -231,8 +237,11 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   }
 
   private isDue(account: string, copies: ReplicationState, peer: string): boolean {
-    if (this.deps.isPaused() || this.served.get(account) !== copies) return false;
-    return !this.isUpToDateAt(account, peer) && this.holdersFor(account).includes(peer);
+    return !this.isUpToDateAt(account, peer) && this.mayTransfer(account, copies, peer);
+  }
+
+  private mayTransfer(account: string, copies: ReplicationState, peer: string): boolean {
+    return !this.deps.isPaused() && this.served.get(account) === copies && this.holdersFor(account).includes(peer);
   }
 
   /**
@@ -271,29 +280,39 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     return limits;
   }
 
+  private startFetch(account: string, copies: ReplicationState, peer: string): void {
+    if (!copies.ahead.has(peer) || copies.fetching.has(peer) || !this.mayTransfer(account, copies, peer)) return;
+    copies.fetching.add(peer);
+    this.background.run('fetch a restricted log', (signal) => this.fetch(account, copies, peer, signal));
+  }
+
   /**
    * Fetches the entries that only a holder has. One that was unreachable during the takeover may have some, and no
-   * repository forwards those of a local-only account. A failure does not affect the holder's confirmation.
+   * repository forwards those of a local-only account. A failure does not affect the holder's confirmation. After a
+   * pause or the holder's absence, `review` starts the fetch again.
    */
   private async fetch(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
     const { lane, clock, logger } = this.deps;
-    const isServed = () => !signal.aborted && this.served.get(account) === copies;
+    const isWanted = () => !signal.aborted && copies.ahead.has(peer) && this.mayTransfer(account, copies, peer);
     const pull = async () => {
-      // The account may have moved away while this fetch waited for its turn.
-      if (isServed()) await runWithTimeout(clock, OFFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
+      // The conditions may have changed while this fetch waited for its turn.
+      if (!isWanted()) return;
+      // Clear the mark first, so that entries which the holder reports during the pull cause another one.
+      copies.ahead.delete(peer);
+      await runWithTimeout(clock, TRANSFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
     };
-    for (let failures = 1; isServed(); failures++) {
+    for (let failures = 0; isWanted(); ) {
       try {
         await this.limitsOf(peer).fetch.run(pull);
-        break;
       } catch (error) {
-        if (failures === 1)
-          logger.info(
+        copies.ahead.add(peer);
+        if (failures++ === 0 && !signal.aborted)
+          logger.warn(
             { account, peer, reason: describeError(error) },
-            "failed to fetch a holder's entries; will retry",
+            'failed to fetch changes to an account that only a holder has; will retry',
           );
+        await sleep(clock, getExponentialDelayMs(failures, FETCH_RETRY), signal).catch(() => {});
       }
-      await sleep(clock, getExponentialDelayMs(failures, RETRY), signal).catch(() => {});
     }
     copies.fetching.delete(peer);
   }
@@ -304,13 +323,12 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       const { change } = copies;
       const storeId = storeOf(peer);
       const journal = (await log.writers()).find(({ writer }) => writer === log.writer);
-      const sent = await runWithTimeout(clock, OFFER_MS, signal, (deadline) =>
+      const sent = await runWithTimeout(clock, TRANSFER_MS, signal, (deadline) =>
         lane.offerAccount(peer, account, deadline),
       );
       copies.confirmed.set(peer, { change, storeId, journal });
-      if (!sent.holderHasMore || copies.fetching.has(peer)) return;
-      copies.fetching.add(peer);
-      this.background.run('fetch a restricted log', (stop) => this.fetch(account, copies, peer, stop));
+      if (sent.holderHasMore) copies.ahead.add(peer);
+      this.startFetch(account, copies, peer);
     };
     for (let failures = 0; !signal.aborted && this.isDue(account, copies, peer); ) {
       try {

@@ -5,6 +5,7 @@ import {
 } from '../../../../../node/network/placement/separate-logs.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const HOLDER = 'sibling';
@@ -15,6 +16,8 @@ async function startHome(count: number) {
   const accounts = Array.from({ length: count }, (_, index) => `account ${index}`);
   const leased = new Set(accounts);
   const clock = new ManualClock();
+  const state = { isPaused: false, isHolderAway: false };
+  const applied = new Listeners<{ account: string | undefined }>();
   const pulls: { account: string; succeed(): void; fail(): void }[] = [];
   const deps = {
     policy: {
@@ -26,7 +29,7 @@ async function startHome(count: number) {
       factsOf: () => ({}),
     },
     store: { iterate: () => [] },
-    log: { onApplied: noChanges, writers: async () => [] },
+    log: { onApplied: applied.add.bind(applied), writers: async () => [] },
     leases: { current: (account: string) => (leased.has(account) ? {} : undefined), onChange: noChanges },
     lane: {
       offerAccount: async () => ({ storeId: 'store', entries: 0, holderHasMore: true }),
@@ -36,9 +39,9 @@ async function startHome(count: number) {
           pulls.push({ account, succeed: () => resolve(1), fail: () => reject(new Error('the connection was lost')) });
         }),
     },
-    holders: { list: () => [{ peer: HOLDER, serving: true, connected: true }], onChange: noChanges },
+    holders: { list: () => [{ peer: HOLDER, serving: true, connected: !state.isHolderAway }], onChange: noChanges },
     storeOf: () => 'store',
-    isPaused: () => false,
+    isPaused: () => state.isPaused,
     clock,
     logger: silentLogger,
   } as unknown as RestrictedAccountLogReplicatorDeps;
@@ -51,7 +54,7 @@ async function startHome(count: number) {
     clock.advance(ms);
     await yieldToEventLoop();
   };
-  return { accounts, leased, pulls, replicator, pass };
+  return { accounts, leased, state, applied, pulls, replicator, pass };
 }
 
 describe('fetching the entries that only a holder has', () => {
@@ -69,14 +72,37 @@ describe('fetching the entries that only a holder has', () => {
   });
 
   it('runs for eight accounts at once, delays no confirmation, and reaches every account', async () => {
-    const { accounts, pulls, replicator, pass } = await startHome(30);
+    const { accounts, applied, pulls, replicator, pass } = await startHome(30);
     expect(pulls).toHaveLength(8);
+    applied.tell({ account: accounts[0] });
+    expect(replicator.areAt(HOLDER)).toBe(false);
+    await pass(0);
     expect(replicator.areAt(HOLDER)).toBe(true);
     for (const pull of pulls) {
       pull.succeed();
       await pass(0);
     }
-    expect(pulls.map(({ account }) => account).sort()).toEqual(accounts.toSorted());
+    // The holder reported more entries of the first account during its fetch, so that account is fetched again.
+    expect(pulls.map(({ account }) => account)).toEqual([...accounts, accounts[0]]);
+  });
+
+  it.each(['isPaused', 'isHolderAway'] as const)('waits while %s, and continues afterwards', async (obstacle) => {
+    const { state, pulls, replicator, pass } = await startHome(1);
+    state[obstacle] = true;
+    replicator.reviewAll();
+    pulls[0]?.fail();
+    await pass(15_000);
+    expect(pulls).toHaveLength(1);
+    state[obstacle] = false;
+    replicator.reviewAll();
+    await pass(0);
+    expect(pulls).toHaveLength(2);
+  });
+
+  it('ends at a shutdown, without starting the waiting fetches', async () => {
+    const { pulls, replicator } = await startHome(9);
+    await replicator.stop();
+    expect(pulls).toHaveLength(8);
   });
 
   it('is neither retried nor started for accounts that have moved away', async () => {
