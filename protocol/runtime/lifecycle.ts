@@ -4,6 +4,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from './logging/logger.js';
+import { runSupervisedLoop, type SupervisedLoop } from './waiting/supervised-loop.js';
 import { markTaskForEventLoopMonitor } from './work-marks.js';
 
 export interface LifecycleService {
@@ -70,6 +71,10 @@ export class ServiceLifecycleManager {
   }
 }
 
+export interface RetriedTask extends Omit<SupervisedLoop, 'pass' | 'wakeup' | 'wakeOn'> {
+  attempt(signal: AbortSignal): Promise<unknown>;
+}
+
 /**
  * Tracks a service's background tasks, so that `stop` can abort and await them. Errors are logged with the task's name.
  */
@@ -86,18 +91,51 @@ export class BackgroundTasks {
     return this.controller.signal;
   }
 
+  /** Runs `work` once. Use `retry` if it must not be given up after an error. */
   run(name: string, work: (signal: AbortSignal) => Promise<void>): void {
     if (this.controller.signal.aborted) return;
     markTaskForEventLoopMonitor(name, 'runs');
     const promise: Promise<void> = (async () => work(this.controller.signal))()
       .catch((error: unknown) => {
-        if (!this.controller.signal.aborted) this.deps.log.error({ work: name, err: error }, 'background task failed');
+        if (this.controller.signal.aborted) return;
+        this.deps.log.error({ work: name, err: error }, 'background task failed');
+        this.deps.log.tasks?.countFailure(name);
       })
       .finally(() => {
         this.running.delete(promise);
         markTaskForEventLoopMonitor(name, 'ends');
       });
     this.running.add(promise);
+  }
+
+  /** Repeats `loop.pass` until the service stops, also after errors. `name` must be constant text. */
+  repeat(name: string, loop: SupervisedLoop): void {
+    this.run(name, async (stopped) => {
+      const logger = this.deps.log;
+      const { until } = loop;
+      if (until === undefined) return runSupervisedLoop(name, loop, { logger, signal: stopped });
+      // `AbortSignal.any` would leave an entry in the service's signal for every loop that has ever run.
+      const either = new AbortController();
+      const abort = () => either.abort(stopped.aborted ? stopped.reason : until.reason);
+      if (until.aborted) return;
+      for (const signal of [stopped, until]) signal.addEventListener('abort', abort);
+      try {
+        await runSupervisedLoop(name, loop, { logger, signal: either.signal });
+      } finally {
+        for (const signal of [stopped, until]) signal.removeEventListener('abort', abort);
+      }
+    });
+  }
+
+  /** Runs `attempt` until it succeeds or the service stops. */
+  retry(name: string, { attempt, ...loop }: RetriedTask): void {
+    this.repeat(name, {
+      ...loop,
+      pass: async (signal) => {
+        await attempt(signal);
+        return 'done' as const;
+      },
+    });
   }
 
   async stop(): Promise<void> {

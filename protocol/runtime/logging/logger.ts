@@ -7,6 +7,7 @@ import { pino } from 'pino';
 import { describeError, isDomainError } from '../errors.js';
 import { LoggerMessageDeduplicator, type LogLineLevel, type LogLineWriter } from './log-deduplicator.js';
 import { sanitiseLoggerFields } from './log-fields.js';
+import type { TaskMonitor } from './task-monitor.js';
 
 export interface Logger {
   debug(data: object, message: string): void;
@@ -20,6 +21,8 @@ export interface Logger {
   setLevel?(level: string): void;
   /** Writes the counts of suppressed duplicate lines. Also runs at process exit. */
   flush?(): void;
+  /** Counts the failures of the background tasks that log here. Set by `withTaskMonitor`. */
+  readonly tasks?: TaskMonitor;
 }
 
 export type LogLevel = 'silent' | 'error' | 'warn' | 'info' | 'debug';
@@ -99,6 +102,22 @@ function standardError(): { write(line: string): void } {
   const destination = pino.destination({ fd: 2, sync: true, maxLength: UNWRITTEN_BYTES_MAX });
   // Ignore write errors: a closed terminal or full disk must not crash the process or its shutdown.
   return destination.on('error', () => {});
+}
+
+/** Returns a logger that writes to `logger`, and whose children report their background tasks to `tasks`. */
+export function withTaskMonitor(logger: Logger, tasks: TaskMonitor): Logger & { tasks: TaskMonitor } {
+  // An embedding program may pass an instance of its own class, so each method is called on the original object.
+  return {
+    debug: (data, message) => logger.debug(data, message),
+    info: (data, message) => logger.info(data, message),
+    warn: (data, message) => logger.warn(data, message),
+    error: (data, message) => logger.error(data, message),
+    writes: (level) => logger.writes?.(level) ?? true,
+    setLevel: (level) => logger.setLevel?.(level),
+    flush: () => logger.flush?.(),
+    child: (bindings) => withTaskMonitor(logger.child(bindings), tasks),
+    tasks,
+  };
 }
 
 export const silentLogger: Logger = {
