@@ -122,12 +122,12 @@ export const NODE_OPTIONS = {
   'sharing.readById': defineOption(
     z.boolean(),
     false,
-    "Restores the rule of 0.2.0 for the data of this institution's own users: every signed-in user of this node may read an\nunrestricted dataset and its job by id, and an id replaces a sharing link. Ids can be guessed, so use it only in a closed lab.",
+    "Relaxes privacy for the data of this institution's own users: every signed-in user of this node may read an\nunrestricted dataset and its job by id, and an id replaces a sharing link. Ids can be guessed, so use it only in a closed lab.",
   ),
   'api.strictGalaxy': defineOption(
     z.boolean(),
     false,
-    "Gives Galaxy's response in the few cases where 0.2.0 gave another one and no response suits both.\nThe API reference lists them. Scripts written against 0.2.0 may need changes.",
+    "Gives Galaxy's response in the few cases where the default one differs from it.\nThe API reference lists them. Scripts that rely on the default responses may need changes.",
   ),
   passwordHashing: defineOption(
     z.object({

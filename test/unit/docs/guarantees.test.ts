@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ROOT, readProjectFile } from '../../fixtures/docs/markdown.js';
 
-const NAMED = /\[[\w-]+\]\(\.\.\/\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
+const NAMED = /\[([\w-]+)\]\(\.\.\/\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
 
-it('each guarantee refers to existing tests by their titles', () => {
+it('each guarantee refers to existing tests by their file names and titles', () => {
   const rows = readProjectFile('docs/design/guarantees.md')
     .split('\n')
     .filter((line) => /^\| (?!promise)/.test(line));
@@ -13,8 +13,9 @@ it('each guarantee refers to existing tests by their titles', () => {
   for (const row of rows) {
     const named = [...row.matchAll(NAMED)];
     expect(named.length > 0 || row.includes('`npm run bench'), row).toBe(true);
-    for (const [, file = '', title] of named) {
+    for (const [, label, file = '', title] of named) {
       expect(existsSync(join(ROOT, file)), file).toBe(true);
+      expect(label, file).toBe(basename(file).replace(/(\.test)?\.ts$/, ''));
       if (title !== undefined) expect(readProjectFile(file), file).toContain(title);
     }
   }

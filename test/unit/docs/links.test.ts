@@ -168,6 +168,24 @@ describe('forbidden content in the documentation', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('the guides leave caveats about earlier releases to the upgrade page', () => {
+    // The changelog's first section is the current version.
+    const [, ...earlier] = [...readProjectFile('CHANGELOG.md').matchAll(/^## (\d+\.\d+\.\d+)/gm)].map(
+      (match) => match[1],
+    );
+    expect(earlier).toContain('0.1.0');
+    // The table of integrations names the release with which each was checked.
+    const exempt = ['docs/operate/upgrading.md', 'docs/operate/integrations.md'];
+    const wrong = documents
+      .filter((file) => /^docs\/(start|users|operate|tools)\//.test(file) && !exempt.includes(file))
+      .flatMap((file) =>
+        [...prose(file).matchAll(/\d+(?:\.\d+)+/g)]
+          .filter(([version]) => earlier.includes(version))
+          .map(([version]) => `${file}: ${version}`),
+      );
+    expect(wrong).toEqual([]);
+  });
+
   it('examples use only loopback and documentation IP addresses', () => {
     const wrong = documents.flatMap((file) =>
       [...readProjectFile(file).matchAll(/\b(\d{1,3}(?:\.\d{1,3}){3})\b/g)]
