@@ -1,0 +1,89 @@
+/**
+ * `node dist/test/support/upgrade/build-releases.js [VERSION…]`: builds the earlier releases that are not yet cached,
+ * by default all. Each is installed from its own lock file and compiled by its own compiler, so updating a dependency
+ * of this version changes none of them. Type checks and bundling are left out, to save time.
+ */
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import { PROCESS_HANG_MS } from '../deadlines.js';
+import { type EarlierReleaseVersion, getReleaseFolder, hasRelease, RELEASE_COMMITS } from './built-release.js';
+
+/** Matches the development dependencies that only a release's own checks use. */
+const TEST_PACKAGES =
+  /^(@biomejs\/biome|@galaxyproject\/galaxy-api-client|@types\/(?!node$).*|axe-core|fast-check|oidc-provider|playwright-core|vitest|vue-tsc)$/;
+/** Downloads in .cache. Their subfolders are named by version, so releases that pin the same version share one copy. */
+const SHARED_DOWNLOADS = ['galaxy-client', 'geo', 'visualizations'];
+/** Build steps after the compiler. A release runs those that it has. */
+const LATER_STEPS = ['bin/build/forward.mjs', 'bin/build/dashboard.mjs'];
+
+const root = packageRoot();
+const { withLock } = (await import(pathToFileURL(join(root, 'bin/build/lock.mjs')).href)) as {
+  withLock(file: string, work: () => Promise<void>): Promise<void>;
+};
+
+async function run(cwd: string, program: string, ...args: string[]): Promise<void> {
+  try {
+    await promisify(execFile)(program, args, { cwd, timeout: PROCESS_HANG_MS, maxBuffer: 2 ** 26 });
+  } catch (cause) {
+    // The compiler reports errors on standard output, which the error's message omits.
+    throw new Error(`${program} failed in ${cwd}: ${(cause as { stdout?: string }).stdout}`, { cause });
+  }
+}
+
+/** Installs the versions in the release's lock file, except for `TEST_PACKAGES`. */
+async function installPackages(folder: string): Promise<void> {
+  const file = join(folder, 'package.json');
+  const original = readFileSync(file, 'utf8');
+  const manifest = JSON.parse(original) as { devDependencies: Record<string, string> };
+  const needed = Object.entries(manifest.devDependencies).filter(([name]) => !TEST_PACKAGES.test(name));
+  writeFileSync(file, JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) }));
+  await run(folder, 'npm', 'ci', '--prefix', folder, '--include=dev', '--ignore-scripts', '--prefer-offline');
+  writeFileSync(file, original);
+}
+
+async function compileSources(folder: string): Promise<void> {
+  const has = (path: string) => existsSync(join(folder, path));
+  const node = (...args: string[]) => run(folder, process.execPath, ...args);
+  const compiler = has('node_modules/typescript-native') ? 'typescript-native' : 'typescript';
+  await node('bin/build/protons.mjs');
+  await node(`node_modules/${compiler}/bin/tsc`, '-p', 'tsconfig.build.json', '--noCheck', '--sourceMap', 'false');
+  for (const step of LATER_STEPS.filter(has)) await node(step);
+}
+
+async function buildRelease(release: EarlierReleaseVersion): Promise<void> {
+  const folder = getReleaseFolder(release);
+  if (existsSync(folder)) return;
+  const commit = RELEASE_COMMITS[release];
+  if (!hasRelease(release)) throw new Error(`this clone lacks commit ${commit}: run git fetch --unshallow`);
+  const started = performance.now();
+  // Build beside the final folder, so that an interrupted build is never taken for a complete one.
+  const partial = `${folder}.partial`;
+  rmSync(partial, { recursive: true, force: true });
+  mkdirSync(join(partial, '.cache'), { recursive: true });
+  const archive = join(partial, 'sources.tar');
+  await run(root, 'git', 'archive', '--output', archive, commit, '.', ':!test');
+  await run(partial, 'tar', '-xf', archive);
+  rmSync(archive);
+  for (const name of SHARED_DOWNLOADS) symlinkSync(`../../../${name}`, join(partial, '.cache', name));
+  await installPackages(partial);
+  await compileSources(partial);
+  renameSync(partial, folder);
+  process.stdout.write(`Built version ${release} in ${Math.round((performance.now() - started) / 1000)} s.\n`);
+}
+
+function parseRelease(name: string): EarlierReleaseVersion {
+  if (!Object.hasOwn(RELEASE_COMMITS, name)) throw new Error(`unknown release: ${name}`);
+  return name as EarlierReleaseVersion;
+}
+
+const requested = process.argv.slice(2);
+const releases = (requested.length > 0 ? requested : Object.keys(RELEASE_COMMITS)).map(parseRelease);
+// Let every build end before reporting a failure, so that none continues without its lock.
+const results = await Promise.allSettled(
+  releases.map((release) => withLock(`${getReleaseFolder(release)}.lock`, () => buildRelease(release))),
+);
+for (const result of results) if (result.status === 'rejected') throw result.reason;
