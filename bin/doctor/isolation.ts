@@ -1,7 +1,8 @@
 /** The job isolation check of `galaxy-node doctor`. */
-import { probeBubblewrap } from '../../node/jobs/isolation/bubblewrap.js';
+
 import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
 import type { JobIsolationProblem } from '../../node/jobs/run-spec.js';
+import { probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';

@@ -239,3 +239,11 @@ export interface SubmittedJob {
   /** Output name → the implicit collection that gathers this output of all jobs in the request. */
   implicit?: Record<string, string>;
 }
+
+export type FileSource = Exclude<UploadSource, { kind: 'text' }>;
+
+/** An upload item whose pasted text has been written to a file. */
+export type SpooledUploadItem = Omit<UploadJobItem, 'source' | 'extra'> & {
+  source: FileSource;
+  extra?: UploadExtraFile<FileSource>[];
+};

@@ -25,7 +25,6 @@ import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
 import type { DataManagers } from './data-managers/data-managers.js';
-import { StartupJobRecovery } from './dispatch/recovery.js';
 import type { JobRouterDeps } from './dispatch/router.js';
 import type { ToolProgramResolver } from './dispatch/run-sandbox.js';
 import { type JobStateChange, JobTracker, type JobTrackerDeps, type JobTrackerOptions } from './dispatch/tracker.js';
@@ -52,11 +51,12 @@ import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOp
 import { JOB_DB_NAMESPACES } from './namespaces.js';
 import { buildOutcomeWithoutRun } from './outputs/outcome.js';
 import { JobQueue } from './queue/queue.js';
+import type { JobPhase, TrackedJob } from './queue/tracked.js';
+import { StartupJobRecovery } from './recovery.js';
 import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
 import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
-import type { JobPhase, TrackedJob } from './tracked.js';
 
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,

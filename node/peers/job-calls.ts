@@ -12,7 +12,8 @@ import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { callPeer, defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { MovedAccountJobHandover } from '../jobs/handover/job-handover.js';
 import type { HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
-import type { RemoteJob, RemoteJobStatus } from '../jobs/handover/remote-runs.js';
+import type { RemoteJobStatus } from '../jobs/handover/remote-runs.js';
+import type { RemoteJob } from '../jobs/queue/tracked.js';
 
 export class JobHandoverRpcEndpoint implements HomeNodeJobReportClient {
   constructor(

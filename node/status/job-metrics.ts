@@ -8,8 +8,8 @@ import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { JobTracker } from '../jobs/dispatch/tracker.js';
+import type { JobPhase, TrackedJob } from '../jobs/queue/tracked.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
-import type { JobPhase, TrackedJob } from '../jobs/tracked.js';
 
 export interface JobMetricSources {
   keeper: Pick<JobTracker, 'get' | 'all' | 'onChange'>;

@@ -5,7 +5,7 @@
 
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { JobStateChange } from '../jobs/dispatch/tracker.js';
-import { phaseToJobState, type TrackedJob } from '../jobs/tracked.js';
+import { phaseToJobState, type TrackedJob } from '../jobs/queue/tracked.js';
 import { UNREPLICATED_WORK_HINT } from '../network/away/command.js';
 import type { NodeOptions } from '../options.js';
 import {

@@ -2,7 +2,7 @@
  * Ranks competing outcomes of a job: the highest (epoch, attempt) wins. An `unable` outcome, from a node that lacked
  * the upload or the tool, ranks lowest. Otherwise a new home node, with its higher epoch, would override the result of
  * the node that could run the job.
- * Since 0.3.0 every failure is written with epoch 0 (node/jobs/handover/ranked-outcome.ts).
+ * Since 0.3.0 every failure is written with epoch 0 (node/jobs/rules/ranked-outcome.ts).
  */
 
 /** The outcome fields that affect ranking. They are `unknown` because stored entries are not validated. */

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { findJobProcessesUnderFolder } from '../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
 import { killAllPrograms, runProgramToExit, type SpawnedProgram, scratchFolder } from '../support/processes.js';
 import {
   CHEAP_HASHING_SETTING,

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { findJobProcessesUnderFolder } from '../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { waitForActivationLink } from '../support/activation-link.js';
 import { OPENID_TEST_CLIENT, type OpenIdProviderServer, startOpenIdProvider } from '../support/openid-provider.js';

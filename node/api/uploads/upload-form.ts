@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { compositeFiles, namesCompositeFile } from '../../formats/datatypes/composite.js';
-import { isSafeRelativePath } from '../../jobs/outputs/work-files.js';
+import { isSafeRelativePath } from '../../jobs/run-folder/work-files.js';
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';

@@ -17,8 +17,8 @@ import {
   type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
-import { computeJobResultDigest } from '../handover/ranked-outcome.js';
 import { deriveDiscoveredDatasetId } from '../outputs/discovered-list.js';
+import { computeJobResultDigest } from '../rules/ranked-outcome.js';
 import {
   assertValidElementIdentifiers,
   type CollectionOpElement,

@@ -17,8 +17,8 @@ import { type DatasetInspectionDeps, inspectDatasetFile } from '../../data/datas
 import { createSkippedOutputContent, storeJsonNullBlob } from '../../data/datasets/value-content.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
-import { listJobInputDatasets } from '../dispatch/readiness.js';
-import { getEpochForRankingJobOutcomes } from '../handover/failover-jobs.js';
+import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { buildCollectionOpLogEntries, validateCollectionOpResult } from './drafts.js';
 import {
   CollectionOpInputs,

@@ -7,7 +7,7 @@ import {
   getHistoryItemNumber,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { checkCollectionsPopulated, type JobInputReadiness, listJobInputDatasets } from '../dispatch/readiness.js';
+import { checkCollectionsPopulated, type InputReadiness, listJobInputDatasets } from '../rules/job-inputs.js';
 import { type CollectionOperation, getOperationInputFiles } from './operations.js';
 import { getDatatypeOverrides } from './step-effects.js';
 
@@ -30,7 +30,7 @@ export function checkCollectionOpReadiness(
   job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
   operation: CollectionOperation,
   { hasBlob, isPaused, peerId }: CollectionOpReadinessContext,
-): JobInputReadiness {
+): InputReadiness {
   const found = listJobInputDatasets(view, job);
   const unknown = found.find(({ dataset }) => dataset === undefined);
   const unfilled = checkCollectionsPopulated(view, job);

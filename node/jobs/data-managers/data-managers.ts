@@ -17,7 +17,7 @@ import { removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { extraFilesFolder } from '../outputs/collect.js';
-import { resolvesOutsideFolder } from '../outputs/work-files.js';
+import { resolvesOutsideFolder } from '../run-folder/work-files.js';
 import type { JobRunResult, JobRunSpec } from '../run-spec.js';
 import { dataManagerErrors } from './errors.js';
 import { moveReferenceFiles } from './move-files.js';

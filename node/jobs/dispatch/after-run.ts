@@ -14,18 +14,18 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { DiskSpaceReservations, getFreeDiskBytes, isOutOfSpaceError } from '../disk-space.js';
 import { readRunLogs } from '../handler/run-log.js';
-import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import { createIdempotentBlobWriter } from '../outputs/output-blob-writer.js';
-import type { FinishedJobFinalizer, FinishedJobRun, PreparedJobRunWithEpoch } from '../outputs/run-end.js';
 import type { RecentJobDurationStats } from '../queue/estimate.js';
 import type { JobQueue } from '../queue/queue.js';
+import type { TrackedJob } from '../queue/tracked.js';
 import type { JobResubmission } from '../routing/routing.js';
+import { getLentJobAccountView } from '../rules/loan.js';
 import type { JobRunCallbacks, JobRunResult } from '../run-spec.js';
-import type { TrackedJob } from '../tracked.js';
 import type { DispatchedJobs } from './held-jobs.js';
 import { decideNextDispatchStep, type JobDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
 import type { JobRouter } from './router.js';
+import type { FinishedJobFinalizer, FinishedJobRun, PreparedJobRunWithEpoch } from './run-end.js';
 
 export interface JobRunCompletionHandlerDeps {
   held: DispatchedJobs;

@@ -1,5 +1,5 @@
 /**
- * This folder takes accepted jobs through their phases: waiting for inputs, dispatch, retries and recovery.
+ * This folder takes accepted jobs through their phases: waiting for inputs, dispatch and retries.
  *
  * The dispatcher passes jobs from the queue to handlers, and after-run.ts continues from there. It never polls: it is
  * woken when a job is queued or a slot is freed.
@@ -27,18 +27,16 @@ import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import { isOutOfSpaceError } from '../disk-space.js';
-import type { PersistedJobRunState } from '../handler/run-state.js';
-import type { JobOutcomeOutbox } from '../handover/outbox.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
-import { getLentJobAccountView } from '../lending/loan.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
-import { FinishedJobFinalizer, type FinishedJobRun, type PreparedJobRunWithEpoch } from '../outputs/run-end.js';
 import { RecentJobDurationStats } from '../queue/estimate.js';
 import { JobStartGate } from '../queue/intake.js';
 import type { JobQueue } from '../queue/queue.js';
 import { JobSlotAllocator } from '../queue/slots.js';
+import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../queue/tracked.js';
+import { getLentJobAccountView } from '../rules/loan.js';
+import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import type { JobExecutor, JobRunResourceLimits } from '../run-spec.js';
-import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../tracked.js';
 import {
   type DispatchedJobCallbacks,
   JobRunCompletionHandler,
@@ -53,6 +51,12 @@ import {
 } from './next.js';
 import { isUnrunnableOnThisNodeError, prepareJobRun } from './prepared-run.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
+import {
+  FinishedJobFinalizer,
+  type FinishedJobRun,
+  type JobOutcomeRecorder,
+  type PreparedJobRunWithEpoch,
+} from './run-end.js';
 import type { ToolProgramResolver } from './run-sandbox.js';
 import { JobStartThrottle } from './start-throttle.js';
 
@@ -74,7 +78,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   links: Pick<LinkedDatasetFileReader, 'path'>;
   /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
-  outbox: JobOutcomeOutbox;
+  outbox: JobOutcomeRecorder;
   store: Pick<KeyValueStore, 'commit'>;
   /** Returns this node's display name. */
   nodeName?: () => string;

@@ -5,13 +5,14 @@
  *
  * Such a job never overtakes another: the queue must be empty, with no earlier job about to be added.
  */
+
 import { logEntrySchemas } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
-import { createTrackedJob, type TrackedJob } from '../tracked.js';
+import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
+import type { JobSubmissionWriteBatch } from '../submit/submitter.js';
 import type { JobDispatcher } from './dispatcher.js';
 import type { JobSchedulingDecision } from './placement.js';
 
@@ -27,11 +28,6 @@ export interface JobStartWriteCoalescerDeps {
 }
 
 /** The write batch that accepts jobs. `notes` has one queue record for each job that will run, in order. */
-export interface JobSubmissionWriteBatch {
-  drafts: DraftLogEntry[];
-  also: KeyValueWriteOp[];
-  notes: readonly JobQueueRecord[];
-}
 
 export class JobStartWriteCoalescer {
   /** Number of batches being written whose jobs will be added to the queue. */

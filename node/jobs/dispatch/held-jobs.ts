@@ -1,7 +1,7 @@
 /** The jobs that the dispatcher has taken from the queue and is preparing, running or finishing. */
 
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import type { TrackedJob } from '../tracked.js';
+import type { TrackedJob } from '../queue/tracked.js';
 
 export class DispatchedJobs {
   private readonly held = new Map<string, TrackedJob>();

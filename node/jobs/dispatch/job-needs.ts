@@ -12,8 +12,8 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { MissingToolOrReferenceData, ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import { getSelectedTableRows } from '../../toolbox/data-tables/used-lines.js';
+import type { TrackedJob } from '../queue/tracked.js';
 import { type DatatypeConversionDeps, findJobTool } from '../submit/conversions.js';
-import type { TrackedJob } from '../tracked.js';
 
 export interface JobsAwaitingToolsOrDataDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
   capabilities?: ToolAndDataRequirementChecker | undefined;

@@ -8,8 +8,8 @@
  * to `again`. An aborted job leaves the path at its next event; an `ending` job has already left it.
  */
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
+import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../queue/tracked.js';
 import type { JobRunResult } from '../run-spec.js';
-import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../tracked.js';
 
 /**
  * Result of writing `job.started`. `failed`: a temporary write error. `refused`: the job must not start on this node.

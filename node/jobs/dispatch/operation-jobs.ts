@@ -7,7 +7,7 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { CollectionOperationRunner, type CollectionOperationRunnerDeps } from '../collection-ops/operator.js';
 import type { JobQueue } from '../queue/queue.js';
-import type { JobPhase, TrackedJob } from '../tracked.js';
+import type { JobPhase, TrackedJob } from '../queue/tracked.js';
 import type { JobDispatcher } from './dispatcher.js';
 
 export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDeps {

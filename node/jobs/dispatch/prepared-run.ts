@@ -19,8 +19,10 @@ import type { JobDestination } from '../destination.js';
 import { adaptSpecForInteractiveTool } from '../interactive/interactive-run.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
 import type { DataTableRowList } from '../isolation/reference-files.js';
+import type { SpooledUploadItem } from '../job.js';
 import { extraFilesFolder } from '../outputs/collect.js';
-import { isSafeRelativePath } from '../outputs/work-files.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
+import { isSafeRelativePath } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
   type JobInputFileLink,
@@ -36,14 +38,12 @@ import {
 } from '../submit/conversions.js';
 import { computeJobCacheDigests } from '../submit/job-cache.js';
 import { findUnpinnedTableRows, trackDataTableAccess } from '../submit/references.js';
-import type { SpooledUploadItem } from '../submit/spool.js';
 import {
   createToolParameterDataLookup,
   type ToolParameterDataLookupDeps,
   withDatasetsTreatedAsUnfinished,
 } from '../submit/tool-context.js';
 import { buildUploadWorkload } from '../upload/fetch-work.js';
-import { listJobInputDatasets } from './readiness.js';
 import {
   addEngineArguments,
   describeProgramsUsed,

@@ -1,28 +1,22 @@
 /** Decides whether a job's inputs are ready, from the account view and this node's blobs. Has no side effects. */
-import type { DatasetContent, LinkedFile } from '../../../protocol/account/entries.js';
+
+import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { getPopulatedState, iterateNestedCollections } from '../../data/collections/traversal.js';
 import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
+import { checkCollectionsPopulated, type InputReadiness, listJobInputDatasets } from '../rules/job-inputs.js';
 import {
   conversionFailedError,
   createConvertedInputLookup,
   type InputConversionStatus,
   isDeferredDatasetDownload,
 } from '../submit/conversions.js';
+import { findRemoteLinkedInput } from '../submit/refusals.js';
 
-export type JobInputReadiness =
-  | { is: 'ready' }
-  /** The job waits for the outcomes of `jobs`. */
-  | { is: 'waiting'; reason: string; jobs: string[]; convert?: (InputConversionStatus & { is: 'absent' })[] }
-  /** The inputs have finished, but their content must be fetched from other nodes. */
-  | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
-  /** An input failed, was deleted, or depends on another paused job. */
-  | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
-  /** The job can never run. */
-  | { is: 'failed'; reason: string };
+/** `convert` lists the conversions that a waiting job needs and that have not been submitted. */
+export type JobInputReadiness = InputReadiness & { convert?: (InputConversionStatus & { is: 'absent' })[] };
 
 export interface JobInputReadinessContext {
   /** PeerId of this node. */
@@ -126,21 +120,6 @@ export function checkInputReadiness(
   return { is: 'ready' };
 }
 
-/** Returns a linked input that only another node can read. Ignores inputs whose conversion is already in progress. */
-export function findRemoteLinkedInput(
-  view: AccountView,
-  job: Pick<JobRecord, 'inputs'>,
-  conversions: readonly InputConversionStatus[],
-  peerId: string,
-): { dataset: DatasetRecord; linked: LinkedFile } | undefined {
-  const converting = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
-  for (const { id, dataset } of listJobInputDatasets(view, job, createConvertedInputLookup(conversions))) {
-    const linked = dataset && getDatasetContent(view, dataset)?.linked;
-    if (linked && linked.node !== peerId && !converting.has(id)) return { dataset, linked };
-  }
-  return undefined;
-}
-
 function checkConversions(conversions: readonly InputConversionStatus[]): JobInputReadiness | undefined {
   for (const one of conversions) {
     if (one.is === 'failed') return { is: 'failed', reason: describeError(conversionFailedError(one, one.reason)) };
@@ -156,53 +135,6 @@ function checkConversions(conversions: readonly InputConversionStatus[]): JobInp
     jobs: open.slice(-1).map(({ job }) => job),
     convert: open.filter((one) => one.is === 'absent'),
   };
-}
-
-/** Returns a waiting or paused state if an input collection is not populated yet or failed to populate. */
-export function checkCollectionsPopulated(
-  view: AccountView,
-  job: Pick<JobRecord, 'inputs'>,
-): JobInputReadiness | undefined {
-  for (const { kind, id } of Object.values(job.inputs).flat()) {
-    const record = kind === 'collection' ? view.get('collection', id) : undefined;
-    const population = record && getPopulatedState(view, record);
-    if (record === undefined || population === undefined || population.is === 'ok') continue;
-    const jobs = [...iterateNestedCollections(view, record)].flatMap((one) => one.job ?? []);
-    const named = `collection ${getHistoryItemNumber(record)}`;
-    return population.is === 'new'
-      ? { is: 'waiting', reason: `waiting for ${named}`, jobs }
-      : { is: 'paused', reason: `${named} could not be created: ${population.reason}`, jobs };
-  }
-  return undefined;
-}
-
-/**
- * Returns every dataset that the job reads, including collection elements. `instead` maps an input to its substitute.
- */
-export function listJobInputDatasets(
-  view: AccountView,
-  job: Pick<JobRecord, 'inputs'>,
-  instead: (path: string, dataset: string) => string | undefined = () => undefined,
-): { id: string; dataset: DatasetRecord | undefined }[] {
-  const found = new Map<string, DatasetRecord | undefined>();
-  let seen = new Set<string>();
-  const visit = (path: string, kind: 'dataset' | 'collection', id: string) => {
-    if (kind === 'dataset') {
-      const read = instead(path, id) ?? id;
-      found.set(read, view.get('dataset', read));
-      return;
-    }
-    if (seen.has(id)) return;
-    seen.add(id);
-    const collection = view.get('collection', id);
-    if (collection === undefined) found.set(id, undefined);
-    else for (const element of collection.elements) visit(path, element.kind, element.id);
-  };
-  for (const [path, inputs] of Object.entries(job.inputs)) {
-    seen = new Set();
-    for (const { kind, id } of inputs) visit(path, kind, id);
-  }
-  return Array.from(found, ([id, dataset]) => ({ id, dataset }));
 }
 
 function isUsable(content: DatasetContent): boolean {

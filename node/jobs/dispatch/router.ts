@@ -5,6 +5,8 @@ import { filterAllowedFileSources } from '../../data/file-sources/file-sources.j
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
+import type { JobSlotKind } from '../queue/slots.js';
+import type { TrackedJob } from '../queue/tracked.js';
 import {
   type JobResubmission,
   type JobRoutingInput,
@@ -12,10 +14,9 @@ import {
   JobRoutingRules,
 } from '../routing/routing.js';
 import type { JobRoutingDataset } from '../routing/types.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
 import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
 import { findJobTool } from '../submit/conversions.js';
-import type { TrackedJob } from '../tracked.js';
-import { listJobInputDatasets } from './readiness.js';
 
 export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
@@ -31,9 +32,6 @@ export interface JobRouterOptions {
   memoryMb: number;
   limits: JobRunResourceLimits;
 }
-
-/** The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. */
-export type JobSlotKind = 'local' | 'upload' | 'batch';
 
 export type JobRunResources = Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
 

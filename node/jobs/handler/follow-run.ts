@@ -1,15 +1,15 @@
 /** Waits for a run to finish, regardless of its runner and of the process that started it. */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import type { JobRunSpec } from '../run-spec.js';
-import type { JobRunner } from '../runners/runner.js';
-import type { ActiveJobRun } from './active-run.js';
-import { DiskFillingJobDetector } from './full-disk.js';
 import {
   type JobRunMarkerFileState,
   type JobRunStopReason,
   readJobRunMarkerFiles,
   writeStopMarker,
-} from './run-state.js';
+} from '../run-folder/run-state.js';
+import type { JobRunSpec } from '../run-spec.js';
+import type { JobRunner } from '../runners/runner.js';
+import type { ActiveJobRun } from './active-run.js';
+import { DiskFillingJobDetector } from './full-disk.js';
 import type { ToolExitEvidence } from './tool-exit.js';
 
 /** How long to wait for marker files to become visible on a shared disk. */

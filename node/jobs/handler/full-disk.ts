@@ -4,8 +4,8 @@
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { listPersistedJobRunStates } from '../run-folder/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
-import { listPersistedJobRunStates } from './run-state.js';
 
 /** Free space below which a tool's "disk full" error is trusted. Not zero, as space may have been freed since. */
 const FULL_DISK_BYTES = 64 * 2 ** 20;

@@ -15,7 +15,7 @@ import { pickOutgoingVariables } from '../../../protocol/runtime/outgoing/child-
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
-import { probeBubblewrap } from '../isolation/bubblewrap.js';
+import { killJobProcessesUnderFolder } from '../run-folder/process-sweep.js';
 import {
   type JobExecutor,
   type JobExecutorStats,
@@ -27,8 +27,8 @@ import {
   messageFromJobHandlerSchema,
   type ResourceLimitBackend,
 } from '../run-spec.js';
+import { probeBubblewrap } from '../runners/bubblewrap.js';
 import { detectResourceLimitBackend, readCgroupHostInfo } from '../runners/resource-limits.js';
-import { killJobProcessesUnderFolder } from './process-sweep.js';
 
 export interface JobHandlerProcessPoolOptions {
   handlers: number;

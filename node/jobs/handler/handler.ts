@@ -1,5 +1,5 @@
 /**
- * This folder implements the handler processes that supervise runs, and the run state that they keep on disk.
+ * This folder implements the handler processes that supervise runs.
  *
  * A `JobRunSupervisor` receives runs from the node over a channel, starts tools through a runner, waits for them,
  * collects their outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop
@@ -13,11 +13,17 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
 import type { JobDestination } from '../destination.js';
 import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
-import { buildIsolatedCommand } from '../isolation/isolated-start.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
-import { JobRunResultCollector } from '../outputs/collector.js';
 import { JobOutputFileIndexer } from '../outputs/index-files.js';
+import { killJobProcessesUnderFolder } from '../run-folder/process-sweep.js';
+import {
+  describeJobRunStateCorruption,
+  type PersistedJobRunState,
+  persistJobRunState,
+  readJobRunMarkerFiles,
+  readPersistedJobRunState,
+} from '../run-folder/run-state.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -29,6 +35,7 @@ import {
   type MessageToJobHandlerProcess,
 } from '../run-spec.js';
 import { BatchSystemJobRunner } from '../runners/batch.js';
+import { buildIsolatedCommand } from '../runners/isolated-start.js';
 import { createCommandExecutor } from '../runners/local.js';
 import { getMachineBootId, LocalJobRunner } from '../runners/local-runner.js';
 import type { JobRunner, JobRunnerStartContext } from '../runners/runner.js';
@@ -36,9 +43,9 @@ import { SlurmBatchSystem } from '../runners/slurm.js';
 import { type JobLaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
 import { runUploadJob } from '../upload/fetch-run.js';
 import { ActiveJobRun } from './active-run.js';
+import { JobRunResultCollector } from './collector.js';
 import { waitForRunExit } from './follow-run.js';
 import { JobNetworkAccess } from './network-access.js';
-import { killJobProcessesUnderFolder } from './process-sweep.js';
 import {
   buildToolEnvVarsWithSearchPath,
   createJobRunFolder,
@@ -46,13 +53,6 @@ import {
   isJobRunFolderMissing,
 } from './run-environment.js';
 import { readRunLogs } from './run-log.js';
-import {
-  describeJobRunStateCorruption,
-  type PersistedJobRunState,
-  persistJobRunState,
-  readJobRunMarkerFiles,
-  readPersistedJobRunState,
-} from './run-state.js';
 
 export interface JobRunSupervisorChannel {
   send(message: MessageFromJobHandlerProcess): void;

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { extraFilesFolder } from '../outputs/collect.js';
+import { getJobRunStateFolder } from '../run-folder/run-state.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -9,7 +10,6 @@ import {
   type JobRunSpec,
 } from '../run-spec.js';
 import type { ToolCommandWorkload } from '../runners/start.js';
-import { getJobRunStateFolder } from './run-state.js';
 
 /** Builds a tool's environment. Only PATH is taken from the node's environment, which may contain secrets. */
 export function buildToolEnvVarsWithSearchPath(

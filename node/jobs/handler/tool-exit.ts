@@ -4,10 +4,10 @@
  */
 import { constants } from 'node:os';
 import type { JobFailureReason } from '../destination.js';
+import type { JobRunMarkerFileState } from '../run-folder/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { formatTimeLimit } from '../runners/local.js';
 import type { JobProcessState } from '../runners/runner.js';
-import type { JobRunMarkerFileState } from './run-state.js';
 
 export interface ToolExitStatus {
   /** The tool's exit code, or null if it was killed by a signal or the code is unknown. */

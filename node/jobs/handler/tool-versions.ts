@@ -3,7 +3,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { writeFileWithoutFollowingLink } from '../outputs/work-files.js';
+import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import { runLocalProcess } from '../runners/local.js';
 import type { JobLaunchCommand } from '../runners/start.js';
 

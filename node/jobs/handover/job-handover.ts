@@ -16,13 +16,13 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
-import { shouldRetryJobFailedOnLender } from '../lending/failed-runs.js';
-import { getLatestLentAttempt } from '../lending/fence.js';
 import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
-import type { TrackedJob } from '../tracked.js';
+import type { RemoteJob, TrackedJob } from '../queue/tracked.js';
+import { shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
+import { getLatestLentAttempt } from '../rules/fence.js';
 import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox } from './outbox.js';
-import type { RemoteJob, RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
+import type { RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
 import type { JobResultConflictResolver } from './result-conflicts.js';
 
 export interface MovedAccountJobHandoverDeps {

@@ -37,8 +37,8 @@ import {
   type DiscoveredOutputList,
   deriveDiscoveredDatasetId,
 } from '../outputs/discovered-list.js';
+import { contentComparisonKey } from '../rules/ranked-outcome.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
-import { contentComparisonKey } from './ranked-outcome.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
 type Output = Pick<DiscoveredDataset, 'name' | 'extension' | 'visible' | 'content'> & { id: string; output?: string };

@@ -23,7 +23,6 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { jobErrors } from '../errors.js';
-import { isLentJobOutcomeStale } from '../lending/fence.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import {
   buildDiscoveredOutputEntries,
@@ -32,9 +31,10 @@ import {
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
+import { isLentJobOutcomeStale } from '../rules/fence.js';
+import { assignOutcomeRank, isJobOutcomeOutranked } from '../rules/ranked-outcome.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
 import { buildFailedOutputUnhideEntries } from './failed-outputs.js';
-import { assignOutcomeRank, isJobOutcomeOutranked } from './ranked-outcome.js';
 import { REMOTE_JOB_RECLAIM_DELAY_MS_MAX } from './remote-runs.js';
 
 /** Sends job reports to an account's home node. The composition root injects the network adapter. */

@@ -16,23 +16,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-
-export interface RemoteJob {
-  account: string;
-  job: string;
-  /** PeerId of the node that runs the job or has its uploaded files. */
-  peer: string;
-  /** The remote node's boot number when this node adopted the job. Informational only, since runs survive restarts. */
-  boot: number | undefined;
-  /** Whether the job is an upload that has not started, and whose files exist only on the remote node. */
-  isUpload: boolean;
-  /** When the remote run started, in Unix milliseconds. */
-  startedAt?: number | undefined;
-  /** Whether the remote node was already unreachable when this node became the home. */
-  wasSilent?: boolean | undefined;
-  /** Whether the job runs in a lent slot. It is then reclaimed if the lender stops responding to this node. */
-  isLent?: boolean;
-}
+import type { RemoteJob } from '../queue/tracked.js';
 
 /** Job id → the node that runs the job, and its boot number if known. */
 export type RemoteNodesByJobId = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;

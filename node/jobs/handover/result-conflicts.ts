@@ -17,9 +17,9 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { readDiscoveredOutputList } from '../outputs/discovered-list.js';
+import { isFailedOutcome } from '../rules/ranked-outcome.js';
 import { buildDuplicateJobRunLogDrafts, buildJobInputCorrectionEntries } from './other-run.js';
 import { buildOutcomeEntries } from './outbox.js';
-import { isFailedOutcome } from './ranked-outcome.js';
 
 export interface JobResultConflictResolverDeps {
   log: Pick<AccountLog, 'view' | 'append' | 'onApplied'>;

@@ -14,7 +14,7 @@ import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { InteractiveToolEntryPointSpec, Toolbox } from '../../toolbox/tool.js';
-import { isMissingPathError, readPersistedJobRunState } from '../handler/run-state.js';
+import { isMissingPathError, readPersistedJobRunState } from '../run-folder/run-state.js';
 import type { ContainerSpec, JobRunSpec } from '../run-spec.js';
 import { entryPointStartPath, type InteractiveToolEntryPointRef } from './addresses.js';
 import type { ContainerPortConnector } from './connector.js';

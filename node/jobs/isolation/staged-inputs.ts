@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { getJobRunStateFilePath, getStagedInputsFolderName, STAGED_INPUTS_LINK } from '../handler/run-state.js';
+import { getJobRunStateFilePath, getStagedInputsFolderName, STAGED_INPUTS_LINK } from '../run-folder/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;

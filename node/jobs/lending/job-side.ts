@@ -8,8 +8,8 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { JobTracker } from '../dispatch/tracker.js';
 import type { MovedAccountJobHandover } from '../handover/job-handover.js';
 import type { JobQueue } from '../queue/queue.js';
+import type { TrackedJob } from '../queue/tracked.js';
 import type { JobExecutor } from '../run-spec.js';
-import type { TrackedJob } from '../tracked.js';
 import type { JobOffloadCheckDeps } from './lendable.js';
 
 export interface JobManagerPartsForLending extends JobOffloadCheckDeps {

@@ -40,12 +40,12 @@ import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import type { JobDestination } from '../destination.js';
 import { prepareJobRun } from '../dispatch/prepared-run.js';
-import { listJobInputDatasets } from '../dispatch/readiness.js';
 import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
+import { createLentJobAccountView, listLentJobInputFiles } from '../rules/loan.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { getRequiredConversions, isDeferredDatasetDownload } from '../submit/conversions.js';
 import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from '../submit/tool-context.js';
-import { createLentJobAccountView, listLentJobInputFiles } from './loan.js';
 
 export interface JobOffloadCheckDeps {
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &

@@ -21,9 +21,10 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import { checkInputReadiness } from '../dispatch/readiness.js';
 import type { JobQueueRecord } from '../queue/queue.js';
+import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
+import { isAttemptObsolete } from '../rules/fence.js';
+import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import { getRequiredConversions } from '../submit/conversions.js';
-import { createTrackedJob, type TrackedJob } from '../tracked.js';
-import { isAttemptObsolete } from './fence.js';
 import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
 import {
   checkLentCommandReproducible,
@@ -32,7 +33,6 @@ import {
   getLocalToolDigest,
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
-import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from './loan.js';
 
 export interface JobSlotLenderDeps {
   side: JobManagerPartsForLending;

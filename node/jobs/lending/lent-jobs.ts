@@ -17,8 +17,8 @@ import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/accoun
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { JobQueueRecord } from '../queue/queue.js';
-import type { TrackedJob } from '../tracked.js';
-import { getLatestLentAttempt } from './fence.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getLatestLentAttempt } from '../rules/fence.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 import { getLocalToolDigest } from './lendable.js';
 import type { JobLendingRejectionCache } from './refusals.js';

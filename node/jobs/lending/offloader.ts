@@ -19,7 +19,9 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { TrackedJob } from '../tracked.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { listPastLenders } from '../rules/failed-runs.js';
+import { listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import {
   checkLenderEligibility,
   chooseFastestLender,
@@ -30,7 +32,6 @@ import {
   type JobSlotLenderCandidate,
   type LocalJobQueueWaitEstimate,
 } from './choice.js';
-import { listPastLenders } from './failed-runs.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 import {
   buildLentJobRecords,
@@ -40,7 +41,6 @@ import {
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
 import { canOffloadJob, type JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
-import { listLentJobInputFiles, sumFileSizes } from './loan.js';
 import { buildToolAndReferenceNeedsKey, JobLendingRejectionCache } from './refusals.js';
 
 export interface JobOffloaderDeps {

@@ -1,5 +1,7 @@
 /**
- * Collects a finished run's output files. The tool is untrusted: it may have left symbolic links, pipes, devices, or
+ * This folder turns the files of a finished run into datasets and the job's outcome.
+ *
+ * This file collects a run's output files. The tool is untrusted: it may have left symbolic links, pipes, devices, or
  * hard links to files that it can still write. Only regular files with a single link inside the run's folder are
  * returned.
  */
@@ -14,8 +16,6 @@ import type {
   FileLineCountingLimits,
 } from '../../formats/datatypes/datatypes.js';
 import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
-import { getJobRunFolderPaths, type JobRunOutputResult, type JobRunOutputSpec } from '../run-spec.js';
-import { EXTRA_FILES_PER_JOB_MAX } from './discovered-list.js';
 import {
   type BeforeOutputFileMoveHook,
   findFirstGlobMatch,
@@ -26,7 +26,9 @@ import {
   MovedJobOutputFileTracker,
   replaceWithCopy,
   resolveFileInsideJobFolder,
-} from './work-files.js';
+} from '../run-folder/work-files.js';
+import { getJobRunFolderPaths, type JobRunOutputResult, type JobRunOutputSpec } from '../run-spec.js';
+import { EXTRA_FILES_PER_JOB_MAX } from './discovered-list.js';
 
 /**
  * Collects and inspects a job's declared outputs. If the disk is full and `inRoom` does not wait for space, throws

@@ -14,6 +14,14 @@ import {
 import type { DatasetDiscoveryRule } from '../../toolbox/tool.js';
 import { type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import {
+  type BeforeOutputFileMoveHook,
+  isRealSubfolder,
+  isSafeRelativePath,
+  listJobFolderFiles,
+  MovedJobOutputFileTracker,
+  resolvesOutsideFolder,
+} from '../run-folder/work-files.js';
+import {
   type DiscoveredCollectionSpec,
   type DiscoveredJobOutputFile,
   getJobRunFolderPaths,
@@ -31,14 +39,6 @@ import {
   type ToolProvidedFileMetadata,
   type ToolProvidedMetadata,
 } from './provided-metadata.js';
-import {
-  type BeforeOutputFileMoveHook,
-  isRealSubfolder,
-  isSafeRelativePath,
-  listJobFolderFiles,
-  MovedJobOutputFileTracker,
-  resolvesOutsideFolder,
-} from './work-files.js';
 
 export interface DiscoveredOutputs {
   files: DiscoveredJobOutputFile[];

@@ -28,7 +28,7 @@ import { buildFileListDrafts, splitLongFileLists } from '../../data/datasets/con
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
-import { inputNameTags } from '../submit/name-tags.js';
+import { inputNameTags } from '../rules/name-tags.js';
 
 /** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
 export const DISCOVERED_DATASETS_MAX = 10_000;

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
-import { appendJobRunStateLine, isMissingPathError, readJobRunStateLines } from '../handler/run-state.js';
+import { appendJobRunStateLine, isMissingPathError, readJobRunStateLines } from '../run-folder/run-state.js';
 import type { JobRunSpec } from '../run-spec.js';
 
 export type OutputBlobWriter = Pick<BlobStore, 'adopt' | 'put'>;

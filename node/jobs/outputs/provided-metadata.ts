@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
+import { ignoreMissingPathError, isSafeRelativePath, resolveFileInsideJobFolder } from '../run-folder/work-files.js';
 import { getJobRunFolderPaths } from '../run-spec.js';
-import { ignoreMissingPathError, isSafeRelativePath, resolveFileInsideJobFolder } from './work-files.js';
 
 export interface GalaxyJsonOutputFile {
   filename: string;

@@ -2,9 +2,9 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../job.js';
-import { describeTrackedJob, type TrackedJob } from '../tracked.js';
 import { expectedWaitMs, formatEstimatedJobWait, type RecentJobDurationStats } from './estimate.js';
 import type { JobQueue } from './queue.js';
+import { describeTrackedJob, type TrackedJob } from './tracked.js';
 
 export interface JobWaitExplainerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'position' | 'ahead' | 'heldBy'>;

@@ -9,10 +9,10 @@
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
-import type { AcceptedLentJob } from '../lending/loan.js';
+import type { SpooledUploadItem } from '../job.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import type { ResubmissionState } from '../routing/routing.js';
-import type { SpooledUploadItem } from '../submit/spool.js';
+import type { AcceptedLentJob } from '../rules/loan.js';
 import { FairShareQueue, type FairShareQueueEntry } from './fair-share.js';
 
 /** This node's durable record of a job, stored until the job's outcome is recorded. */

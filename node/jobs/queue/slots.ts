@@ -3,11 +3,13 @@
  * starve; only uploads, which are short, use the free slots meanwhile. Batch jobs use no local slot.
  */
 
-import type { JobSlotKind } from '../dispatch/router.js';
 import type { JobExecutor } from '../run-spec.js';
-import type { TrackedJob } from '../tracked.js';
 import type { JobStartGate } from './intake.js';
 import type { JobQueue } from './queue.js';
+import type { TrackedJob } from './tracked.js';
+
+/** The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. */
+export type JobSlotKind = 'local' | 'upload' | 'batch';
 
 const LOCAL: readonly JobSlotKind[] = ['local', 'upload'];
 const UPLOADS: readonly JobSlotKind[] = ['upload'];

@@ -7,9 +7,9 @@
  */
 import { toolErrors } from '../../toolbox/errors.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
+import { buildUniqueJobRunName } from '../run-folder/run-name.js';
 import type { ContainerSpec } from '../run-spec.js';
 import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunchRequest } from './enclosed.js';
-import { buildUniqueJobRunName } from './run-name.js';
 
 const PROCESSES_MAX = 4096;
 

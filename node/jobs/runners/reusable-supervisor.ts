@@ -10,7 +10,7 @@
  * and after any run that did not end cleanly, so that no state or pipe leaks into the next run.
  */
 
-import { getJobRunStateFolder } from '../handler/run-state.js';
+import { getJobRunStateFolder } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';

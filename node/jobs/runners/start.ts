@@ -5,8 +5,7 @@
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
-import { buildIsolatedCommand } from '../isolation/isolated-start.js';
-import { writeFileWithoutFollowingLink } from '../outputs/work-files.js';
+import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
 import { buildContainerCommand } from './container.js';
@@ -16,6 +15,7 @@ import {
   quoteForShell,
   type SandboxedJobLaunchRequest,
 } from './enclosed.js';
+import { buildIsolatedCommand } from './isolated-start.js';
 import { buildContainerOomCheck } from './resource-limits.js';
 import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';

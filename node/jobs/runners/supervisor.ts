@@ -7,7 +7,7 @@
  * directly, every `> /dev/stderr` would truncate them.
  */
 
-import { getJobRunStateFolder } from '../handler/run-state.js';
+import { getJobRunStateFolder } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';

@@ -26,6 +26,7 @@ import {
   substituteConvertedInputs,
 } from '../../toolbox/conversions.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
+import type { ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
 import type {
   ExpandedJobParameters,
   ImplicitConversion,
@@ -36,18 +37,16 @@ import type {
 } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
-import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
 import { jobErrors } from '../errors.js';
-import type { JobSubmission } from '../job.js';
+import type { JobSubmission, SpooledUploadItem } from '../job.js';
 import { toDeferredDownloadItem } from './deferred.js';
-import type { SpooledUploadItem } from './spool.js';
 import type { JobAndOutputIds, JobSubmissionLogDrafts } from './submission.js';
 import { planSubmission, planUploadJob, uploadOutputName } from './submission.js';
 import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from './tool-context.js';
 
 export interface DatatypeConversionDeps extends ToolParameterDataLookupDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'conversions'>;
-  programs?: ToolProgramResolver | undefined;
+  programs?: Pick<ToolDependencyResolver, 'refuse'> | undefined;
 }
 
 /** A conversion with the id of its job and the dataset that it reads: the source, or an earlier step's result. */

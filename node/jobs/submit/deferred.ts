@@ -5,9 +5,8 @@
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
-import type { FileHash } from '../job.js';
+import type { FileHash, SpooledUploadItem } from '../job.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
-import type { SpooledUploadItem } from './spool.js';
 
 /** Returns an upload's origin: its source URI and expected checksums. */
 export function getUploadSourceAndHashes({

@@ -2,17 +2,26 @@
  * Rejects jobs at submission if their programs are missing, they may not run on this node, or they read a file that is
  * linked on another node.
  */
-import type { AccountView } from '../../../protocol/account/records.js';
+
+import type { LinkedFile } from '../../../protocol/account/entries.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  getDatasetContent,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
-import { findRemoteLinkedInput } from '../dispatch/readiness.js';
 import type { JobSubmission } from '../job.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
 import {
   conversionFailedError,
+  createConvertedInputLookup,
   type DatatypeConversionDeps,
   findJobTool,
   getRequiredConversions,
+  type InputConversionStatus,
 } from './conversions.js';
 
 /**
@@ -46,4 +55,19 @@ export function assertSubmissionsRunnable(
     const failed = programs && conversions.find(({ is }) => is === 'failed');
     if (failed?.is === 'failed') throw conversionFailedError(failed, failed.reason);
   }
+}
+
+/** Returns a linked input that only another node can read. Ignores inputs whose conversion is already in progress. */
+export function findRemoteLinkedInput(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+  conversions: readonly InputConversionStatus[],
+  peerId: string,
+): { dataset: DatasetRecord; linked: LinkedFile } | undefined {
+  const converting = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
+  for (const { id, dataset } of listJobInputDatasets(view, job, createConvertedInputLookup(conversions))) {
+    const linked = dataset && getDatasetContent(view, dataset)?.linked;
+    if (linked && linked.node !== peerId && !converting.has(id)) return { dataset, linked };
+  }
+  return undefined;
 }

@@ -3,14 +3,7 @@ import { open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { jobErrors } from '../errors.js';
-import type { UploadExtraFile, UploadJobItem, UploadSource } from '../job.js';
-
-type FileSource = Exclude<UploadSource, { kind: 'text' }>;
-
-export type SpooledUploadItem = Omit<UploadJobItem, 'source' | 'extra'> & {
-  source: FileSource;
-  extra?: UploadExtraFile<FileSource>[];
-};
+import type { FileSource, SpooledUploadItem, UploadJobItem, UploadSource } from '../job.js';
 
 /** Returns the paths of all local source files of an upload. */
 export function listUploadSourcePaths(fetch: readonly SpooledUploadItem[] = []): string[] {

@@ -26,7 +26,7 @@ import type {
 } from '../job.js';
 import { DISCOVERED_DATASETS_MAX, getDiscoveredDatasetIdSeed } from '../outputs/discovered-list.js';
 import { computeSmallestJobOutcomeBytes } from '../outputs/outcome.js';
-import { collectNameTags } from './name-tags.js';
+import { collectNameTags } from '../rules/name-tags.js';
 
 /** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
 export const JOBS_PER_SUBMIT_BATCH = 200;

@@ -13,29 +13,31 @@ import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/l
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { chooseJobCredentials } from '../../accounts/tool-credentials/groups.js';
 import type { Tool } from '../../toolbox/tool.js';
+import type { CollectionOperationRunner } from '../collection-ops/operator.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
-import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
-import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type {
   ImplicitCollection,
   JobSubmission,
   JobSubmitOptions,
   PrecomputedJobOutcome,
+  SpooledUploadItem,
   SubmittedJob,
   UploadJobSubmission,
 } from '../job.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
-import type { TrackedJob } from '../tracked.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
 import type { DatatypeConversionDeps } from './conversions.js';
 import { addInheritedDatasetPermissions } from './new-access.js';
 import { writeInPipelinedBatches } from './overlapping-batches.js';
 import { pinReferenceData, pinToolCodeIdentity, type ReferenceDataPinningDeps } from './references.js';
 import { assertSubmissionsRunnable } from './refusals.js';
 import { planFailedJobReplacement } from './replacement.js';
-import type { PastedTextSpool, SpooledUploadItem } from './spool.js';
+import type { PastedTextSpool } from './spool.js';
 import {
   assertJobsFitInLogEntries,
   dropExistingItemDrafts,
@@ -50,12 +52,30 @@ import {
   WORKFLOW_JOBS_PER_BATCH,
 } from './submission.js';
 
+export interface JobSubmissionWriteBatch {
+  drafts: DraftLogEntry[];
+  also: KeyValueWriteOp[];
+  notes: readonly JobQueueRecord[];
+}
+
+/** The part of the job tracker that takes over accepted jobs. */
+interface AcceptedJobTracker {
+  early: {
+    append(account: string, build: (view: AccountView) => JobSubmissionWriteBatch): ReturnType<AccountLog['append']>;
+  };
+  operations: { operator: CollectionOperationRunner; done(jobs: readonly string[]): Promise<void> };
+  accepting?: Set<readonly JobQueueRecord[]>;
+  track(note: JobQueueRecord, record: undefined, isReserved: boolean): TrackedJob;
+  consider(item: TrackedJob, view: AccountView): void;
+  wake(jobs: Iterable<string>): void;
+  of(account: string): TrackedJob[];
+}
+
 export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<ReferenceDataPinningDeps, 'capabilities'> {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
-  keeper: Pick<JobTracker, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'> &
-    Partial<Pick<JobTracker, 'accepting'>>;
+  keeper: AcceptedJobTracker;
   dataManagers?: Pick<DataManagers, 'admit'> | undefined;
   /** Stores pasted text until its upload runs. */
   spool: PastedTextSpool;

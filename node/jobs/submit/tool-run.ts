@@ -12,7 +12,7 @@ import type {
 } from '../../toolbox/tool.js';
 import { getCollectionOpOutputType } from '../collection-ops/output-type.js';
 import type { ImplicitCollection, JobSubmission } from '../job.js';
-import { collectNameTags } from './name-tags.js';
+import { collectNameTags } from '../rules/name-tags.js';
 
 export type ToolRunPlan =
   | {

@@ -1,7 +1,7 @@
 /** Builds the description of an upload that a handler receives: each file's source and its target output. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { SpooledUploadItem } from '../job.js';
 import type { getJobRunFolderPaths, JobRunWorkload, UploadJobFileSpec } from '../run-spec.js';
-import type { SpooledUploadItem } from '../submit/spool.js';
 import { uploadOutputName } from '../submit/submission.js';
 
 export function buildUploadWorkload(

@@ -42,7 +42,7 @@ import {
   inspectOutput,
   isAutoDetectExtension,
 } from '../outputs/collect.js';
-import { isSafeRelativePath } from '../outputs/work-files.js';
+import { isSafeRelativePath } from '../run-folder/work-files.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
 import { writeAndScan } from './scanned-write.js';

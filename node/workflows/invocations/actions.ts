@@ -8,7 +8,7 @@ import type { OutputPostJobActions } from '../../../protocol/account/kinds/job.j
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
 import type { ImplicitCollection, JobSubmission } from '../../jobs/job.js';
-import { collectNameTags } from '../../jobs/submit/name-tags.js';
+import { collectNameTags } from '../../jobs/rules/name-tags.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { PostJobAction, WorkflowStep } from '../definition.js';
 

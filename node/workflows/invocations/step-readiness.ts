@@ -6,7 +6,7 @@ import { getDatasetContent } from '../../../protocol/account/records.js';
 import { getPopulatedState, getProducingJobIds, iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
-import { listJobInputDatasets } from '../../jobs/dispatch/readiness.js';
+import { listJobInputDatasets } from '../../jobs/rules/job-inputs.js';
 import { isInputStepType } from '../check.js';
 import {
   ORDER_ONLY_CONNECTION,

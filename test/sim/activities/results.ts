@@ -1,5 +1,5 @@
 /** The invariants of a job's output once the network has settled. */
-import { getLatestLentAttempt } from '../../../node/jobs/lending/fence.js';
+import { getLatestLentAttempt } from '../../../node/jobs/rules/fence.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import { InvariantViolation, readDatasetTextAt, requireSingleHomeNode } from '../checks.js';
 import { BROKEN_PROGRAM_EXIT_CODE, computeTextBlobId } from '../executor.js';

@@ -33,8 +33,8 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [
       ['node/jobs/outputs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
       ['protocol/account/outcome-rank.ts', 'wasJobUnableToRun(outcome) ? UNABLE_RANK : ', ''],
-      ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
-      ['node/jobs/handover/ranked-outcome.ts', 'result: computeJobResultDigest(outcome)', 'result: undefined'],
+      ['node/jobs/rules/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
+      ['node/jobs/rules/ranked-outcome.ts', 'result: computeJobResultDigest(outcome)', 'result: undefined'],
     ],
   },
   {
@@ -105,7 +105,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'outcome-twice',
     breaks: 'a job ends once',
-    edits: [['node/jobs/handover/ranked-outcome.ts', 'isKnown ? undefined :', 'isKnown ? good :']],
+    edits: [['node/jobs/rules/ranked-outcome.ts', 'isKnown ? undefined :', 'isKnown ? good :']],
   },
   {
     name: 'late-account',
@@ -121,8 +121,8 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     name: 'replaced-result',
     breaks: 'a good result stays',
     edits: [
-      ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
-      ['node/jobs/handover/ranked-outcome.ts', 'result: computeJobResultDigest(outcome)', 'result: undefined'],
+      ['node/jobs/rules/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
+      ['node/jobs/rules/ranked-outcome.ts', 'result: computeJobResultDigest(outcome)', 'result: undefined'],
     ],
   },
   {

@@ -69,6 +69,25 @@ const LAYERS: Record<string, string[][]> = {
   ],
 };
 
+/** The layers of node/jobs/, by the same rules. */
+const JOB_LAYERS = [
+  ['manager.ts'],
+  ['recovery.ts', 'manager-options.ts'],
+  ['lending'],
+  ['handover'],
+  ['dispatch'],
+  ['handler'],
+  ['upload'],
+  ['submit'],
+  ['collection-ops', 'data-managers', 'interactive'],
+  ['outputs'],
+  ['runners'],
+  ['isolation', 'queue'],
+  ['run-folder', 'routing', 'rules'],
+  ['run-spec.ts', 'error-report.ts', 'job-log.ts', 'notices.ts'],
+  ['job.ts', 'destination.ts', 'disk-space.ts', 'errors.ts', 'namespaces.ts'],
+];
+
 /** Maximum number of entries in a main folder. A longer listing no longer shows the design at a glance. */
 const ENTRIES_MAX = 30;
 
@@ -212,7 +231,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
 
 /** The folders that handle requests, in which the calls in `UNBOUNDED_CALLS` are restricted. */
 const REQUEST_FOLDERS =
-  /^(node\/(api|web|data|formats|workflows|jobs\/(collection-ops|submit|upload)|toolbox\/(parameters|user-tool))|coordinator\/http)\//;
+  /^(node\/(api|web|data|formats|workflows|jobs\/(collection-ops|rules|submit|upload)|toolbox\/(parameters|user-tool))|coordinator\/http)\//;
 /**
  * Calls whose cost grows with their input without a limit, each with its safe replacement and the files that may still
  * use it. A listed file measures its input first, or reads only what the node or its administrator wrote.
@@ -330,19 +349,21 @@ function allowedImporters(name: string): string[] | undefined {
   )?.[1];
 }
 
-describe.each(Object.entries(LAYERS))('the layers of %s/', (folder, layers) => {
+describe.each(Object.entries({ ...LAYERS, 'node/jobs': JOB_LAYERS }))('the layers of %s/', (folder, layers) => {
+  const isInside = (path: string) => path.startsWith(`${folder}/`);
+  const childOf = (path: string) => top(path.slice(folder.length + 1));
   const depthOf = (entry: string) => layers.findIndex((layer) => layer.includes(entry));
 
   it('list each entry of the folder exactly once', () => {
     const required = (entries: string[]) => entries.filter((entry) => entry !== 'legacy.ts').sort();
-    const hint = `Move a new entry of ${folder}/ into an existing folder, or add it to LAYERS above everything that it imports`;
+    const hint = `Move a new entry of ${folder}/ into an existing folder, or add it to the layers above everything that it imports`;
     expect(required(entriesIn(folder)), hint).toEqual(required(layers.flat()));
   });
 
   it('import only lower layers', () => {
     const wrong = imports
-      .filter(({ from, to }) => top(from) === folder && top(to) === folder && entryOf(from) !== entryOf(to))
-      .filter(({ from, to }) => depthOf(entryOf(to)) <= depthOf(entryOf(from)));
+      .filter(({ from, to }) => isInside(from) && isInside(to) && childOf(from) !== childOf(to))
+      .filter(({ from, to }) => depthOf(childOf(to)) <= depthOf(childOf(from)));
     expect(show(wrong), 'Move the imported code down, or let the importer declare the type that it needs').toEqual([]);
   });
 });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
-import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
+import { findJobProcessesUnderFolder } from '../../../../node/jobs/run-folder/process-sweep.js';
 import { getJobRunFolderPaths } from '../../../../node/jobs/run-spec.js';
 import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
 import {

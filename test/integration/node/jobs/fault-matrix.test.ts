@@ -5,8 +5,8 @@
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
-import { getJobRunStateFilePath, readJobRunMarkerFiles } from '../../../../node/jobs/handler/run-state.js';
+import { findJobProcessesUnderFolder } from '../../../../node/jobs/run-folder/process-sweep.js';
+import { getJobRunStateFilePath, readJobRunMarkerFiles } from '../../../../node/jobs/run-folder/run-state.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';

@@ -6,8 +6,8 @@ import {
   JobHandlerProcessPool,
   type JobHandlerProcessPoolOptions,
 } from '../../../../node/jobs/handler/handler-pool.js';
-import { findJobProcessesUnderFolder } from '../../../../node/jobs/handler/process-sweep.js';
 import type { UploadJobItem } from '../../../../node/jobs/job.js';
+import { findJobProcessesUnderFolder } from '../../../../node/jobs/run-folder/process-sweep.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';

@@ -6,12 +6,12 @@ import {
   type PeerLivenessInfo,
   REMOTE_JOB_POLL_INITIAL_MS,
   REMOTE_JOB_POLL_MS_MAX,
-  type RemoteJob,
   RemoteJobMonitor,
   type RemoteJobStatus,
   UPLOAD_JOB_RECLAIM_DELAY_FACTOR,
 } from '../../../../node/jobs/handover/remote-runs.js';
 import { JOB_DB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
+import type { RemoteJob } from '../../../../node/jobs/queue/tracked.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import {

@@ -10,7 +10,7 @@ import {
   getJobRunStateFilePath,
   persistJobRunState,
   readJobRunMarkerFiles,
-} from '../../../../node/jobs/handler/run-state.js';
+} from '../../../../node/jobs/run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunResourceLimits, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { LocalJobRunner } from '../../../../node/jobs/runners/local-runner.js';
 import { findSupervisorBash } from '../../../../node/jobs/runners/shells.js';

@@ -7,12 +7,12 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
+import { determineToolExit } from '../../../../node/jobs/handler/tool-exit.js';
 import {
   getJobRunStateFilePath,
   getJobRunStateFolder,
   readJobRunMarkerFiles,
-} from '../../../../node/jobs/handler/run-state.js';
-import { determineToolExit } from '../../../../node/jobs/handler/tool-exit.js';
+} from '../../../../node/jobs/run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { BatchSystemJobRunner } from '../../../../node/jobs/runners/batch.js';
 import { buildAllocationExports } from '../../../../node/jobs/runners/batch-allocation.js';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
+import { storeJobOutputsAsBlobs } from '../../../../node/jobs/dispatch/store-outputs.js';
 import {
   buildDiscoveredOutputEntries,
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
@@ -8,7 +9,6 @@ import {
   readDiscoveredOutputList,
 } from '../../../../node/jobs/outputs/discovered-list.js';
 import { trimDiscoveredOutputList } from '../../../../node/jobs/outputs/fitted-list.js';
-import { storeJobOutputsAsBlobs } from '../../../../node/jobs/outputs/store-outputs.js';
 import type {
   DiscoveredJobOutputFile,
   JobRunOutputResult,

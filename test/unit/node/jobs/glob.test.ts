@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compilePathSegmentGlob } from '../../../../node/jobs/outputs/glob.js';
+import { compilePathSegmentGlob } from '../../../../node/jobs/run-folder/glob.js';
 
 describe('compilePathSegmentGlob', () => {
   it.each<[pattern: string, fits: string[], fitsNot: string[]]>([

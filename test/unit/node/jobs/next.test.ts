@@ -6,7 +6,7 @@ import {
   type JobDispatchEvent,
   mustRecordJobStart,
 } from '../../../../node/jobs/dispatch/next.js';
-import type { AcceptedLentJob } from '../../../../node/jobs/lending/loan.js';
+import type { AcceptedLentJob } from '../../../../node/jobs/rules/loan.js';
 
 const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
 const job = (overrides: Partial<DispatchedJobState> = {}): DispatchedJobState => ({

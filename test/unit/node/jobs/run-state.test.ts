@@ -2,15 +2,15 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { buildUniqueJobRunName } from '../../../../node/jobs/run-folder/run-name.js';
 import {
   describeJobRunStateCorruption,
   getJobRunStateFolder,
   persistJobRunState,
   readPersistedJobRunState,
   removeJobRunFolders,
-} from '../../../../node/jobs/handler/run-state.js';
+} from '../../../../node/jobs/run-folder/run-state.js';
 import type { JobRunSpec, JobRunWorkload } from '../../../../node/jobs/run-spec.js';
-import { buildUniqueJobRunName } from '../../../../node/jobs/runners/run-name.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { TEST_ENTRY_POINT } from './interactive/spec.js';
 

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { listJobFolderFiles } from '../../../../node/jobs/outputs/work-files.js';
+import { listJobFolderFiles } from '../../../../node/jobs/run-folder/work-files.js';
 
 let root: string;
 

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { jobErrors } from '../../../../node/jobs/errors.js';
-import type { RemoteJob, RemoteJobStatus } from '../../../../node/jobs/handover/remote-runs.js';
+import type { RemoteJobStatus } from '../../../../node/jobs/handover/remote-runs.js';
+import type { RemoteJob } from '../../../../node/jobs/queue/tracked.js';
 import { JobHandoverRpcEndpoint } from '../../../../node/peers/job-calls.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';

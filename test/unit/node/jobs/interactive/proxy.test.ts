@@ -8,7 +8,6 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { getJobRunStateFolder, persistJobRunState } from '../../../../../node/jobs/handler/run-state.js';
 import type { InteractiveToolEntryPointRef } from '../../../../../node/jobs/interactive/addresses.js';
 import { getInteractiveToolStopFilePath } from '../../../../../node/jobs/interactive/interactive-run.js';
 import {
@@ -20,6 +19,7 @@ import {
   filterHeadersForBrowser,
   rewriteInteractiveToolUrlPath,
 } from '../../../../../node/jobs/interactive/proxy-headers.js';
+import { getJobRunStateFolder, persistJobRunState } from '../../../../../node/jobs/run-folder/run-state.js';
 import type { Tool } from '../../../../../node/toolbox/tool.js';
 import type { AccountView, JobRecord } from '../../../../../protocol/account/records.js';
 import { type AuthFixture, MASTER_KEY, openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';

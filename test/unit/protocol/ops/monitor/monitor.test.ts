@@ -6,7 +6,12 @@ import {
 } from '../../../../../coordinator/app/node-metrics.js';
 import { type CoordinatorPeerView, createPeerRecord } from '../../../../../coordinator/members/peer.js';
 import type { JobStateChange } from '../../../../../node/jobs/dispatch/tracker.js';
-import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../../../../../node/jobs/tracked.js';
+import {
+  createTrackedJob,
+  type JobPhase,
+  phaseToJobState,
+  type TrackedJob,
+} from '../../../../../node/jobs/queue/tracked.js';
 import { registerJobMetrics } from '../../../../../node/status/job-metrics.js';
 import { getMetricsDenialReason } from '../../../../../protocol/ops/monitor/access.js';
 import { registerP2pMetrics } from '../../../../../protocol/ops/monitor/host-metrics.js';

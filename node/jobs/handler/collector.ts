@@ -1,7 +1,5 @@
 /**
- * This folder turns the files of a finished run into blobs, datasets and the job's outcome.
- *
- * This file builds a run's result (logs, success or failure, outputs) for any runner. Collection can be interrupted and
+ * Builds a run's result (logs, success or failure, outputs) for any runner. Collection can be interrupted and
  * restarted by another process without rerunning the job: each move is journalled first and undone on restart. The
  * result is saved too, because the node then moves the outputs away.
  */
@@ -15,9 +13,17 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { DEFAULT_FILE_INSPECTION_LIMITS } from '../../formats/datatypes/inspect.js';
 import type { JobFailureReason } from '../destination.js';
 import { type DiskSpaceGuard, hasDiskFullMessage, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
-import { type DiskFullCulpritJob, findDiskFullCause, isDiskFull } from '../handler/full-disk.js';
-import { buildToolEnvVarsWithSearchPath } from '../handler/run-environment.js';
-import { readFullJobLog, readJobLogTail, readRunLogs } from '../handler/run-log.js';
+import {
+  collectJobOutputs,
+  describeJobOutputError,
+  failedOutputResult,
+  isAutoDetectExtension,
+} from '../outputs/collect.js';
+import { type DiscoveredOutputs, discoverDatasets } from '../outputs/discover.js';
+import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure-detection.js';
+import type { JobOutputFileIndexer } from '../outputs/index-files.js';
+import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
+import { readToolProvidedMetadata, type ToolProvidedMetadata } from '../outputs/provided-metadata.js';
 import {
   appendJobRunStateLine,
   getJobRunMarkerFileTime,
@@ -30,14 +36,7 @@ import {
   tryParseJsonWithSchema,
   writeJobRunMarkerFile,
   writeStopMarker,
-} from '../handler/run-state.js';
-import {
-  determineToolExit,
-  JOB_FILLED_DISK_MESSAGE,
-  type ToolExitEvidence,
-  type ToolExitStatus,
-} from '../handler/tool-exit.js';
-import { ToolVersionCommandCache } from '../handler/tool-versions.js';
+} from '../run-folder/run-state.js';
 import {
   type CapturedJobStdoutOrStderr,
   getJobRunFolderPaths,
@@ -54,12 +53,11 @@ import {
   prepareLaunchCommand,
   type ToolCommandWorkload,
 } from '../runners/start.js';
-import { collectJobOutputs, describeJobOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
-import { type DiscoveredOutputs, discoverDatasets } from './discover.js';
-import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
-import type { JobOutputFileIndexer } from './index-files.js';
-import { checkLinkedInputsUnchanged } from './linked-inputs.js';
-import { readToolProvidedMetadata, type ToolProvidedMetadata } from './provided-metadata.js';
+import { type DiskFullCulpritJob, findDiskFullCause, isDiskFull } from './full-disk.js';
+import { buildToolEnvVarsWithSearchPath } from './run-environment.js';
+import { readFullJobLog, readJobLogTail, readRunLogs } from './run-log.js';
+import { determineToolExit, JOB_FILLED_DISK_MESSAGE, type ToolExitEvidence, type ToolExitStatus } from './tool-exit.js';
+import { ToolVersionCommandCache } from './tool-versions.js';
 
 const MOVES = 'moves';
 const RESULT = 'result.json';

@@ -4,9 +4,14 @@
  */
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { createFoldersDurably } from '../../../protocol/runtime/folders.js';
-import { killJobProcessesUnderFolder } from '../handler/process-sweep.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import { createFoldersDurably } from '../../protocol/runtime/folders.js';
+import { backfillQueuedJobExecutor, type MovedAccountJobHandover } from './handover/job-handover.js';
+import type { JobOutcomeOutbox } from './handover/outbox.js';
+import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import type { JobQueueRecord } from './queue/queue.js';
+import { getLentJobAccountView } from './rules/loan.js';
+import { killJobProcessesUnderFolder } from './run-folder/process-sweep.js';
 import {
   describeJobRunStateCorruption,
   getJobRunStateFolder,
@@ -14,15 +19,10 @@ import {
   listPersistedJobRunStates,
   type PersistedJobRunState,
   removeStagedInputs,
-} from '../handler/run-state.js';
-import { backfillQueuedJobExecutor, type MovedAccountJobHandover } from '../handover/job-handover.js';
-import type { JobOutcomeOutbox } from '../handover/outbox.js';
-import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from '../lending/job-side.js';
-import { getLentJobAccountView } from '../lending/loan.js';
-import type { JobQueueRecord } from '../queue/queue.js';
-import type { JobExecutor } from '../run-spec.js';
-import { removeRunCgroups } from '../runners/resource-limits.js';
-import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from '../submit/spool.js';
+} from './run-folder/run-state.js';
+import type { JobExecutor } from './run-spec.js';
+import { removeRunCgroups } from './runners/resource-limits.js';
+import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from './submit/spool.js';
 
 export interface StartupJobRecoveryDeps extends JobManagerPartsForLending {
   across: Pick<MovedAccountJobHandover, 'adopt' | 'reclaim'>;

@@ -1,6 +1,8 @@
 /**
- * A run's state on disk, which lets any process reattach to it. The state folder is next to the run's folder and is
- * hidden from confined tools.
+ * This folder reads and writes what a run leaves on the machine: its state, its files and its processes.
+ *
+ * A run's state on disk lets any process reattach to it. The state folder is next to the run's folder and is hidden
+ * from confined tools.
  *
  * Written by the handler:
  * - `run.json`, `run.sh`, `id`: the specification, the supervisor script and the runner's id for the run.
@@ -27,7 +29,7 @@ import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { JobRunSpec } from '../run-spec.js';
-import { buildUniqueJobRunName } from '../runners/run-name.js';
+import { buildUniqueJobRunName } from './run-name.js';
 import { savedJobRunSpecSchema } from './saved-spec.js';
 
 const SUFFIX = '.run';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { collectNameTags } from '../../../../../node/jobs/submit/name-tags.js';
+import { collectNameTags } from '../../../../../node/jobs/rules/name-tags.js';
 import { planImplicitCollections, planSubmission } from '../../../../../node/jobs/submit/submission.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import { fakeContext, fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';

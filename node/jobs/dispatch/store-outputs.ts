@@ -7,7 +7,15 @@ import type { DatasetContentFile, JobOutcome } from '../../../protocol/account/e
 import type { BlobStore, StampedManifest } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { clipText, getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import { getDeclaredRunOutputs } from '../dispatch/prepared-run.js';
+import { extraFilesFolder } from '../outputs/collect.js';
+import {
+  type DiscoveredDataset,
+  type DiscoveredOutputList,
+  discoveredOutputListSchema,
+  isDiscoveredOutputListEmpty,
+} from '../outputs/discovered-list.js';
+import { trimDiscoveredOutputList } from '../outputs/fitted-list.js';
+import { type StoredJobOutputContent, toContentFiles } from '../outputs/outcome.js';
 import {
   type DiscoveredJobOutputFile,
   getJobRunFolderPaths,
@@ -16,15 +24,7 @@ import {
   type JobRunSpec,
   type UploadJobFileSpec,
 } from '../run-spec.js';
-import { extraFilesFolder } from './collect.js';
-import {
-  type DiscoveredDataset,
-  type DiscoveredOutputList,
-  discoveredOutputListSchema,
-  isDiscoveredOutputListEmpty,
-} from './discovered-list.js';
-import { trimDiscoveredOutputList } from './fitted-list.js';
-import { type StoredJobOutputContent, toContentFiles } from './outcome.js';
+import { getDeclaredRunOutputs } from './prepared-run.js';
 
 /** Maximum number of extra files listed in the outcome itself. The rest go into the list of discovered outputs. */
 const INLINE_FILES_MAX = 40;

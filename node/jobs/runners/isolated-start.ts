@@ -3,21 +3,22 @@
  * `working` to `outputs`, which fails between mounts. The node therefore trusts no name in that folder once the tool
  * has started.
  */
-import { writeFileWithoutFollowingLink } from '../outputs/work-files.js';
+
+import { ensureJavaPerfDataFolder } from '../isolation/machine-paths.js';
+import { buildBubblewrapMountArguments, type ResolvedSandboxPathRule } from '../isolation/mount-plan.js';
+import { createPathResolver } from '../isolation/path-resolver.js';
+import { getInputStagingFolders, getStagedJobInputPath } from '../isolation/staged-inputs.js';
+import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
   JOB_PROCESS_MARKER_ENV_VARIABLE,
   type JobIsolationSpec,
   type JobSandboxPathAccessRule,
 } from '../run-spec.js';
-import { quoteForShell } from '../runners/enclosed.js';
-import type { JobLaunchCommand, JobScriptLaunchRequest } from '../runners/start.js';
-import { buildShellExports, quoteShellArguments } from '../runners/supervisor.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
-import { ensureJavaPerfDataFolder } from './machine-paths.js';
-import { buildBubblewrapMountArguments, type ResolvedSandboxPathRule } from './mount-plan.js';
-import { createPathResolver } from './path-resolver.js';
-import { getInputStagingFolders, getStagedJobInputPath } from './staged-inputs.js';
+import { quoteForShell } from './enclosed.js';
+import type { JobLaunchCommand, JobScriptLaunchRequest } from './start.js';
+import { buildShellExports, quoteShellArguments } from './supervisor.js';
 
 /** Maximum number of read-only mounts. bubblewrap accepts 9,000 arguments, and its start-up time is quadratic. */
 const MOUNTS_MAX = 2000;

@@ -9,16 +9,8 @@ import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
-import type { PreparedJobRun } from '../dispatch/prepared-run.js';
-import { removeJobRunFolders } from '../handler/run-state.js';
-import { getEpochForRankingJobOutcomes } from '../handover/failover-jobs.js';
-import type { JobOutcomeOutbox } from '../handover/outbox.js';
-import type { JobQueue } from '../queue/queue.js';
-import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
-import { listUploadSourcePaths } from '../submit/spool.js';
-import { uploadOutputName } from '../submit/submission.js';
-import type { TrackedJob } from '../tracked.js';
 import {
   addLogsToOutcome,
   buildOutcomeFromRun,
@@ -26,15 +18,28 @@ import {
   type JobEndWithoutResult,
   type JobOutcomeBaseFields,
   type RunLogsAndExit,
-} from './outcome.js';
-import type { OutputBlobWriter } from './output-blob-writer.js';
+} from '../outputs/outcome.js';
+import type { OutputBlobWriter } from '../outputs/output-blob-writer.js';
+import type { JobQueue } from '../queue/queue.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
+import { removeJobRunFolders } from '../run-folder/run-state.js';
+import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
+import { listUploadSourcePaths } from '../submit/spool.js';
+import { uploadOutputName } from '../submit/submission.js';
+import type { PreparedJobRun } from './prepared-run.js';
 import { storeJobOutputsAsBlobs } from './store-outputs.js';
+
+export interface JobOutcomeRecorder {
+  /** Durably records the outcome together with `also`. Rejects only when the node stops. */
+  post(account: string, outcome: JobOutcome, also: readonly KeyValueWriteOp[], isLoan: boolean): Promise<void>;
+}
 
 export interface FinishedJobFinalizerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
   log: Pick<AccountLog, 'view'>;
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
-  outbox: Pick<JobOutcomeOutbox, 'post'>;
+  outbox: JobOutcomeRecorder;
   dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
   clock: Pick<Clock, 'now'>;

@@ -21,6 +21,7 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { stringifyLikePythonJsonDumps } from '../../toolbox/rendering/inputs-json.js';
 import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
 import type { Toolbox } from '../../toolbox/tool.js';
+import { type CollectionOpResult, invalidCollectionOpError } from '../collection-ops/elements.js';
 import {
   applyFinishedConversions,
   type DatatypeConversionDeps,
@@ -28,7 +29,6 @@ import {
   getRequiredConversions,
 } from '../submit/conversions.js';
 import { createToolParameterDataLookup } from '../submit/tool-context.js';
-import { type CollectionOpResult, invalidCollectionOpError } from './elements.js';
 
 export type ExpressionToolJobDeps = DatatypeConversionDeps & {
   toolbox: Pick<Toolbox, 'compute'>;

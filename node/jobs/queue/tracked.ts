@@ -7,9 +7,9 @@
  * the run or the uploaded files, and will report the outcome.
  */
 
-import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
-import type { JobDestination } from './destination.js';
-import { describeQueuePosition, type FairShareQueueEntry, type JobQueue, type JobQueueRecord } from './queue/queue.js';
+import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
+import type { JobDestination } from '../destination.js';
+import { describeQueuePosition, type FairShareQueueEntry, type JobQueue, type JobQueueRecord } from './queue.js';
 
 export type JobPhase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
 
@@ -46,6 +46,23 @@ export interface TrackedJob extends FairShareQueueEntry {
   isOffered?: boolean;
   /** Explains why the job was or was not offloaded to another node at the last check. */
   lending?: string[];
+}
+
+export interface RemoteJob {
+  account: string;
+  job: string;
+  /** PeerId of the node that runs the job or has its uploaded files. */
+  peer: string;
+  /** The remote node's boot number when this node adopted the job. Informational only, since runs survive restarts. */
+  boot: number | undefined;
+  /** Whether the job is an upload that has not started, and whose files exist only on the remote node. */
+  isUpload: boolean;
+  /** When the remote run started, in Unix milliseconds. */
+  startedAt?: number | undefined;
+  /** Whether the remote node was already unreachable when this node became the home. */
+  wasSilent?: boolean | undefined;
+  /** Whether the job runs in a lent slot. It is then reclaimed if the lender stops responding to this node. */
+  isLent?: boolean;
 }
 
 /** Number of lost attempts after which a job fails. */

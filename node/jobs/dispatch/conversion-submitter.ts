@@ -6,12 +6,12 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { JobSchedulingDecision } from '../dispatch/placement.js';
-import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
-import type { TrackedJob } from '../tracked.js';
-import { type DatatypeConversionDeps, planConversion } from './conversions.js';
-import { addInheritedDatasetPermissions } from './new-access.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
+import { type DatatypeConversionDeps, planConversion } from '../submit/conversions.js';
+import { addInheritedDatasetPermissions } from '../submit/new-access.js';
+import type { JobSchedulingDecision } from './placement.js';
 
 export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'> {
   keeper: {

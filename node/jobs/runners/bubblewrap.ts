@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { buildBubblewrapMountArguments } from '../isolation/mount-plan.js';
 import type { BubblewrapInfo, JobIsolationSupport } from '../run-spec.js';
-import { createCommandExecutor } from '../runners/local.js';
-import { isOptionNameInProgramBinary } from '../runners/program-option.js';
-import { canDisableUserNamespaces } from '../runners/sandbox-program.js';
-import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from '../runners/supervisor.js';
-import { buildBubblewrapMountArguments } from './mount-plan.js';
+import { createCommandExecutor } from './local.js';
+import { isOptionNameInProgramBinary } from './program-option.js';
+import { canDisableUserNamespaces } from './sandbox-program.js';
+import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from './supervisor.js';
 
 /**
  * Signals that bubblewrap must ignore. It shares the tool's process group and forwards nothing, so its death would kill

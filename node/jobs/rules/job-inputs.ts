@@ -1,0 +1,66 @@
+/**
+ * This folder holds rules that several stages of a job share. They read the account log and have no side effects.
+ *
+ * This file lists the datasets that a job reads, and checks that its input collections are populated.
+ */
+import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
+import { getHistoryItemNumber } from '../../../protocol/account/records.js';
+import { getPopulatedState, iterateNestedCollections } from '../../data/collections/traversal.js';
+
+export type InputReadiness =
+  | { is: 'ready' }
+  /** The job waits for the outcomes of `jobs`. */
+  | { is: 'waiting'; reason: string; jobs: string[] }
+  /** The inputs have finished, but their content must be fetched from other nodes. */
+  | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
+  /** An input failed, was deleted, or depends on another paused job. */
+  | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
+  /** The job can never run. */
+  | { is: 'failed'; reason: string };
+
+/** Returns a waiting or paused state if an input collection is not populated yet or failed to populate. */
+export function checkCollectionsPopulated(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+): InputReadiness | undefined {
+  for (const { kind, id } of Object.values(job.inputs).flat()) {
+    const record = kind === 'collection' ? view.get('collection', id) : undefined;
+    const population = record && getPopulatedState(view, record);
+    if (record === undefined || population === undefined || population.is === 'ok') continue;
+    const jobs = [...iterateNestedCollections(view, record)].flatMap((one) => one.job ?? []);
+    const named = `collection ${getHistoryItemNumber(record)}`;
+    return population.is === 'new'
+      ? { is: 'waiting', reason: `waiting for ${named}`, jobs }
+      : { is: 'paused', reason: `${named} could not be created: ${population.reason}`, jobs };
+  }
+  return undefined;
+}
+
+/**
+ * Returns every dataset that the job reads, including collection elements. `instead` maps an input to its substitute.
+ */
+export function listJobInputDatasets(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+  instead: (path: string, dataset: string) => string | undefined = () => undefined,
+): { id: string; dataset: DatasetRecord | undefined }[] {
+  const found = new Map<string, DatasetRecord | undefined>();
+  let seen = new Set<string>();
+  const visit = (path: string, kind: 'dataset' | 'collection', id: string) => {
+    if (kind === 'dataset') {
+      const read = instead(path, id) ?? id;
+      found.set(read, view.get('dataset', read));
+      return;
+    }
+    if (seen.has(id)) return;
+    seen.add(id);
+    const collection = view.get('collection', id);
+    if (collection === undefined) found.set(id, undefined);
+    else for (const element of collection.elements) visit(path, element.kind, element.id);
+  };
+  for (const [path, inputs] of Object.entries(job.inputs)) {
+    seen = new Set();
+    for (const { kind, id } of inputs) visit(path, kind, id);
+  }
+  return Array.from(found, ([id, dataset]) => ({ id, dataset }));
+}
