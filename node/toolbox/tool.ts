@@ -427,8 +427,8 @@ export interface Toolbox {
   /** Returns the BioContainers image that provides the tool's packages on this node. */
   packageImage?(tool: Tool): ChosenContainerImage | undefined;
   /**
-   * Looks up a tool in the given version, by default the newest. Ids may contain spaces and slashes. A full Tool Shed
-   * id is also accepted, and its version is preferred (shed-tools.ts).
+   * Looks up a tool in the given version, by default the newest that is not an `optInVersion`. Ids may contain spaces
+   * and slashes. A full Tool Shed id is also accepted, and its version is preferred (shed-tools.ts).
    */
   tool(id: string, version?: string): Tool | undefined;
   /** Wrappers that were not loaded, with the reason: shown at start, in the log and by `galaxy-node status`. */

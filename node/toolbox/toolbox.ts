@@ -26,7 +26,12 @@ import { readToolIcon } from './icon.js';
 import type { LoadedTool } from './loaded.js';
 import { planOutputs } from './outputs/outputs.js';
 import { buildToolForm } from './parameters/form.js';
-import { getInputsWithLegacyOptions, isLegacyToolVersion, migrateToolState } from './parameters/former.js';
+import {
+  getInputsWithLegacyOptions,
+  isLegacyToolVersion,
+  isOptInVersion,
+  migrateToolState,
+} from './parameters/former.js';
 import { buildParameterDefinitions } from './parameters/parameter-definitions.js';
 import { expandToolRequest } from './parameters/parameters.js';
 import { UrlSelectOptionsLoader } from './parameters/remote-choices.js';
@@ -194,7 +199,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const address = catalogue.versions.has(id) ? undefined : parseShedToolId(id);
       const versions = findToolsMatchingId(id, catalogue);
       const named = (wanted: string | undefined) => versions.find((tool) => tool.version === wanted);
-      if (version === undefined) return named(address?.version) ?? versions[0];
+      if (version === undefined) return named(address?.version) ?? versions.find((tool) => !isOptInVersion(tool));
       return named(version) ?? versions.find((tool) => isLegacyToolVersion(tool, version));
     },
     problems: () => catalogue.problems,

@@ -8,6 +8,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { findNewestTool } from '../../toolbox/parameters/former.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
@@ -17,7 +18,7 @@ import { entityId, parseRequestInput } from '../http/validation.js';
 
 const libraryInputs = z.object({ 'library datasets': z.array(entityId).max(1000) });
 
-/** Finds a tool by id and version. As in Galaxy, `latest` or an unknown version resolves to the newest. */
+/** Finds a tool by id and version, or the newest for `latest`. As in Galaxy, an unknown version counts as none. */
 export function findTool(
   { toolbox, userTools }: Pick<ApiDeps, 'toolbox' | 'userTools'>,
   { caller }: Pick<FastifyRequest, 'caller'>,
@@ -26,8 +27,8 @@ export function findTool(
 ): Tool {
   const own = caller.view && userTools.tool(caller.view, caller, id);
   if (own) return own;
-  const wanted = version && version !== 'latest' ? version : undefined;
-  const tool = toolbox.tool(id, wanted) ?? toolbox.tool(id);
+  const tool =
+    version === 'latest' ? findNewestTool(toolbox, id) : (toolbox.tool(id, version || undefined) ?? toolbox.tool(id));
   if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id });
   return tool;
 }

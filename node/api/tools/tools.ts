@@ -186,7 +186,8 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/tools/*', async (request, reply) => {
     const { id, part } = splitToolIdAndSubresource(toolPath(request));
     const query = parseRequestInput(showQuery, request.query);
-    const version = query.tool_version ?? query.version;
+    // A link to a form may name no version. The form then sends the version that it shows.
+    const version = query.tool_version ?? query.version ?? (isWebClient(request) ? 'latest' : undefined);
     if (part === undefined) {
       return toolbox.describe(await findToolToRun(deps, request, query.tool_uuid ?? id, version), {
         ioDetails: query.io_details ?? false,

@@ -1,6 +1,8 @@
 /** Routes with which Galaxy's workflow editor gets the form, inputs and outputs of a step. */
+
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { findNewestTool } from '../../toolbox/parameters/former.js';
 import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
 import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
 import { buildEditorStepModel } from '../../workflows/step-model.js';
@@ -8,6 +10,7 @@ import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { createEditorStepModelDeps, loadRemoteChoices, type WorkflowDepKeys } from './workflows.js';
 
 const json = z.record(z.string(), z.json());
@@ -29,6 +32,8 @@ export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
     const sent = (body.tool_state ? parseJsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};
     const given = parseRequestInput(json, sent) as JsonObject;
     const id = body.content_id ?? body.tool_id ?? '';
+    // The editor names no version for a step that the user has just added.
+    const newest = isWebClient(request) ? findNewestTool(deps.toolbox, id) : undefined;
     const step = {
       type,
       label: undefined,
@@ -39,7 +44,7 @@ export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
         ? {
             tool: {
               id,
-              version: body.tool_version ?? '',
+              version: body.tool_version ?? newest?.version ?? '',
               ...(body.tool_uuid ? { uuid: body.tool_uuid } : {}),
             },
           }

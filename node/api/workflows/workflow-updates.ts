@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { findNewestTool } from '../../toolbox/parameters/former.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { prepareWorkflowForExport } from '../../workflows/editing/exported.js';
@@ -109,7 +110,7 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
             : getLatestWorkflowVersion(view, one),
         ),
       findOrigin: (inner) => workflows.findVersion(view, inner)?.id,
-      newestVersion: (tool) => counted(deps.toolbox.tool(stripToolIdVersion(counted(tool)))?.version),
+      newestVersion: (tool) => counted(findNewestTool(deps.toolbox, stripToolIdVersion(counted(tool)))?.version),
       newestWorkflow: (one) => counted(getLatestWorkflowVersion(view, one)),
     });
     const definition = readWorkflow({ ...file, uuid: workflows.newUuid() }, createSubworkflowResolver(view, before));

@@ -33,6 +33,8 @@ const FORWARD = new Set(['f', '1', 'r1', 'forward']);
 const REVERSE = new Set(['r', '2', 'r2', 'reverse']);
 const UNPAIRED = new Set(['u', 'unpaired']);
 const PAIR_RANKS = ['paired', 'paired_or_unpaired'];
+const TAGS_NOTE =
+  'Apply rules did not copy the tags. To keep them, add a column from the metadata "Tags" and define it as tags.';
 
 /**
  * Parses and validates a rule set.
@@ -80,6 +82,7 @@ export function applyRulesToCollection(inputs: CollectionOpInputs): CollectionOp
   const pairs = pairsOf(mapping);
   const identifierColumns = [...(columnsOf(mapping, 'list_identifiers') ?? []), ...(pairs ? [pairs.column] : [])];
   collectionTypeFromRules(rules);
+  const mapsTags = mapping.some(({ type }) => type === 'tags' || type === 'group_tags');
   const root: Group = new Map();
   const budget = new UntrustedInputLimitTracker('rules', 'The result of the rules');
   for (const row of applyRuleBuilderRules(rules, sourcesOf(inputs.elements('input')))) {
@@ -97,7 +100,8 @@ export function applyRulesToCollection(inputs: CollectionOpInputs): CollectionOp
       throw invalidCollectionOpError(`two datasets would have the same identifier "${[...names, last].join('", "')}"`);
     const tags = tagsOf(row, mapping, budget);
     for (const text of [...names, last]) budget.spend('characters', text.length);
-    group.set(last, { identifier: last, dataset: row.source.dataset, tags });
+    const losesTags = !mapsTags && row.source.tags.length > 0;
+    group.set(last, { identifier: last, dataset: row.source.dataset, tags, ...(losesTags && { note: TAGS_NOTE }) });
   }
   return { collections: { output: elementsOf(root, pairs?.rank) } };
 }

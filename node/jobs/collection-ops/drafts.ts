@@ -57,7 +57,7 @@ export function buildCollectionOpLogEntries(
   let hid = now.nextHid(job.history);
   let reserved = { next: 0, end: 0 };
   let copies = 0;
-  const copied = ({ dataset, tags }: CollectionOpLeafElement, key: string): string => {
+  const copied = ({ dataset, tags, note }: CollectionOpLeafElement, key: string): string => {
     const id = deriveDiscoveredDatasetId(job.id, key);
     copies += 1;
     if (copies > COPIES_MAX) throw invalidCollectionOpError(`it would create more than ${COPIES_MAX} datasets`);
@@ -74,7 +74,8 @@ export function buildCollectionOpLogEntries(
     if (draft === undefined)
       throw invalidCollectionOpError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);
     const payload = { ...draft.payload, visible: false, made: run, ...(tags ? { tags: [...tags] } : {}) };
-    drafts.push({ ...draft, payload });
+    const info = note && [note, dataset.info ?? getDatasetContent(now, dataset)?.info].filter(Boolean).join('\n');
+    drafts.push({ ...draft, payload: info ? { ...payload, info } : payload });
     return id;
   };
   const levelOf = (elements: readonly CollectionOpElement[], path: readonly string[]): CollectionElementTree =>

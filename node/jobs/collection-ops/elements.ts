@@ -29,6 +29,8 @@ export interface CollectionOpLeafElement extends ElementBase {
   dataset: DatasetRecord;
   /** Tags that replace the dataset's own tags. */
   tags?: readonly string[];
+  /** A note to put before the copy's Info. */
+  note?: string;
 }
 
 export type CollectionOpElement =

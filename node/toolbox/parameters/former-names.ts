@@ -5,6 +5,11 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 export interface LegacyToolParameterNames {
   /** Other tool versions that resolve to the current wrapper. */
   versions?: readonly string[];
+  /**
+   * A newer version whose results differ. Only a request for it, or for the newest version, gets it, so that existing
+   * scripts and workflows keep their results (decision 097).
+   */
+  optInVersion?: string;
   /** Former path of a parameter (not of a group) → current path. */
   paths?: Readonly<Record<string, string>>;
   /**
@@ -39,10 +44,10 @@ export const LEGACY_TOOL_PARAMETER_NAMES: Readonly<Record<string, LegacyToolPara
   create_2: { versions: ['0.1.0'] },
   Filter1: { versions: ['1.1.0'] },
   Grep1: { versions: ['1.0.1', '1.0.2', '1.0.3'], values: { invert: { false: '', true: '-v' } } },
+  Grouping1: { optInVersion: '2.2.0' },
+  head: { paths: { lines: 'lineNum' }, outputs: { output: 'out_file1' } },
   // This tool has no renamed parameters. Its empty entry makes jobs queued before an upgrade get defaults for newly
   // added parameters.
-  Grouping1: {},
-  head: { paths: { lines: 'lineNum' }, outputs: { output: 'out_file1' } },
   job_properties: {},
   join1: {
     paths: { 'fill_empty_columns|fill_value': 'fill_empty_columns|do_fill_empty_columns|fill_value' },
@@ -53,7 +58,7 @@ export const LEGACY_TOOL_PARAMETER_NAMES: Readonly<Record<string, LegacyToolPara
   'Show beginning1': { versions: ['1.0.0', '1.0.1'] },
   'Show tail1': { versions: ['1.0.0'] },
   sort1: { versions: ['1.1.0'] },
-  Summary_Statistics1: { versions: ['1.1.1'] },
+  Summary_Statistics1: { versions: ['1.1.1'], optInVersion: '1.2.0' },
   trimmer: {
     versions: ['0.1.0'],
     values: {

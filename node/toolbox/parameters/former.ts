@@ -5,13 +5,13 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
-import type { ExpandedJobParameters, Tool } from '../tool.js';
+import type { ExpandedJobParameters, Tool, Toolbox } from '../tool.js';
 import { isObject, tryParseToolParameterJson } from './data-reference.js';
 import { LEGACY_TOOL_PARAMETER_NAMES, type LegacyToolParameterNames } from './former-names.js';
 import { getToolParameterDefault } from './parameter-value.js';
 import { findActiveCaseIndex } from './parameters.js';
 
-type ToolIdentity = Pick<Tool, 'id' | 'bundled'>;
+type ToolIdentity = Pick<Tool, 'id' | 'bundled'> & { version?: string };
 
 const INSTANCE_NUMBER = /_\d{1,4}(?=\|)/g;
 
@@ -24,7 +24,18 @@ function own<T>(table: Readonly<Record<string, T>> | undefined, key: string): T 
 }
 
 export function getLegacyToolVersions(tool: ToolIdentity): readonly string[] {
-  return formerNames(tool)?.versions ?? [];
+  return isOptInVersion(tool) ? [] : (formerNames(tool)?.versions ?? []);
+}
+
+export function isOptInVersion(tool: ToolIdentity): boolean {
+  return tool.version !== undefined && tool.version === formerNames(tool)?.optInVersion;
+}
+
+/** Like `toolbox.tool(id)`, but includes a version that a request without a version does not get. */
+export function findNewestTool(toolbox: Pick<Toolbox, 'tool'>, id: string): Tool | undefined {
+  const tool = toolbox.tool(id);
+  const newer = tool && formerNames(tool)?.optInVersion;
+  return newer === undefined ? tool : toolbox.tool(id, newer);
 }
 
 export function isLegacyToolVersion(tool: ToolIdentity, version: string): boolean {

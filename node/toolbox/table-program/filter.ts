@@ -1,8 +1,16 @@
 /** Filter (`Filter1`): keeps the lines for which a condition is true. */
 import { PythonError } from '../cheetah/errors.js';
 import { isTruthy } from '../cheetah/values.js';
-import { eachLine, getTabularCell, isBlankOrComment, type LineWriter, TableToolFailedLineCounter } from './lines.js';
+import {
+  eachLine,
+  getTabularCell,
+  isBlankOrComment,
+  type LineWriter,
+  prependNotes,
+  TableToolFailedLineCounter,
+} from './lines.js';
 import { TabularRowExpression } from './row-expression.js';
+import { TypeMismatches } from './type-mismatches.js';
 
 /** Old workflows store a condition with Galaxy's escapes, such as `__gt__`. */
 const ESCAPES = new Map(
@@ -19,6 +27,7 @@ export function runFilterTool(
   const condition = new TabularRowExpression(source);
   const lastColumn = Math.max(0, ...condition.uses.map(({ column }) => column));
   const invalid = new TableToolFailedLineCounter();
+  const mismatches = new TypeMismatches(condition);
   let hasColumns = lastColumn <= types.length;
   let kept = 0;
   let comments = 0;
@@ -30,9 +39,13 @@ export function runFilterTool(
     // one.
     if (result instanceof PythonError && result.type === 'TypeError')
       result = condition.evaluateLine(line, types, true);
-    if (!(result instanceof PythonError)) return isTruthy(result);
-    invalid.add(number, line, result.reason);
-    return false;
+    if (result instanceof PythonError) {
+      invalid.add(number, line, result.reason);
+      return false;
+    }
+    const isKept = isTruthy(result);
+    mismatches.check(line, isKept);
+    return isKept;
   };
   const total = eachLine(input, (line, number) => {
     const isHeader = number <= parameters.header_lines;
@@ -44,5 +57,6 @@ export function runFilterTool(
   });
   if (!hasColumns && invalid.count > 0) throw new Error(`No line has a column ${lastColumn}. Correct the condition.`);
   const skipped = comments > 0 ? `\nSkipped ${comments} comment or blank line(s).` : '';
-  return `Kept ${kept} of ${total - comments} ${total - comments === 1 ? 'line' : 'lines'}.${invalid.report()}${skipped}`;
+  const report = `Kept ${kept} of ${total - comments} ${total - comments === 1 ? 'line' : 'lines'}.${invalid.report()}${skipped}`;
+  return prependNotes(mismatches.notes(), report);
 }

@@ -50,8 +50,9 @@ export class GroupNumbers {
     return this.sum() / this.count;
   }
 
-  standardDeviation(): number {
-    return Math.sqrt(this.sumRange(0, this.count, this.mean()) / this.count);
+  /** `correction` is subtracted from the divisor: 0 for a population, 1 for a sample. */
+  standardDeviation(correction = 0): number {
+    return Math.sqrt(this.sumRange(0, this.count, this.mean()) / (this.count - correction));
   }
 
   median(): number {

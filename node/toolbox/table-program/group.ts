@@ -8,12 +8,20 @@ import {
   getTabularCell,
   LineReader,
   type LineWriter,
+  prependNotes,
   quoteExcerptForMessage,
   readLineChunks,
   stripCell,
   transformByteString,
 } from './lines.js';
-import { formatIntegerOr14Digits, formatSignificantDigits, parseFloatCell, roundToEven } from './numbers.js';
+import {
+  formatFullPrecision,
+  formatIntegerOr14Digits,
+  formatSignificantDigits,
+  hasLostDigits,
+  parseFloatCell,
+  roundToEven,
+} from './numbers.js';
 import { TableWorkspace } from './workspace.js';
 
 interface Operation {
@@ -22,6 +30,8 @@ interface Operation {
   rounds: boolean;
   /** The number that replaces a cell that is not numeric. */
   fallback: number | undefined;
+  /** Whether to print every digit. Version 2.1.4 prints Galaxy's six. */
+  isPrecise: boolean;
 }
 
 interface Aggregate {
@@ -34,6 +44,7 @@ const CALCULATIONS: Readonly<Record<string, (values: GroupNumbers) => number>> =
   sum: (values) => values.sum(),
   mean: (values) => values.mean(),
   std: (values) => values.standardDeviation(),
+  sample_std: (values) => values.standardDeviation(1),
   min: (values) => values.min,
   max: (values) => values.max,
   median: (values) => values.median(),
@@ -43,6 +54,9 @@ const ORDER_INDEPENDENT = new Set(['length', 'unique', 'cat_uniq', 'random', 'mi
 /** The memory of all operations, as a share of the sorter's. It is small because garbage multiplies it. */
 const OPERATIONS_MEMORY_SHARE = 1 / 6;
 const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|error)?\W*$/i;
+const DIGITS_NOTE = 'Results were rounded to six digits. Version 2.2.0 of this tool keeps all digits.';
+const DEVIATION_NOTE = 'The standard deviation divides by n. Version 2.2.0 can also divide by n-1.';
+const HALVES_NOTE = 'Halves were rounded to the even number.';
 
 /** `args`: the key column, 1 to ignore case, the codes of ignored first characters, then the operations. */
 export function runTableGroupByTool(
@@ -65,9 +79,10 @@ export function runTableGroupByTool(
   const operations = specifications.map(parseOperation);
   const sorter = new LineSorter(workspace);
   const bytesMax = (workspace.blockBytesMax * OPERATIONS_MEMORY_SHARE) / Math.max(1, operations.length);
+  const notes = new Set<string>();
   const aggregates = operations.map((operation) => ({
     column: operation.column,
-    aggregate: aggregateOf(operation, workspace.createPath(), bytesMax, sorter),
+    aggregate: aggregateOf(operation, workspace.createPath(), bytesMax, sorter, notes),
   }));
   const header = headerOf(input, operations, isIgnored);
   const headerKey = header && keyOf(header.line);
@@ -113,7 +128,7 @@ export function runTableGroupByTool(
     );
   });
   const report = `Grouped by c${groupColumn}${operations.map(({ type, column }) => `, ${type} of c${column}`).join('')}.`;
-  return header ? `${report}\nSkipped line ${header.number}, which is a header.` : report;
+  return prependNotes(notes, header ? `${report}\nSkipped line ${header.number}, which is a header.` : report);
 }
 
 /** Turns each lone CR into LF. `eachLine` ends a line at both, but the sorter does not, which would split groups. */
@@ -122,8 +137,14 @@ function* readChunksWithLineFeeds(path: string): Generator<string, void> {
 }
 
 function parseOperation(specification: string): Operation {
-  const [type = '', column, rounds, fallback = ''] = specification.split(',');
-  return { type, column: Number(column), rounds: rounds === 'yes', fallback: parseFloatCell(fallback) };
+  const [type = '', column, rounds, fallback = '', precision] = specification.split(',');
+  return {
+    type,
+    column: Number(column),
+    rounds: rounds === 'yes',
+    fallback: parseFloatCell(fallback),
+    isPrecise: precision === 'full',
+  };
 }
 
 /** Detects a header: a first line with a title in every column where a calculation requires a number. */
@@ -161,9 +182,15 @@ function notNumeric(cell: string, column: number): Error {
   );
 }
 
-function aggregateOf(operation: Operation, path: string, bytesMax: number, sorter: LineSorter): Aggregate {
+function aggregateOf(
+  operation: Operation,
+  path: string,
+  bytesMax: number,
+  sorter: LineSorter,
+  notes: Set<string>,
+): Aggregate {
   const calculate = CALCULATIONS[operation.type];
-  if (calculate) return calculating(operation, new GroupNumbers(path, bytesMax), calculate);
+  if (calculate) return calculating(operation, new GroupNumbers(path, bytesMax), calculate, notes);
   const counts = new GroupTextCounts(path, bytesMax, sorter);
   const count = (cell: string) => counts.add(stripCell(cell));
   switch (operation.type) {
@@ -191,12 +218,20 @@ function aggregateOf(operation: Operation, path: string, bytesMax: number, sorte
 }
 
 function calculating(
-  { type, column, rounds, fallback }: Operation,
+  { type, column, rounds, fallback, isPrecise }: Operation,
   values: GroupNumbers,
   calculate: (values: GroupNumbers) => number,
+  notes: Set<string>,
 ): Aggregate {
+  if (type === 'std' && !isPrecise) notes.add(DEVIATION_NOTE);
   // Print sums and order statistics in full: Galaxy's six digits would change a count or a coordinate.
-  const format = type === 'mean' || type === 'std' ? formatSignificantDigits : formatIntegerOr14Digits;
+  const format = (result: number) => {
+    if (isPrecise) return formatFullPrecision(result);
+    if (type !== 'mean' && type !== 'std') return formatIntegerOr14Digits(result);
+    const text = formatSignificantDigits(result);
+    if (!notes.has(DIGITS_NOTE) && hasLostDigits(text, result)) notes.add(DIGITS_NOTE);
+    return text;
+  };
   return {
     add(cell) {
       const value = parseFloatCell(cell) ?? parseFloatCell(stripCell(cell)) ?? fallback;
@@ -206,6 +241,7 @@ function calculating(
     finish(emit) {
       const result = calculate(values);
       values.clear();
+      if (rounds && Math.abs(result) % 2 === 0.5) notes.add(HALVES_NOTE);
       emit(rounds && Number.isFinite(result) ? String(BigInt(roundToEven(result))) : format(result));
     },
   };

@@ -167,6 +167,11 @@ export function quoteExcerptForMessage(bytes: string): string {
   return `"${text.length > EXCERPT_CHARS ? `${text.slice(0, EXCERPT_CHARS)}…` : text}"`;
 }
 
+/** Puts notes about a result before the tool's report, because a dataset's Info shows only the start of it. */
+export function prependNotes(notes: Iterable<string>, report: string): string {
+  return [...notes, report].join('\n');
+}
+
 /** Counts the lines on which an expression failed, so that the job's report can name them. */
 export class TableToolFailedLineCounter {
   count = 0;

@@ -65,6 +65,16 @@ export function formatIntegerOr14Digits(value: number): string {
   return formatSignificantDigits(value, Number.isSafeInteger(value) ? 16 : 14);
 }
 
+/** Formats a number with the fewest digits that read back as the same number. */
+export function formatFullPrecision(value: number): string {
+  return formatPythonFloat(value).replace(/\.0$/, '');
+}
+
+/** Whether `text` lacks digits of `value`, other than those that rounding errors may have caused. */
+export function hasLostDigits(text: string, value: number): boolean {
+  return Number.isFinite(value) && Number(text) !== Number(value.toPrecision(12));
+}
+
 export function roundToEven(value: number): number {
   const rounded = Math.round(value);
   return rounded - value === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
@@ -96,13 +106,12 @@ function sumOfLanes(values: Float64Array, first: number, end: number, count: num
   return total;
 }
 
-/** Computes the standard deviation. Overwrites `values`, to avoid copying a long column. */
-export function standardDeviation(values: Float64Array, divisor: number): number {
-  const mean = sum(values) / values.length;
+/** Overwrites `values`, to avoid copying a long column. */
+export function sumSquaredDeviations(values: Float64Array, mean: number): number {
   values.forEach((value, at) => {
     values[at] = (value - mean) * (value - mean);
   });
-  return Math.sqrt(sum(values) / divisor);
+  return sum(values);
 }
 
 /** Computes a quantile by linear interpolation, the default method of R and NumPy. */

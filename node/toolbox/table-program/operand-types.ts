@@ -39,6 +39,24 @@ export function findEqualityOperands(
   return values.some(({ kind }) => kind === 'literal') ? values.map((one) => [one, 'text']) : [];
 }
 
+/**
+ * The operands whose type a comparison suggests, although either type is valid: text if they are compared with a quoted
+ * value, and numbers if they are compared only with numbers or columns.
+ */
+export function findSuggestedTypes(node: PythonExpressionNode): [PythonExpressionNode, ColumnExpressionOperandType][] {
+  if (node.kind !== 'compare') return [];
+  const values = operands(node).flatMap((one) => (one.kind === 'list' || one.kind === 'tuple' ? one.items : [one]));
+  if (values.some((one) => one.kind === 'literal' && typeof one.value === 'string')) {
+    return values.flatMap((one) => (calledName(one) === 'str' ? operands(one) : [one])).map((one) => [one, 'text']);
+  }
+  const terms = values.flatMap(listTerms);
+  return terms.every((one) => one.kind === 'name' || isNumber(one)) ? terms.map((one) => [one, 'number']) : [];
+}
+
+function listTerms(node: PythonExpressionNode): PythonExpressionNode[] {
+  return node.kind === 'binary' || /^(?:min|max)$/.test(calledName(node)) ? operands(node).flatMap(listTerms) : [node];
+}
+
 function isCalculation(node: PythonExpressionNode): boolean {
   if (node.kind !== 'binary') return node.kind === 'sign' || TAKES_NUMBERS.test(calledName(node));
   return node.rest.some(({ operator }) =>

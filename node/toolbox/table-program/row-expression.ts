@@ -17,6 +17,7 @@ import {
   findEqualityOperands,
   findOperandsRequiringNumbers,
   findOperandsRequiringText,
+  findSuggestedTypes,
 } from './operand-types.js';
 
 const BUILTINS = new Set(
@@ -35,6 +36,8 @@ export interface RowExpressionColumnReference {
   needs: ColumnExpressionOperandType | undefined;
   /** The type of the literals with which this column reference is compared for equality. */
   equals: ColumnExpressionOperandType | undefined;
+  /** The type that the user probably means in this comparison, whatever the type of the column. */
+  suggested: ColumnExpressionOperandType | undefined;
   value: PyValue | undefined;
 }
 
@@ -141,6 +144,7 @@ class RowCompiler extends PythonExpressionCompiler {
   readonly uses: RowExpressionColumnReference[] = [];
   private readonly needs = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
   private readonly equals = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
+  private readonly suggested = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
   private readonly read = new Set<string>();
   private readonly loopVariables = new Set<string>();
   /** Whether a part may depend on a variable other than a column. */
@@ -156,6 +160,7 @@ class RowCompiler extends PythonExpressionCompiler {
     for (const operand of findOperandsRequiringText(node)) this.needs.set(operand, 'text');
     for (const operand of findOperandsRequiringNumbers(node, this.needs.get(node))) this.needs.set(operand, 'number');
     for (const [operand, type] of findEqualityOperands(node)) this.equals.set(operand, type);
+    for (const [operand, type] of findSuggestedTypes(node)) this.suggested.set(operand, type);
     if (node.kind === 'name') {
       if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, node);
       this.read.add(node.name);
@@ -215,6 +220,7 @@ class RowCompiler extends PythonExpressionCompiler {
       column: Number(name.slice(1)),
       needs: this.needs.get(node),
       equals: this.equals.get(node),
+      suggested: this.suggested.get(node),
       value: undefined,
     };
     this.uses.push(use);

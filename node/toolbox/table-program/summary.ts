@@ -1,14 +1,16 @@
 /** Summary Statistics (`Summary_Statistics1`). Galaxy evaluates the expression in R, so R's spellings are accepted. */
 import { PythonError, typeError } from '../cheetah/errors.js';
 import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
-import { eachLine, isBlankOrComment, type LineWriter, TableToolFailedLineCounter } from './lines.js';
+import { eachLine, isBlankOrComment, type LineWriter, prependNotes, TableToolFailedLineCounter } from './lines.js';
 import {
+  formatFullPrecision,
   formatIntegerOr14Digits,
   formatSignificantDigits,
   GrowableFloat64List,
+  hasLostDigits,
   quantile,
-  standardDeviation,
   sum,
+  sumSquaredDeviations,
 } from './numbers.js';
 import { TabularRowExpression } from './row-expression.js';
 
@@ -51,7 +53,16 @@ function rFunction(name: string, body: (...numbers: number[]) => number): [strin
   return [name, callable];
 }
 
-export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond }: { cond: string }): string {
+const TITLES = '#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%';
+const DIGITS_NOTE = 'The mean and stdev were rounded to six digits. Version 1.2.0 of this tool keeps all digits.';
+
+/** With `isPrecise`, prints every digit, and adds the standard deviation of a population as the last column. */
+export function runSummaryStatisticsTool(
+  input: string,
+  out: LineWriter,
+  { cond }: { cond: string },
+  isPrecise = false,
+): string {
   const source = cond.replace(/'[^']*'|"[^"]*"|\^/g, (token) => (token === '^' ? '**' : token));
   const expression = new TabularRowExpression(source, R_FUNCTIONS);
   const list = new GrowableFloat64List();
@@ -69,10 +80,18 @@ export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond 
   if (count === 0) throw new Error(`The expression did not give a number for any line.${invalid.report()}`);
   const total = sum(values);
   const quartiles = [0, 0.25, 0.5, 0.75, 1].map((fraction) => quantile(values, fraction));
-  const estimates = [total / count, standardDeviation(values, count - 1)].map((value) =>
-    formatSignificantDigits(value),
-  );
-  out.write('#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%');
+  const mean = total / count;
+  const squares = sumSquaredDeviations(values, mean);
+  const deviation = Math.sqrt(squares / (count - 1));
+  const report = `Summary of ${count} ${count === 1 ? 'value' : 'values'}.${invalid.report()}`;
+  if (isPrecise) {
+    out.write(`${TITLES}\tpopulation_stdev`);
+    out.write([total, mean, deviation, ...quartiles, Math.sqrt(squares / count)].map(formatFullPrecision).join('\t'));
+    return report;
+  }
+  const estimates = [mean, deviation].map((value) => formatSignificantDigits(value));
+  out.write(TITLES);
   out.write([formatIntegerOr14Digits(total), ...estimates, ...quartiles.map(formatIntegerOr14Digits)].join('\t'));
-  return `Summary of ${count} ${count === 1 ? 'value' : 'values'}.${invalid.report()}`;
+  const isRounded = [mean, deviation].some((value) => hasLostDigits(formatSignificantDigits(value), value));
+  return prependNotes(isRounded ? [DIGITS_NOTE] : [], report);
 }

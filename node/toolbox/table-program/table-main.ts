@@ -64,7 +64,7 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'sort':
       return runSortTool(input, out, args);
     case 'summary':
-      return runSummaryStatisticsTool(input, out, parameters());
+      return runSummaryStatisticsTool(input, out, parameters(), second === 'full');
     case 'trim':
       return runTrimTool(input, out, parameters());
     case 'wiggle':

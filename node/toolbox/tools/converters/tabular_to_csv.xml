@@ -9,14 +9,16 @@
   <command detect_errors="exit_code"><![CDATA[
 LC_ALL=C awk '
 BEGIN { FS = "\t"; OFS = ","; ORS = "\r\n" }
-{ sub(/^ +/, ""); sub(/[ \t\r]+\$/, "") }
+{ sub(/\r\$/, ""); if (sub(/^ +/, "") + sub(/[ \t\r]+\$/, "") > 0) trimmed++ }
+END { if (trimmed) print "Removed empty last cells or outer spaces from " trimmed " line(s)." > "note.txt" }
 \$0 == "" { print "\"\""; next }
 {
   for (i = 1; i <= NF; i++) if (\$i ~ /[",]/) { gsub(/"/, "\"\"", \$i); \$i = "\"" \$i "\"" }
   \$1 = \$1;
   print
 }
-' '$tabular' > '$csv'
+' '$tabular' > '$csv' &&
+if [ -e note.txt ] ; then cat note.txt ; fi
   ]]></command>
   <inputs>
     <param name="tabular" type="data" format="tsv,tabular" label="Choose tabular file"/>

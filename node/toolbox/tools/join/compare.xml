@@ -13,7 +13,10 @@
 LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field1,$field1' -o first.tabular '$input1' &&
 LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field2,$field2' -u -o second.tabular '$input2' &&
 LC_ALL=C awk -v field1='$field1' -v field2='$field2' -v mode='$mode' -v first=first.tabular -v second=second.tabular
-  -f '$__tool_directory__/compare.awk' first.tabular > '$out_file1'
+  -f '$__tool_directory__/compare.awk' first.tabular > '$out_file1' &&
+if [ \$(head -n 2 '$out_file1' | wc -l) -eq 2 ] && ! LC_ALL=C sort -C -t "\$(printf '\t')" -k '$field1,$field1' '$input1' ; then
+  echo "The rows, including any header, are sorted by column $field1 instead of keeping their order." ;
+fi
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Compare"/>

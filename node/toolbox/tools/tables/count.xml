@@ -15,7 +15,16 @@ LC_ALL=C awk '
   { count[\$0]++ }
   END { for (value in count) print count[value] "\t" value }
 ' values.txt > counts.tabular &&
-LC_ALL=C sort -S 200M -t "\$(printf '\t')" ${orders[str($sorting)]} counts.tabular > '$out_file1'
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" ${orders[str($sorting)]} counts.tabular > '$out_file1' &&
+others=\$(LC_ALL=C grep -a -c -E '^(\#|[[:space:]]*\$)' -- '$input' || true) &&
+if [ "\$others" -gt 0 ] ; then
+  echo "The counts include \$others comment or blank line(s). To omit them, remove them with Select first." ;
+fi
+#if str($delim) == 'Sp'
+&& if LC_ALL=C grep -a -q -e '  ' -e "\$(printf '\t')" -- '$input' ; then
+  echo "Columns were split at each single space, and not at tabs. To split at any white space, use Convert delimiters to TAB first." ;
+fi
+#end if
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="from dataset"/>

@@ -97,8 +97,9 @@ Keeps the lines of a table for which a condition is true.
   oct ord pow range reversed round set sorted sqrt str sum type`.
 
 A column has the type that the dataset's attributes show, so `==` needs quotes for a text column and none for a numeric
-one. Lines on which the condition cannot be computed are omitted, and the tool counts them. Blank lines and lines that
-begin with `#` are omitted too, except for header lines.
+one. A single cell such as `.` makes a column text; write `float(c2)==9` to compare its numbers. Lines on which the
+condition cannot be computed are omitted, and the tool counts them. Blank lines and lines that begin with `#` are omitted
+too, except for header lines.
 
 **Examples**
 

@@ -2,11 +2,22 @@
   <description>lines that match an expression</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <!-- $gnu_pattern: the pattern with GNU's anchors and {,n} translated to Perl's. Brackets are left as they are. -->
+    <token name="@GNU_PATTERN@"><![CDATA[#import re
+#set $anchors = {'<': r'\b(?=\w)', '>': r'\b(?<=\w)', '`': '^', "'": r'\z'}
+#set $gnu_pattern = str($pattern)
+#if len($gnu_pattern) <= 100000 and any([$one in $gnu_pattern for $one in ['{,'] + [chr(92) + $key for $key in $anchors]])
+  #set $parts = re.split(r'(\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]?|\\.|\{,)', $gnu_pattern)
+  #set $meanings = dict([(chr(92) + $key, $anchors[$key]) for $key in $anchors] + [('{,', '{0,')])
+  #set $gnu_pattern = ''.join([$meanings.get($part, $part) for $part in $parts])
+#end if
+]]></token>
   </macros>
   <edam_operations>
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
+@GNU_PATTERN@
 {
 #if $keep_header
   head -n 1 -- '$input' && tail -n +2 -- '$input' |
@@ -15,10 +26,20 @@
 #end if
 ## Exit code 1 only means that no line was selected.
 LC_ALL=C.UTF-8 grep -a -P $invert -f '$pattern_file' || [ \$? -eq 1 ] ; } > '$out_file1'
+#if $gnu_pattern != str($pattern)
+## Count the lines that only the other reading matches. An error in that reading must not affect the job.
+&& missed=\$(tail -n +${2 if $keep_header else 1} -- '$input' | LC_ALL=C.UTF-8 grep -a -P -f '$gnu_file' 2>/dev/null |
+  LC_ALL=C.UTF-8 grep -a -P -v -c -f '$pattern_file' 2>/dev/null || true) &&
+if [ "\${missed:-0}" -gt 0 ] ; then printf '%s line(s) did not match, because ' "\$missed" && cat '$note_file' ; fi
+#end if
   ]]></command>
   <configfiles>
     <!-- A leading + is not a valid quantifier, so treat it as a literal strand sign. -->
     <configfile name="pattern_file">${str(chr(92) if str($pattern).startswith('+') else '')}$pattern</configfile>
+    <configfile name="gnu_file"><![CDATA[@GNU_PATTERN@${str(chr(92) if str($pattern).startswith('+') else '')}$gnu_pattern]]></configfile>
+    <configfile name="note_file"><![CDATA[#raw
+a Perl pattern reads \<, \>, \`, \' and {,n} as plain characters. Write \b for the start or end of a word, ^ and $ for those of a line, and {0,n} for a repetition.
+#end raw]]></configfile>
   </configfiles>
   <inputs>
     <param name="input" type="data" format="txt" label="Select lines from"/>
@@ -115,6 +136,7 @@ Keeps the lines in which the pattern is found, or those in which it is not.
 - **.** matches any character, **[a-z]** one of a range
 - **\*** zero or more, **+** one or more, **?** zero or one, **{2,5}** two to five of the preceding item
 - **\|** separates alternatives, **\d** is a digit, **\w** a letter, digit or underscore, **\s** white space
+- ``\b`` is the start or end of a word. ``\<`` and ``\>`` are the characters < and >
 - The rest of Perl's syntax works too: ``\t`` is a tab, and ``(?i)`` ignores case
   ]]></help>
   <expand macro="cite_grep"/>

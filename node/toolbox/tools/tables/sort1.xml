@@ -38,7 +38,17 @@ else
   #for $key in $keys
     '$key'
   #end for
-; fi
+; fi &&
+## Explain the order if a plain, stable sort gives another. A large table is not sorted twice to find out.
+if [ \$(wc -c < '$input') -ge 16000000 ] || [ "\$(cksum < '$out_file1')" != "\$({
+  LC_ALL=C awk -v header='$header_lines' 'NR > header { exit } { print }' '$input' ;
+  tail -n +${int($header_lines) + 1} -- '$input' | LC_ALL=C sort -S 128M -s -t "\$(printf '\t')"
+  #for $key in $keys
+    -k '$key'
+  #end for
+; } | cksum)" ] ; then
+  echo "Ties are sorted by the whole line, and ascending text ignores case. Comment lines come first, and blank lines are omitted." ;
+fi
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="Sort Dataset"/>

@@ -13,8 +13,8 @@ import {
   formatSignificantDigits,
   parseFloatCell,
   quantile,
-  standardDeviation,
   sum,
+  sumSquaredDeviations,
 } from '../../../../node/toolbox/table-program/numbers.js';
 import { TabularRowExpression } from '../../../../node/toolbox/table-program/row-expression.js';
 import { runSortTool } from '../../../../node/toolbox/table-program/sort.js';
@@ -118,9 +118,12 @@ it('calculates the same bits from a file as in memory', () => {
     () => random.pick([-0, -0, 0, -2, Infinity]),
   ];
   for (const values of draws.flatMap((draw) => [1000, 5, 187, 188, 2001].map((length) => times(length, draw)))) {
+    const total = sum(Float64Array.from(values));
     const expected = {
-      sum: sum(Float64Array.from(values)),
-      standardDeviation: standardDeviation(Float64Array.from(values), values.length),
+      sum: total,
+      standardDeviation: Math.sqrt(
+        sumSquaredDeviations(Float64Array.from(values), total / values.length) / values.length,
+      ),
       median: quantile(Float64Array.from(values).sort(), 0.5),
     };
     for (const name of ['sum', 'standardDeviation', 'median'] as const) {

@@ -14,7 +14,8 @@ async function runForCollection(operations: CollectionOpFixture, tool: string, i
   const [job] = await operations.run(tool, inputs);
   const view = await operations.fixture.view();
   const record = view.get('collection', Object.values(job?.implicit ?? job?.collections ?? {})[0] ?? '');
-  return { ...record, elementTags: record?.elements.map(({ id }) => view.get('dataset', id)?.tags) };
+  const datasets = record?.elements.map(({ id }) => view.get('dataset', id));
+  return { ...record, elementTags: datasets?.map((one) => one?.tags), elementInfos: datasets?.map((one) => one?.info) };
 }
 
 it('replaces a failed element, which keeps its tags without passing them to the collection', async () => {
@@ -42,6 +43,17 @@ it('gives the copies of Apply Rules only the mapped tags, split at commas', asyn
     (await runForCollection(operations, '__APPLY_RULES__', { input, rules: { rules, mapping } })).elementTags;
   expect(await tagsBy(AS_LIST)).toEqual([[]]);
   expect(await tagsBy(AS_LIST, { type: 'tags', columns: [1] })).toEqual([tags]);
+});
+
+it('says in the Info of a copy that Apply Rules left out its tags, unless the rules define tags', async () => {
+  const operations = await CollectionOpFixture.open();
+  const elements = { a: await operations.dataset('a', { tags: ['plain'] }), b: await operations.dataset('b') };
+  const input = toHdcaInput(await operations.collection('list', elements));
+  const infosBy = async (...mapping: JsonObject[]) =>
+    (await runForCollection(operations, '__APPLY_RULES__', { input, rules: { rules: [IDENTIFIER], mapping } }))
+      .elementInfos;
+  expect(await infosBy(AS_LIST)).toEqual([expect.stringContaining('did not copy the tags'), undefined]);
+  expect(await infosBy(AS_LIST, { type: 'tags', columns: [0] })).toEqual([undefined, undefined]);
 });
 
 it('builds a mix of paired and unpaired elements by rules, with the forward dataset first', async () => {
