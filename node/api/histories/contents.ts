@@ -32,6 +32,7 @@ import { selectHistoryItemFields } from '../serializers/item-keys.js';
 import type { ResponseFieldSelection } from '../serializers/keys.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { serializeDatasetProvenance } from '../serializers/provenance.js';
+import { AMBIGUOUS_TAGS_WARNING, findAmbiguousTags } from './ambiguous-tags.js';
 
 type Uses =
   | 'libraries'
@@ -231,19 +232,23 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const body = parseRequestInput(bulkBody, request.body);
     const named = await validateListParamItems(itemRef, body.items ?? [], 'items');
-    if (named.length === 0) await histories.catchUp(caller.view, [history]);
-    const items: HistoryItemRef[] = named.length
-      ? named.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))
-      : (
-          await datasets.longPage(
-            caller.view,
-            history.id,
-            coreQuery(parseRequestInput(listQuery, request.query), undefined),
-          )
-        ).refs();
+    let items: HistoryItemRef[] = named.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }));
+    let ambiguous: string[] = [];
+    if (items.length === 0) {
+      await histories.catchUp(caller.view, [history]);
+      const query = coreQuery(parseRequestInput(listQuery, request.query), undefined);
+      const select = async (one: HistoryContentsQuery) =>
+        (await datasets.longPage(caller.view, history.id, one)).refs();
+      items = await select(query);
+      ambiguous = await findAmbiguousTags(query, items, select);
+    }
+    if (ambiguous.length > 0 && body.operation === 'purge') {
+      throw apiErrors('ambiguous-purge', { tags: ambiguous.join('", "') });
+    }
     const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body));
     return {
       success_count: result.successes,
+      ...(ambiguous.length > 0 && { warning: AMBIGUOUS_TAGS_WARNING }),
       errors: result.errors.map(({ item, message }) => ({
         error: message,
         item: { id: item.id, history_content_type: item.kind === 'dataset' ? 'dataset' : 'dataset_collection' },

@@ -80,6 +80,11 @@ export const apiErrors = defineErrors('api', {
     say: 'The {what} "{name}" has not been deleted, so it cannot be {done}.',
     mend: '',
   },
+  'ambiguous-purge': {
+    kind: 'bad-request',
+    say: 'Nothing was purged, because the tag filter "{tags}" is ambiguous: it selects other items if tags with a value (name:value) count too.',
+    mend: 'Select the items one by one. In a script, send q=tag-exact for only the tag itself, or q=tag-name to include the tags with a value.',
+  },
   'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} on this node.', mend: '' },
   'tool-elsewhere': {
     kind: 'not-found',

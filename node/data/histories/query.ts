@@ -4,7 +4,7 @@
  */
 import { historyErrors } from './errors.js';
 
-export type FilterOperator = 'eq' | 'ne' | 'contains' | 'like' | 'in' | 'ge' | 'gt' | 'le' | 'lt';
+export type FilterOperator = 'eq' | 'ne' | 'contains' | 'like' | 'in' | 'ge' | 'gt' | 'le' | 'lt' | 'exact' | 'name';
 
 type FieldAccessor<T> =
   | { kind: 'text'; of: (item: T) => string | null | undefined }
@@ -25,7 +25,7 @@ export type ListFilterAndSortFields<T> = Record<string, ListFilterAndSortField<T
 
 const OPERATIONS: Record<FieldAccessor<never>['kind'], readonly FilterOperator[]> = {
   text: ['eq', 'ne', 'contains', 'like', 'in'],
-  texts: ['eq', 'contains', 'like', 'in'],
+  texts: ['eq', 'contains', 'like', 'in', 'exact', 'name'],
   flag: ['eq'],
   number: ['eq', 'ne', 'in', 'ge', 'gt', 'le', 'lt'],
   time: ['eq', 'ge', 'gt', 'le', 'lt'],
@@ -92,8 +92,8 @@ function compileOne<T>(fields: ListFilterAndSortFields<T>, filter: string, value
     case 'texts': {
       // Tags are matched case-insensitively.
       const plain = wanted.map((one) => one.toLowerCase());
-      // As in Galaxy, a name without a value equals every tag of that name.
-      const isByName = operation === 'eq' && !value.includes(':');
+      // As in Galaxy, a name without a value equals every tag of that name. `exact` and `name` say which is meant.
+      const isByName = operation === 'name' || (operation === 'eq' && !value.includes(':'));
       return (item) =>
         field
           .of(item)
