@@ -155,7 +155,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
     }),
   );
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
-  const unwanted = lifecycle.add('unwanted jobs', new DeletedOutputsJobCanceller({ log, leases, jobs, logger }));
+  const unwanted = lifecycle.add('unwanted jobs', new DeletedOutputsJobCanceller({ log, leases, jobs, clock, logger }));
   // History polls compare activity times with log entry times, which may be ahead of the wall clock.
   const activity = new UnloggedJobStateChangeTracker(
     { jobs, clock: { now: () => log.times.next() }, times: log.times },

@@ -122,6 +122,8 @@ export class JobManager implements JobService, LifecycleService {
   private readonly submitter: JobSubmitter;
   private readonly background: BackgroundTasks;
   private readonly jobsFolder: string;
+  /** Accounts whose adoption is waiting to be retried, and so need no second task. */
+  private readonly failedAdoptions = new Set<string>();
 
   constructor(
     given: JobManagerDeps,
@@ -264,7 +266,19 @@ export class JobManager implements JobService, LifecycleService {
 
   /** Adopts, in the background, the unfinished jobs of an account whose home is this node. */
   takeUp(account: string): void {
-    this.background.run('adopting jobs', () => this.across.adopt(account));
+    if (this.failedAdoptions.has(account)) return;
+    this.background.retry('adopting jobs', {
+      clock: this.deps.clock,
+      details: { account },
+      attempt: async () => {
+        this.failedAdoptions.delete(account);
+        await this.across.adopt(account).catch((error: unknown) => {
+          if (!this.keeper.isHome(account)) return;
+          this.failedAdoptions.add(account);
+          throw error;
+        });
+      },
+    });
   }
 
   /** Re-checks the inputs of a paused job. */

@@ -96,15 +96,17 @@ export class JobEmailNotifier implements LifecycleService {
     const isBusy = this.checking.has(account);
     this.checking.set(account, isBusy);
     if (isBusy) return;
-    this.background.run('sending job notification e-mails', async (signal) => {
-      try {
-        do {
-          this.checking.set(account, false);
-          await this.sendDue(account);
-        } while (this.checking.get(account) && !signal.aborted);
-      } finally {
+    const { clock, leases, mail } = this.deps;
+    this.background.repeat('sending job notification e-mails', {
+      clock,
+      details: { account },
+      pass: async () => {
+        this.checking.set(account, false);
+        if (mail.isOn && leases.current(account) !== undefined) await this.sendDue(account);
+        if (this.checking.get(account)) return 'again';
         this.checking.delete(account);
-      }
+        return 'done';
+      },
     });
   }
 

@@ -58,7 +58,10 @@ export class StartupJobRecovery {
     }
     returnWaitingJobsToBorrowers(this.deps, 'that node was restarted');
     if (runs.size > 0) this.deps.logger.info({ runs: runs.size }, 'reattached to runs from before the restart');
-    this.deps.background.run('adopting jobs without a queue record', (signal) => this.adoptAll(signal));
+    this.deps.background.retry('adopting jobs without a queue record', {
+      clock: this.deps.clock,
+      attempt: (signal) => this.adoptAll(signal),
+    });
   }
 
   /**

@@ -93,7 +93,9 @@ export class JobRunCompletionHandler {
   /** Creates the callbacks through which the executor reports on a run. */
   eventsOf(item: TrackedJob, ready: PreparedJobRunWithEpoch): JobRunCallbacks {
     const { spec } = ready;
-    const isCurrent = () => !this.starter.isStopped && item.attempt === spec.attempt && this.deps.held.holds(item);
+    let hasEnded = false;
+    const isCurrent = () =>
+      !hasEnded && !this.starter.isStopped && item.attempt === spec.attempt && this.deps.held.holds(item);
     return {
       queued: (why) => {
         if (isCurrent()) this.events.moved(item, 'starting', why);
@@ -109,11 +111,13 @@ export class JobRunCompletionHandler {
       },
       finished: (result) => {
         if (!isCurrent()) return;
-        this.events.moved(item, 'ending', 'saving the outputs');
-        this.deps.background.run('finishing a job', () => this.finish(item, ready, result));
+        hasEnded = true;
+        this.retryWhileHeld('finishing a job', item, () => this.finish(item, ready, result));
       },
       lost: (reason) => {
-        if (isCurrent()) this.deps.background.run('handling a lost run', () => this.handleLostRun(item, ready, reason));
+        if (!isCurrent()) return;
+        hasEnded = true;
+        this.handleLostRun(item, ready, reason);
       },
     };
   }
@@ -122,13 +126,33 @@ export class JobRunCompletionHandler {
   notTaken(item: TrackedJob): void {
     const step = decideNextDispatchStep(item, { is: 'not taken' });
     if (step.do === 'give up') {
-      this.deps.background.run('returning a job to its home node', () => this.giveUp(item, step.why));
+      this.leaveInBackground(item, step);
       return;
     }
     // The slot is no longer free. The attempt is already in the account log, so its number is not reused.
-    this.deps.background.run('requeueing a job that no handler accepted', async () => {
+    this.retryWhileHeld('requeueing a job that no handler accepted', item, async () => {
       await this.forgive(item);
       await this.retry(item, step.why);
+    });
+  }
+
+  /** Like `leave`, but repeats the step after an error. */
+  leaveInBackground(item: TrackedJob, step: JobDispatchStep, ran?: FinishedJobRun): void {
+    this.retryWhileHeld('releasing a job', item, () => this.leave(item, step, ran));
+  }
+
+  /**
+   * Runs `work`, which releases the job, until it succeeds. Once the job is released, another task is responsible for
+   * it, so a late error does not repeat the work.
+   */
+  private retryWhileHeld(name: string, item: TrackedJob, work: () => Promise<void>): void {
+    const { background, clock, held } = this.deps;
+    const isHeld = held.trackHold(item);
+    background.retry(name, {
+      clock,
+      retryMs: this.options.retryMs,
+      details: { job: item.job },
+      attempt: async () => (isHeld() ? work() : this.starter.pump()),
     });
   }
 
@@ -137,7 +161,7 @@ export class JobRunCompletionHandler {
     if (step.do === 'give up') await this.giveUp(item, step.why);
     else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
     else if (step.do === 'again') await this.retry(item, step.why);
-    else if (step.do === 'put back') await this.reschedule(item, step.why, step.pause ? async () => true : undefined);
+    else if (step.do === 'put back') this.reschedule(item, step.why, step.pause ? async () => true : undefined);
     else this.release(item);
   }
 
@@ -166,27 +190,51 @@ export class JobRunCompletionHandler {
    * Returns the job to the job tracker. With `mayTry`, first backs off until that returns true, which gives an account
    * that is closed to writes time to move or reopen.
    */
-  private async reschedule(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
+  private reschedule(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): void {
     this.events.moved(item, 'queued', reason, reason.startsWith(WAITING_FOR_SPACE_MESSAGE));
-    this.deps.held.release(item);
+    const delayMs = mayTry === undefined ? 0 : this.getDelayMs(item.startFailures);
+    if (mayTry !== undefined) item.startFailures = Math.min(item.startFailures + 1, START_FAILURES_COUNTED_MAX);
+    this.requeue(item, { delayMs, mayTry }, (view) => {
+      if (this.deps.held.has(item.job)) return;
+      // Re-read the attempt number, because a write that reported a failure may still have been applied.
+      const inLog = Object.keys(view.get('job', item.job)?.attempts ?? {}).map(Number);
+      item.attempt = Math.max(0, item.attempt - 1, ...inLog);
+      this.events.refused(item, view);
+    });
+  }
+
+  /** Releases the job, and calls `handBack` after `delayMs`. The delay repeats until `mayTry` returns true. */
+  private requeue(
+    item: TrackedJob,
+    { delayMs, mayTry }: { delayMs: number; mayTry?: (() => Promise<boolean>) | undefined },
+    handBack: (view: AccountView) => void,
+  ): void {
+    const { background, clock, held, log } = this.deps;
+    held.release(item);
+    background.repeat('requeueing a job', {
+      clock,
+      retryMs: this.options.retryMs,
+      details: { job: item.job },
+      pass: async (signal) => {
+        if (delayMs > 0 || mayTry !== undefined) await sleep(clock, delayMs, signal);
+        if (this.starter.isStopped) return 'done';
+        if (mayTry !== undefined && !(await mayTry())) return 'again';
+        const view = await log.view(item.account).catch((error: unknown) => {
+          // Do not leave the slot unused while the job's account cannot be read.
+          this.starter.pump();
+          throw error;
+        });
+        if (!this.starter.isStopped) handBack(view);
+        this.starter.pump();
+        return 'done';
+      },
+    });
     // Releasing the job may have unblocked others under the same concurrency limit.
-    if (mayTry !== undefined) this.starter.pump();
-    if (mayTry !== undefined) {
-      const failures = item.startFailures;
-      item.startFailures = Math.min(failures + 1, START_FAILURES_COUNTED_MAX);
-      do await this.pause(failures);
-      while (!this.starter.isStopped && !(await mayTry()));
-    }
-    if (this.starter.isStopped) return;
-    const view = await this.deps.log.view(item.account);
-    if (this.starter.isStopped || this.deps.held.has(item.job)) return;
-    // Re-read the attempt number, because a write that reported a failure may still have been applied.
-    const inLog = Object.keys(view.get('job', item.job)?.attempts ?? {}).map(Number);
-    item.attempt = Math.max(0, item.attempt - 1, ...inLog);
-    this.events.refused(item, view);
+    if (delayMs > 0) this.starter.pump();
   }
 
   private async finish(item: TrackedJob, ready: PreparedJobRunWithEpoch, result: JobRunResult): Promise<void> {
+    this.events.moved(item, 'ending', 'saving the outputs');
     const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
     if (problem !== undefined) return this.handleLostRun(item, ready, problem);
     const blobs = createIdempotentBlobWriter(this.deps.blobs, ready.spec);
@@ -211,7 +259,8 @@ export class JobRunCompletionHandler {
           return;
         }
         this.events.moved(item, 'ending', WAITING_FOR_SPACE_MESSAGE, true);
-        await this.pause(Math.min(tries, SPACE_BACKOFF_DOUBLINGS_MAX));
+        const delayMs = this.getDelayMs(Math.min(tries, SPACE_BACKOFF_DOUBLINGS_MAX));
+        await sleep(this.deps.clock, delayMs, this.deps.background.signal).catch(() => {});
         // The node resumes saving the outputs after its next start.
         if (this.starter.isStopped) return;
       }
@@ -273,32 +322,27 @@ export class JobRunCompletionHandler {
     const needed = neededBytes > 0 ? ` (${Math.ceil(neededBytes / 1e6)} MB needed)` : '';
     // The job may have been cancelled in the meantime.
     const step = decideNextDispatchStep(item, { is: 'finished', result });
-    if (step.do === 'wait for room') await this.reschedule(item, `${step.why}${needed}`, mayTry);
+    if (step.do === 'wait for room') this.reschedule(item, `${step.why}${needed}`, mayTry);
     else await this.leave(item, step);
   }
 
-  /** Sleeps with exponential backoff. */
-  private pause(failures: number): Promise<void> {
-    const { retryMs, retryMaxMs } = this.options;
-    const ms = getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs });
-    return sleep(this.deps.clock, ms, this.deps.background.signal).catch(() => {});
+  private getDelayMs(failures: number): number {
+    return getExponentialDelayMs(failures, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
   }
 
-  private async handleLostRun(item: TrackedJob, ready: PreparedJobRunWithEpoch, reason: string): Promise<void> {
+  private handleLostRun(item: TrackedJob, ready: PreparedJobRunWithEpoch, reason: string): void {
     const { leases, logger, blobs, clock } = this.deps;
-    const result = {
-      ...(await readRunLogs(ready.spec.folder)),
-      exitCode: null,
-      startedAt: item.takenAt ?? clock.now(),
-    };
     item.crashes += 1;
     logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
-    const step = decideNextDispatchStep(item, {
-      is: 'lost',
-      reason,
-      isHome: leases.current(item.account) !== undefined,
+    this.retryWhileHeld('handling a lost run', item, async () => {
+      const result = {
+        ...(await readRunLogs(ready.spec.folder)),
+        exitCode: null,
+        startedAt: item.takenAt ?? clock.now(),
+      };
+      const isHome = leases.current(item.account) !== undefined;
+      await this.leave(item, decideNextDispatchStep(item, { is: 'lost', reason, isHome }), { ready, result, blobs });
     });
-    await this.leave(item, step, { ready, result, blobs });
   }
 
   /** Removes the job from this node, so that the account's home node runs it again. */
@@ -313,19 +357,11 @@ export class JobRunCompletionHandler {
 
   /** Requeues the job and routes it again, since the rules or the number of slots may have changed. */
   private async retry(item: TrackedJob, reason: string, delayMs = 0): Promise<void> {
-    const { clock, background, log } = this.deps;
     await this.deps.runEnd.discard(item);
     if (item.unwanted !== undefined)
       return this.leave(item, decideNextDispatchStep(item, { is: 'noted', start: 'refused' }));
     this.events.moved(item, 'queued', reason);
-    this.deps.held.release(item);
-    if (delayMs > 0) {
-      this.starter.pump();
-      await sleep(clock, delayMs, background.signal);
-    }
-    const view = await log.view(item.account);
-    if (!this.starter.isStopped) this.events.refused(item, view, reason);
-    this.starter.pump();
+    this.requeue(item, { delayMs }, (view) => this.events.refused(item, view, reason));
   }
 
   private release(item: TrackedJob): void {

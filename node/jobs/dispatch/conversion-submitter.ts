@@ -2,7 +2,7 @@
 
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -46,48 +46,53 @@ export class DatatypeConversionSubmitter {
   submitFor(item: TrackedJob): void {
     if (this.converting.has(item.job)) return;
     this.converting.add(item.job);
-    const { log, clock, queue, background, logger, leases, keeper } = this.deps;
-    background.run('starting a conversion', async (signal) => {
-      let notes: JobQueueRecord[] = [];
-      try {
-        const { view } = await log.append(item.account, (before) => {
-          const place = keeper.placeOf(item, before);
-          const dependent = before.get('job', item.job);
-          const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
-          const epoch = getEpochForRankingJobOutcomes(leases.current(item.account)) ?? 0;
-          const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
-          // The remaining conversions are submitted when the job is re-evaluated.
-          const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
-          const hids = new Map<string, number>();
-          const planned = [...jobs.values()].map((one) => {
-            const { history } = one.source.record;
-            const hid = hids.get(history) ?? before.nextHid(history);
-            hids.set(history, hid + 1);
-            return planConversion(one, this.deps, hid, now, this.options.executor);
+    const { log, clock, queue, background, leases, keeper } = this.deps;
+    background.retry('starting a conversion', {
+      clock,
+      retryMs: () => this.options.retryMaxMs,
+      failureMessage: 'failed to submit a conversion, will retry',
+      details: { job: item.job },
+      attempt: async () => {
+        let notes: JobQueueRecord[] = [];
+        try {
+          const { view } = await log.append(item.account, (before) => {
+            const place = keeper.placeOf(item, before);
+            const dependent = before.get('job', item.job);
+            const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
+            const epoch = getEpochForRankingJobOutcomes(leases.current(item.account)) ?? 0;
+            const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
+            // The remaining conversions are submitted when the job is re-evaluated.
+            const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
+            const hids = new Map<string, number>();
+            const planned = [...jobs.values()].map((one) => {
+              const { history } = one.source.record;
+              const hid = hids.get(history) ?? before.nextHid(history);
+              hids.set(history, hid + 1);
+              return planConversion(one, this.deps, hid, now, this.options.executor);
+            });
+            notes = planned.map(({ submitted: { job }, fetch }) => {
+              const note = { account: item.account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
+              return fetch ? { ...note, fetch } : note;
+            });
+            keeper.accepting?.add(notes);
+            const drafts = addInheritedDatasetPermissions(
+              before,
+              planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(item.account), drafts)),
+            );
+            return { drafts, also: notes.map((note) => queue.record(note)) };
           });
-          notes = planned.map(({ submitted: { job }, fetch }) => {
-            const note = { account: item.account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
-            return fetch ? { ...note, fetch } : note;
-          });
-          keeper.accepting?.add(notes);
-          const drafts = addInheritedDatasetPermissions(
-            before,
-            planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(item.account), drafts)),
-          );
-          return { drafts, also: notes.map((note) => queue.record(note)) };
-        });
-        for (const note of notes) keeper.consider(keeper.track(note, undefined), view);
-      } catch (error) {
-        signal.throwIfAborted();
-        // The account's next home node will submit the conversions.
-        if (isDomainError(error, 'log/not-home')) return;
-        logger.info({ job: item.job, err: error }, 'failed to submit a conversion, will retry');
-        await sleep(clock, this.options.retryMaxMs, signal);
-      } finally {
-        keeper.accepting?.delete(notes);
+          for (const note of notes) keeper.consider(keeper.track(note, undefined), view);
+        } catch (error) {
+          if (!isDomainError(error, 'log/not-home')) throw error;
+          // The account's next home node will submit the conversions.
+          this.converting.delete(item.job);
+          return;
+        } finally {
+          keeper.accepting?.delete(notes);
+        }
         this.converting.delete(item.job);
-      }
-      keeper.wake([item.job]);
+        keeper.wake([item.job]);
+      },
     });
   }
 }

@@ -239,9 +239,17 @@ export class JobDispatcher {
     this.deps.executor.cancel(item.job, item.attempt);
   }
 
-  /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
-  endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedJobRun): Promise<void> {
-    return this.afterRun.endWithout(item, end, message, ran);
+  /**
+   * Finishes a job without a regular run result, for example because it was cancelled or could not start. If this
+   * rejects, it is retried in the background.
+   */
+  async endWithout(item: TrackedJob, end: JobEndWithoutResult, message: string, ran?: FinishedJobRun): Promise<void> {
+    try {
+      await this.afterRun.endWithout(item, end, message, ran);
+    } catch (error) {
+      if (this.held.holds(item)) this.afterRun.leaveInBackground(item, { do: 'end', as: end, why: message }, ran);
+      throw error;
+    }
   }
 
   private hold(item: TrackedJob, accepted?: Promise<boolean>): void {
@@ -268,7 +276,7 @@ export class JobDispatcher {
         if ((await accepted) === false || this.stopped) return;
         prepared();
         if (accepted !== undefined && ready.do === 'put back') await this.afterRun.forgive(item);
-        await this.afterRun.leave(item, ready);
+        this.afterRun.leaveInBackground(item, ready);
         return;
       }
       if (accepted === undefined) this.events.moved(item, 'starting', RECORDING);
@@ -279,7 +287,12 @@ export class JobDispatcher {
       if (this.stopped) return;
       const step = decideNextDispatchStep(item, { is: 'noted', start });
       if (step.do === 'give') this.sendToExecutor(item, ready, step.why);
-      else await this.afterRun.leave(item, step);
+      else this.afterRun.leaveInBackground(item, step);
+    } catch (error) {
+      // No handler has the run. Requeue the job instead of retrying here, which would keep its slot from other jobs.
+      if ((await accepted) !== false && !this.stopped && this.held.holds(item))
+        this.afterRun.leaveInBackground(item, decideNextDispatchStep(item, { is: 'noted', start: 'failed' }));
+      throw error;
     } finally {
       prepared();
       this.pump();
@@ -341,7 +354,14 @@ export class JobDispatcher {
       facts: { commandLine, inputBlobs, digests, programs, epoch, environment: item.destination?.environment },
     };
     this.events.moved(item, 'starting', why);
-    if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
+    const events = this.afterRun.eventsOf(item, { ...ready, spec });
+    try {
+      if (!this.deps.executor.run(spec, events)) this.afterRun.notTaken(item);
+    } catch (error) {
+      // A handler may have received the run, so it is killed before the job gets another attempt.
+      events.lost(`it could not be sent to a job handler (${describeError(error)})`);
+      this.deps.executor.cancel(spec.job, spec.attempt);
+    }
   }
 
   private startEntry({ job }: TrackedJob, attempt: number): DraftLogEntry {

@@ -4,7 +4,7 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { TrackedJob } from '../queue/tracked.js';
 
 export class DispatchedJobs {
-  private readonly held = new Map<string, TrackedJob>();
+  private readonly held = new Map<string, { item: TrackedJob }>();
   private readonly releaseListeners = new Listeners();
 
   constructor(private readonly onRelease: (item: TrackedJob) => void) {}
@@ -17,15 +17,21 @@ export class DispatchedJobs {
    * Whether the dispatcher is handling this exact `TrackedJob` object, rather than a later one with the same job id.
    */
   holds(item: TrackedJob): boolean {
-    return this.held.get(item.job) === item;
+    return this.held.get(item.job)?.item === item;
+  }
+
+  /** Returns a check that is true until the job is released, and stays false if the job is dispatched again. */
+  trackHold({ job }: TrackedJob): () => boolean {
+    const hold = this.held.get(job);
+    return () => this.held.get(job) === hold;
   }
 
   list(): TrackedJob[] {
-    return [...this.held.values()];
+    return Array.from(this.held.values(), ({ item }) => item);
   }
 
   add(item: TrackedJob): void {
-    this.held.set(item.job, item);
+    if (!this.holds(item)) this.held.set(item.job, { item });
   }
 
   release(item: TrackedJob): void {

@@ -1,4 +1,5 @@
 /** Holds back the jobs whose tool, programs or reference data this node lacks, and wakes them when that changes. */
+
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import {
   getRequiredTool,
@@ -8,6 +9,7 @@ import {
 } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { MissingToolOrReferenceData, ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
@@ -18,6 +20,7 @@ import { type DatatypeConversionDeps, findJobTool } from '../submit/conversions.
 export interface JobsAwaitingToolsOrDataDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
   capabilities?: ToolAndDataRequirementChecker | undefined;
   log: Pick<AccountLog, 'append'>;
+  clock: Clock;
   background: BackgroundTasks;
 }
 
@@ -62,18 +65,22 @@ export class JobsAwaitingToolsOrData {
    * Replaces a job's node-local reference data digests with content hashes once known, so that other nodes can run it.
    */
   completeDigests(item: TrackedJob, job: JobRecord | undefined): void {
-    const { capabilities, background, log } = this.deps;
+    const { capabilities, background, clock, log } = this.deps;
     const before = job?.references;
     if (!capabilities || !before?.some(hasProvisionalDigest) || item.note.loan || this.completing.has(item)) return;
     this.completing.add(item);
-    background.run('recording the digests of reference data', async (signal) => {
-      const references = await Promise.all(before.map((one) => capabilities.references.complete(one, signal)));
-      if (references.every((one, index) => one === before[index])) return;
-      await log
-        .append(item.account, () => [createDraftEntry('job.pinned', { id: item.job, references })])
-        .catch((error: unknown) => {
-          if (!isDomainError(error, 'log/not-home')) throw error;
-        });
+    background.retry('recording the digests of reference data', {
+      clock,
+      details: { job: item.job },
+      attempt: async (signal) => {
+        const references = await Promise.all(before.map((one) => capabilities.references.complete(one, signal)));
+        if (references.every((one, index) => one === before[index])) return;
+        await log
+          .append(item.account, () => [createDraftEntry('job.pinned', { id: item.job, references })])
+          .catch((error: unknown) => {
+            if (!isDomainError(error, 'log/not-home')) throw error;
+          });
+      },
     });
   }
 }

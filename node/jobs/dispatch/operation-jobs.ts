@@ -1,10 +1,11 @@
 /**
  * Schedules collection operation jobs. They need no slot or handler: the node writes their outputs (collection-ops/).
  */
-import { sleep } from '../../../protocol/runtime/clock.js';
+
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { CollectionOperationRunner, type CollectionOperationRunnerDeps } from '../collection-ops/operator.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { JobPhase, TrackedJob } from '../queue/tracked.js';
@@ -16,6 +17,7 @@ export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDe
     forget(item: TrackedJob): void;
     wake(jobs: Iterable<string>): void;
     verifyInputs?(item: TrackedJob): Promise<boolean>;
+    mayOperate?(item: TrackedJob): Promise<boolean>;
   };
   dispatcher: Pick<JobDispatcher, 'isTaking' | 'endWithout'>;
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
@@ -31,6 +33,8 @@ const FINAL_ERRORS = [
   'toolbox/expression',
   'toolbox/expression-failed',
 ];
+
+const BUILDING = 'building the outputs';
 
 export class CollectionOperationJobs {
   readonly operator: CollectionOperationRunner;
@@ -51,40 +55,50 @@ export class CollectionOperationJobs {
 
   /** Runs the operation, which finishes the job in a single write. A failed write is retried. */
   begin(item: TrackedJob): void {
-    const { keeper, dispatcher, background, queue, logger, clock } = this.deps;
+    const { keeper, dispatcher, background, clock } = this.deps;
     if (!dispatcher.isTaking) {
       keeper.move(item, 'waiting', 'this node is not starting jobs at the moment');
       return;
     }
-    keeper.move(item, 'ending', 'building the outputs');
-    let resolve = () => {};
-    this.operating.set(item.job, new Promise((done) => (resolve = done)));
-    background.run('running a collection operation', async (signal) => {
-      try {
-        if ((await keeper.verifyInputs?.(item)) !== false) {
-          await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
-          keeper.forget(item);
+    keeper.move(item, 'ending', BUILDING);
+    const { ended, end } = createDeferred();
+    let isFirst = true;
+    this.operating.set(item.job, ended);
+    background.repeat('running a collection operation', {
+      clock,
+      retryMs: () => this.options.retryMaxMs,
+      failureMessage: 'failed to write the result of a collection operation, will retry',
+      details: { job: item.job },
+      pass: async () => {
+        try {
+          if (isFirst || (await keeper.mayOperate?.(item))) await this.perform(item);
+        } catch (error) {
+          isFirst = false;
+          keeper.move(item, 'waiting', 'the outputs could not be saved yet');
+          if (isDomainError(error, 'log/not-home')) return this.options.retryMaxMs;
+          throw error;
+        } finally {
+          end();
         }
-      } catch (error) {
-        if (FINAL_ERRORS.some((code) => isDomainError(error, code))) {
-          await dispatcher.endWithout(item, 'error', describeError(error));
-          return;
-        }
-        keeper.move(item, 'waiting', 'the outputs could not be saved yet');
-        resolve();
-        if (!isDomainError(error, 'log/not-home')) {
-          logger.info(
-            { job: item.job, err: error },
-            'failed to write the result of a collection operation, will retry',
-          );
-        }
-        await sleep(clock, this.options.retryMaxMs, signal);
-      } finally {
         this.operating.delete(item.job);
-        resolve();
-      }
-      keeper.wake([item.job]);
+        keeper.wake([item.job]);
+        return 'done';
+      },
     });
+  }
+
+  private async perform(item: TrackedJob): Promise<void> {
+    const { keeper, dispatcher, queue } = this.deps;
+    keeper.move(item, 'ending', BUILDING);
+    try {
+      if ((await keeper.verifyInputs?.(item)) === false) return;
+      await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
+      keeper.forget(item);
+    } catch (error) {
+      if (!FINAL_ERRORS.some((code) => isDomainError(error, code))) throw error;
+      // The dispatcher retries this itself.
+      await dispatcher.endWithout(item, 'error', describeError(error)).catch(() => {});
+    }
   }
 
   /** Waits for any collection operations among these jobs that are currently being written. */

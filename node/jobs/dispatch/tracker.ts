@@ -7,7 +7,7 @@ import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
-import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -211,6 +211,16 @@ export class JobTracker {
 
   /** Re-evaluates a job that is not dispatched and moves it to the right phase. `why` is shown while it is queued. */
   consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
+    try {
+      this.evaluate(item, ofAccount, why);
+    } catch (err) {
+      // The job may no longer be registered for any event, and the caller may have more jobs to schedule.
+      this.deps.logger.error({ job: item.job, err }, 'failed to schedule a job; will retry');
+      this.wake([item.job]);
+    }
+  }
+
+  private evaluate(item: TrackedJob, ofAccount: AccountView, why = ''): void {
     const view = getLentJobAccountView(item.note) ?? ofAccount;
     this.needs.completeDigests(item, view.get('job', item.job));
     if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operations.isWriting(item.job))
@@ -224,9 +234,7 @@ export class JobTracker {
     }
     this.deps.queue.remove(item.job);
     if (decision.in === 'nowhere') {
-      this.deps.background.run("removing a job's queue record", () =>
-        this.deps.store.commit([this.deps.queue.forget(item.job)]),
-      );
+      this.removeQueueRecord(item);
       this.forget(item);
     } else if (decision.in === 'outcome') {
       this.deps.background.run('finishing a job', () =>
@@ -323,6 +331,13 @@ export class JobTracker {
     });
   }
 
+  /** Whether a collection operation that failed to write its result can be tried again as it is. */
+  async mayOperate(item: TrackedJob): Promise<boolean> {
+    const view = await this.deps.log.view(item.account);
+    const isOpen = this.table.get(item.job) === item && !this.dispatcher.holds(item.job);
+    return isOpen && this.dispatcher.isTaking && this.placeOf(item, view).in === 'operation';
+  }
+
   /** Returns false if an input file is damaged or missing. Re-evaluating the job then fetches that file. */
   async verifyInputs(item: TrackedJob): Promise<boolean> {
     const { log, blobs, background } = this.deps;
@@ -391,17 +406,28 @@ export class JobTracker {
     // Skip a job that is already finishing on this node: it finds the other node's outcome when it records its own.
     if (item === undefined || executor === this.options.executor || item.phase === 'ending') return;
     this.dispatcher.overtake(item);
-    this.deps.background.run("removing a job's queue record", () =>
-      this.deps.store.commit([this.deps.queue.forget(job)]),
-    );
+    this.removeQueueRecord(item);
+  }
+
+  private removeQueueRecord(item: TrackedJob): void {
+    this.retry("removing a job's queue record", item.job, async () => {
+      // Before a retry, the job may have been adopted again with a new record.
+      if ((this.table.get(item.job) ?? item) === item) await this.deps.store.commit([this.deps.queue.forget(item.job)]);
+    });
+  }
+
+  private retry(name: string, job: string, attempt: () => Promise<void>): void {
+    const { background, clock } = this.deps;
+    background.retry(name, { clock, retryMs: this.options.retryMs, details: { job }, attempt });
   }
 
   wake(jobs: Iterable<string>): void {
     for (const job of jobs) {
       const item = this.table.get(job);
       if (item === undefined) continue;
-      this.deps.background.run('re-evaluating a waiting job', async () => {
-        this.consider(item, getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account)));
+      this.retry('re-evaluating a waiting job', job, async () => {
+        if (this.table.get(job) !== item) return;
+        this.evaluate(item, getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account)));
       });
     }
   }
@@ -411,7 +437,7 @@ export class JobTracker {
   }
 
   private announce(account: string, job: string): void {
-    this.deps.background.run('announcing a finished job', async () => {
+    this.retry('announcing a finished job', job, async () => {
       const record = (await this.deps.log.view(account)).get('job', job);
       if (record !== undefined) this.emit(account, job, getJobState(record, this.local(job)));
     });
@@ -428,42 +454,47 @@ export class JobTracker {
 
   /** Routes waiting jobs again after the rules or slots change. Otherwise a job could need more slots than exist. */
   placeAnew(): void {
-    this.deps.background.run('rerouting jobs', async (signal) => {
-      for (const [index, item] of [...this.table.values()].entries()) {
-        if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await yieldToEventLoop();
-        if (signal.aborted) return;
-        if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
-        const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
-        if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
-      }
+    this.deps.background.retry('rerouting jobs', {
+      clock: this.deps.clock,
+      attempt: async (signal) => {
+        for (const [index, item] of [...this.table.values()].entries()) {
+          if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await yieldToEventLoop();
+          if (signal.aborted) return;
+          if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
+          const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
+          if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
+        }
+      },
     });
   }
 
   /** Fetches a blob, retrying until it arrives or no job needs it. */
   private fetchBlob(account: string, blob: string, from?: string, size?: number): void {
     if (!this.waiters.begin(blob)) return;
-    this.deps.background.run('fetching an input', async (signal) => {
-      const { retryMs, retryMaxMs } = this.options;
-      let failures = 0;
-      while (this.waiters.isAwaited('blob', blob) && !this.deps.blobs.has(blob)) {
+    const { background, blobs, clock, logger } = this.deps;
+    let misses = 0;
+    background.repeat('fetching an input', {
+      clock,
+      details: { blob },
+      pass: async (signal) => {
+        if (!this.waiters.isAwaited('blob', blob) || blobs.has(blob)) {
+          this.waiters.finish(blob);
+          this.wake(this.waiters.of('blob', blob));
+          return 'done';
+        }
         try {
           await this.deps.bringBlob(account, blob, signal, from, size);
+          return 'again';
         } catch (error) {
           signal.throwIfAborted();
-          this.deps.logger.debug({ blob, err: error }, 'failed to fetch a job input, will retry');
+          logger.debug({ blob, err: error }, 'failed to fetch a job input, will retry');
           for (const job of this.waiters.of('blob', blob)) {
             const item = this.table.get(job);
             if (item && !item.isHindered) this.move(item, item.phase, `${item.reason}; ${NO_COPY}`, true);
           }
-          await sleep(
-            this.deps.clock,
-            getExponentialDelayMs(failures++, { firstMs: retryMs, mostMs: retryMaxMs }),
-            signal,
-          );
+          return getExponentialDelayMs(misses++, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
         }
-      }
-      this.waiters.finish(blob);
-      this.wake(this.waiters.of('blob', blob));
+      },
     });
   }
 }

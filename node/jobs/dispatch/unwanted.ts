@@ -10,6 +10,7 @@ import type {
   AccountLogEntriesAppliedEvent,
   AccountLogWriteLeaseSource,
 } from '../../../protocol/log/account-log.js';
+import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -22,6 +23,7 @@ export interface DeletedOutputsJobCancellerDeps {
   log: Pick<AccountLog, 'onApplied' | 'view'>;
   leases: AccountLogWriteLeaseSource;
   jobs: Pick<JobService, 'cancel'>;
+  clock: Clock;
   logger: Logger;
 }
 
@@ -51,19 +53,25 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
   deleted(account: string, items: readonly DeletedHistoryItemRef[]): void {
     // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
-    this.background.run(TASK_NAME, async () => {
-      const view = await this.deps.log.view(account);
-      const slices = new EventLoopYielder(TASK_NAME);
-      const jobs = new Set<string>();
-      await slices.each(items, (item) => {
-        for (const job of affectedJobs(view, item)) jobs.add(job);
-      });
-      for (const id of jobs) {
-        if (slices.isDue()) await slices.pause();
-        const job = view.get('job', id);
-        const reason = job && getAutoCancelReason(view, job);
-        if (reason !== undefined) await this.deps.jobs.cancel(account, id, reason);
-      }
+    // Programs written against 0.2.0 omit `clock`.
+    this.background.retry(TASK_NAME, {
+      clock: this.deps.clock ?? systemClock,
+      details: { account },
+      attempt: async () => {
+        if (this.deps.leases.current(account) === undefined) return;
+        const view = await this.deps.log.view(account);
+        const slices = new EventLoopYielder(TASK_NAME);
+        const jobs = new Set<string>();
+        await slices.each(items, (item) => {
+          for (const job of affectedJobs(view, item)) jobs.add(job);
+        });
+        for (const id of jobs) {
+          if (slices.isDue()) await slices.pause();
+          const job = view.get('job', id);
+          const reason = job && getAutoCancelReason(view, job);
+          if (reason !== undefined) await this.deps.jobs.cancel(account, id, reason);
+        }
+      },
     });
   }
 }

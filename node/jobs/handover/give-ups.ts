@@ -2,7 +2,7 @@
  * Notifies an account's home node that this node has abandoned a job. Delivery is best-effort (in memory, with limited
  * retries): the home node also polls (remote-runs.ts), so a durable outbox would add no guarantee.
  */
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
@@ -41,27 +41,23 @@ export class AbandonedJobReporter implements LifecycleService {
   tell(account: string, job: string, reason: string): void {
     if (this.pending >= PENDING_MAX) return;
     this.pending += 1;
-    this.background.run('reporting an abandoned job', async (signal) => {
-      try {
-        await this.deliver(account, job, reason.slice(0, JOB_ABANDON_REASON_CHARS_MAX), signal);
-      } finally {
+    const { clock, home, logger } = this.deps;
+    let misses = 0;
+    this.background.repeat('reporting an abandoned job', {
+      clock,
+      details: { job },
+      pass: async (signal) => {
+        try {
+          await home.gaveUp(account, job, reason.slice(0, JOB_ABANDON_REASON_CHARS_MAX), signal);
+        } catch (error) {
+          signal.throwIfAborted();
+          logger.debug({ job, err: error }, 'failed to report an abandoned job to its home node');
+          const { retryMs: firstMs, retryMaxMs: mostMs } = this.options;
+          if (++misses < ATTEMPTS_MAX) return getExponentialDelayMs(misses - 1, { firstMs, mostMs });
+        }
         this.pending -= 1;
-      }
+        return 'done';
+      },
     });
-  }
-
-  private async deliver(account: string, job: string, reason: string, signal: AbortSignal): Promise<void> {
-    const { retryMs, retryMaxMs } = this.options;
-    for (let failures = 0; ; failures++) {
-      try {
-        await this.deps.home.gaveUp(account, job, reason, signal);
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        this.deps.logger.debug({ job, err: error }, 'failed to report an abandoned job to its home node');
-      }
-      if (failures + 1 >= ATTEMPTS_MAX) return;
-      await sleep(this.deps.clock, getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
-    }
   }
 }

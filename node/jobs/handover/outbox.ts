@@ -16,12 +16,16 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { extractBlobIds } from '../../../protocol/log/blob-needs.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { jobErrors } from '../errors.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import {
@@ -95,8 +99,7 @@ export class JobOutcomeOutbox implements LifecycleService {
   private readonly files = new WeakMap<JobOutcome, Promise<ReadonlySet<string>>>();
   /** Keys of the delivered outcomes to resend, and the monotonic deadline for doing so. */
   private repeating: { keys: Set<string>; until: number } | undefined;
-  /** Aborted to cut the current retry delay short. */
-  private wake = new AbortController();
+  private readonly kicks = new Listeners();
 
   constructor(
     private readonly deps: JobOutcomeOutboxDeps,
@@ -194,51 +197,57 @@ export class JobOutcomeOutbox implements LifecycleService {
    */
   async post(account: string, made: JobOutcome, also: readonly KeyValueWriteOp[], isLoan = false): Promise<void> {
     let outcome = made;
-    let failures = 0;
-    for (;;) {
+    const write = async (): Promise<void> => {
       try {
         if (this.deps.leases.current(account) !== undefined) {
           const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
-          await appendOutcome(this.deps.log, account, outcome, found, also);
-          return;
+          return await appendOutcome(this.deps.log, account, outcome, found, also);
         }
       } catch (error) {
         if (!isNotHomeError(error)) {
           const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
-          if (replacement !== undefined) {
-            outcome = replacement;
-            continue;
-          }
-          this.deps.logger.warn({ job: outcome.id, err: error }, 'failed to record a job outcome, will retry');
-          await this.pause(failures++);
-          continue;
+          if (replacement === undefined) throw error;
+          outcome = replacement;
+          return write();
         }
       }
-      const key = `${outcome.id}-${outcome.attempt}`;
-      const entry: PendingOutcome = { account, outcome, ...(isLoan ? { isLoan } : {}) };
-      try {
-        const known = (await this.deps.log.view(account)).get('job', outcome.id);
-        if (assignOutcomeRank(outcome, known) === undefined) {
-          await this.deps.store.commit([...also]);
-          return;
-        }
-        await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.outbox, key, value: JSON.stringify(entry) }, ...also]);
-        this.enqueue(key, entry);
-        return;
-      } catch (error) {
-        this.deps.logger.warn(
-          { job: outcome.id, err: error },
-          'failed to store a job outcome for delivery, will retry',
-        );
-        await this.pause(failures++);
-      }
-    }
+      await this.store({ account, outcome, ...(isLoan ? { isLoan } : {}) }, also);
+    };
+    // The first attempt is not a background task, so that a job can still finish while the node stops.
+    await write().catch((error: unknown) => this.retryWrite(made.id, error, write));
+  }
+
+  private async store(entry: PendingOutcome, also: readonly KeyValueWriteOp[]): Promise<void> {
+    const { account, outcome } = entry;
+    const known = (await this.deps.log.view(account)).get('job', outcome.id);
+    if (assignOutcomeRank(outcome, known) === undefined) return this.deps.store.commit([...also]);
+    const key = `${outcome.id}-${outcome.attempt}`;
+    await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.outbox, key, value: JSON.stringify(entry) }, ...also]);
+    this.enqueue(key, entry);
+  }
+
+  /** Repeats a write that has failed with `error`. Rejects if the node stops before it succeeds. */
+  private retryWrite(job: string, error: unknown, write: () => Promise<void>): Promise<void> {
+    const { ended, end } = createDeferred();
+    this.background.repeat('recording a job outcome', {
+      clock: this.deps.clock,
+      retryMs: (failures) => this.getDelayMs(failures - 1),
+      failureMessage: 'failed to record a job outcome, will retry',
+      details: { job },
+      pass: async (_signal, { failures }) => {
+        // Report the first error like the later ones, and back off after it.
+        if (failures === 0) throw error;
+        await write();
+        end();
+        return 'done' as const;
+      },
+    });
+    return raceWithAbortSignal(ended, this.background.signal);
   }
 
   /** Retries pending deliveries now, for example because the route to a home node has changed. */
   kick(): void {
-    this.wake.abort();
-    this.wake = new AbortController();
+    this.kicks.tell();
   }
 
   /**
@@ -252,13 +261,15 @@ export class JobOutcomeOutbox implements LifecycleService {
       until: this.deps.clock.monotonic() + SENT_JOB_OUTCOME_RETENTION_MS,
     };
     this.repeating = round;
-    this.background.run('resending delivered job outcomes', async (signal) => {
-      const { clock } = this.deps;
-      for (let failures = 0; this.repeating === round && clock.monotonic() < round.until; failures++) {
+    const { clock } = this.deps;
+    let misses = 0;
+    this.background.repeat('resending delivered job outcomes', {
+      clock,
+      pass: async (signal) => {
+        if (this.repeating !== round || clock.monotonic() >= round.until) return 'done';
         await this.repeat(round.keys, signal);
-        if (round.keys.size === 0) return;
-        await sleep(clock, getExponentialDelayMs(failures, REPEAT_PAUSE), signal);
-      }
+        return round.keys.size === 0 ? 'done' : getExponentialDelayMs(misses++, REPEAT_PAUSE);
+      },
     });
   }
 
@@ -294,47 +305,53 @@ export class JobOutcomeOutbox implements LifecycleService {
     if (this.pending.has(key)) return;
     this.delivered.delete(key);
     this.pending.set(key, entry);
-    this.background.run('delivering a job outcome', (signal) => this.deliver(key, entry, signal));
+    const delivery = { outcome: entry.outcome, misses: 0 };
+    this.background.repeat('delivering a job outcome', {
+      clock: this.deps.clock,
+      wakeOn: [(wake) => this.kicks.add(wake)],
+      retryMs: (failures) => this.getDelayMs(failures - 1),
+      details: { job: entry.outcome.id },
+      pass: (signal) => (this.pending.has(key) ? this.deliver(key, entry, delivery, signal) : 'done'),
+    });
   }
 
+  /** Makes one attempt. `delivery.outcome` is the stored outcome, or the error outcome that has replaced it. */
   private async deliver(
     key: string,
     { account, outcome: made, isLoan }: PendingOutcome,
+    delivery: { outcome: JobOutcome; misses: number },
     signal: AbortSignal,
-  ): Promise<void> {
-    let outcome = made;
-    let failures = 0;
-    for (;;) {
+  ): Promise<NextPass> {
+    const { outcome } = delivery;
+    const isHome = this.deps.leases.current(account) !== undefined;
+    try {
+      if (isHome) {
+        const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
+        await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
+      } else await this.deps.home.deliver(account, outcome, signal);
+    } catch (error) {
       signal.throwIfAborted();
-      if (!this.pending.has(key)) return;
-      try {
-        if (this.deps.leases.current(account) !== undefined) {
-          const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
-          await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
-        } else {
-          await this.deps.home.deliver(account, outcome, signal);
-          if (!isLoan && this.pending.has(key))
-            await this.markDelivered(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
-        }
-        if (isLoan) await this.dropLoan(made.id);
-        this.pending.delete(key);
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);
-        if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > REMOTE_JOB_RECLAIM_DELAY_MS_MAX))
-          return this.dropLoan(made.id);
-        // The error outcome that replaces a rejected job outcome need not be stored: after a restart, the original is
-        // rejected and replaced again.
-        const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
-        if (replacement !== undefined) {
-          outcome = replacement;
-          continue;
-        }
-        this.deps.logger.debug({ job: outcome.id, err: error }, 'failed to deliver a job outcome, will retry');
+      const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);
+      if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > REMOTE_JOB_RECLAIM_DELAY_MS_MAX)) {
+        await this.dropLoan(made.id);
+        return 'done';
       }
-      await this.pause(failures++);
+      // The error outcome that replaces a rejected job outcome need not be stored: after a restart, the original is
+      // rejected and replaced again.
+      const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
+      if (replacement !== undefined) {
+        delivery.outcome = replacement;
+        return 'again';
+      }
+      if (isHome && !isNotHomeError(error)) throw error;
+      this.deps.logger.debug({ job: outcome.id, err: error }, 'failed to deliver a job outcome, will retry');
+      return this.getDelayMs(delivery.misses++);
     }
+    if (isLoan) await this.dropLoan(made.id);
+    else if (!isHome && this.pending.has(key))
+      await this.markDelivered(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
+    this.pending.delete(key);
+    return 'done';
   }
 
   /** Marks an outcome as delivered, and evicts expired and excess outcomes in the same write. */
@@ -362,12 +379,8 @@ export class JobOutcomeOutbox implements LifecycleService {
     return buildOutcomeWithoutRun(view, job, outcome, 'error', `The outputs could not be saved: ${error.message}`);
   }
 
-  private async pause(failures: number): Promise<void> {
-    const { signal } = this.background;
-    const { retryMs, retryMaxMs } = this.options;
-    const ms = getExponentialDelayMs(failures, { firstMs: retryMs, mostMs: retryMaxMs });
-    signal.throwIfAborted();
-    await sleep(this.deps.clock, ms, AbortSignal.any([signal, this.wake.signal])).catch(() => signal.throwIfAborted());
+  private getDelayMs(failures: number): number {
+    return getExponentialDelayMs(failures, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
   }
 
   /** @deprecated Kept for programs written against 0.1.0. Whether the job's outcome awaits delivery. */

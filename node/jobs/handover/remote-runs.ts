@@ -10,7 +10,6 @@
 
 import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
@@ -100,7 +99,6 @@ export class RemoteJobMonitor implements LifecycleService {
   private readonly polls = new Map<string, PollState>();
   /** Lender → monotonic time since which it has not responded to this node, even if other nodes can reach it. */
   private readonly unanswered = new Map<string, number>();
-  private readonly releases: (() => void)[] = [];
 
   constructor(
     private readonly deps: RemoteJobMonitorDeps,
@@ -111,33 +109,24 @@ export class RemoteJobMonitor implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const look = () => this.look();
-    this.releases.push(this.deps.peers.onChange(look), this.deps.coordinator.onChange(look));
-    this.background.run('monitoring jobs on other nodes', (signal) => this.watch(signal));
+    const { clock, peers, coordinator } = this.deps;
+    this.background.repeat('monitoring jobs on other nodes', {
+      clock,
+      wakeup: this.wakeup,
+      wakeOn: [(wake) => peers.onChange(wake), (wake) => coordinator.onChange(wake)],
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to reclaim jobs from another node, will retry',
+      pass: async (signal) => (await this.checkOnce(signal)) ?? 'idle',
+    });
   }
 
   async stop(): Promise<void> {
-    for (const release of this.releases.splice(0)) release();
     await this.background.stop();
   }
 
   /** Re-checks the remote jobs now, for example because one was added. */
   look(): void {
     this.wakeup.wake();
-  }
-
-  private async watch(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      let next: number | undefined;
-      try {
-        next = await this.checkOnce(signal);
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.logger.warn({ reason: describeError(error) }, 'failed to reclaim jobs from another node, will retry');
-        next = RETRY_MS;
-      }
-      await this.wakeup.wait(signal, next);
-    }
   }
 
   /** Reclaims lost jobs and polls the peers that are due. Returns the delay until the next check. */

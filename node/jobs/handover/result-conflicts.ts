@@ -9,7 +9,7 @@ import { getUnsavedConflictingJobOutcomes } from '../../../protocol/account/kind
 import { type AccountView, getHistoryItemNumber, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
@@ -62,25 +62,28 @@ export class JobResultConflictResolver {
     work.isDue = true;
     if (running !== undefined) return;
     this.pending.set(account, work);
-    this.deps.background.run('resolving conflicting results', async (signal) => {
-      for (let failures = 0; work.isDue && !signal.aborted; ) {
+    let misses = 0;
+    this.deps.background.repeat('resolving conflicting results', {
+      clock: this.deps.clock,
+      details: { account },
+      pass: async (signal) => {
         const jobs = [...work.ended];
         work.ended.clear();
         work.isDue = false;
         try {
           await this.resolve(account, jobs, signal);
         } catch (error) {
-          signal.throwIfAborted();
-          this.deps.logger.info(
-            { account, reason: describeError(error) },
-            'conflicting job results are not resolved yet; will retry',
-          );
           for (const job of jobs) work.ended.add(job);
-          work.isDue = true;
-          await sleep(this.deps.clock, getExponentialDelayMs(failures++, RETRY), signal);
+          // A result's file list may be on a node that is unreachable.
+          if (signal.aborted || !isDomainError(error)) throw error;
+          const data = { account, reason: describeError(error) };
+          this.deps.logger.info(data, 'conflicting job results are not resolved yet; will retry');
+          return getExponentialDelayMs(misses++, RETRY);
         }
-      }
-      this.pending.delete(account);
+        if (work.isDue) return 'again';
+        this.pending.delete(account);
+        return 'done';
+      },
     });
   }
 

@@ -74,12 +74,14 @@ export class JobSlotLender implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.background.run('renewing lent slots', async (signal) => {
-      const { loans } = this.deps.side.keeper;
-      while (!signal.aborted) {
-        await Promise.all([...loans].map((item) => this.renew(item, signal)));
-        await this.wakeup.wait(signal, loans.size === 0 ? undefined : LENT_JOB_RENEW_INTERVAL_MS);
-      }
+    const { keeper, clock } = this.deps.side;
+    this.background.repeat('renewing lent slots', {
+      clock,
+      wakeup: this.wakeup,
+      pass: async (signal) => {
+        await Promise.all([...keeper.loans].map((item) => this.renew(item, signal)));
+        return keeper.loans.size === 0 ? 'idle' : LENT_JOB_RENEW_INTERVAL_MS;
+      },
     });
   }
 

@@ -170,9 +170,13 @@ export class OffloadedJobDispatcher {
     for (const { type, payload } of own ? entries : []) {
       const job = payload.id;
       if (type !== 'job.cancelled' || typeof job !== 'string') continue;
-      this.deps.background.run('finding the lender of a cancelled job', async () => {
-        const lent = getLatestLentAttempt((await this.deps.side.log.view(account)).get('job', job));
-        if (lent !== undefined) this.recall(lent.executor, { account, job, attempt: lent.attempt });
+      this.deps.background.retry('finding the lender of a cancelled job', {
+        clock: this.deps.side.clock,
+        details: { job },
+        attempt: async () => {
+          const lent = getLatestLentAttempt((await this.deps.side.log.view(account)).get('job', job));
+          if (lent !== undefined) this.recall(lent.executor, { account, job, attempt: lent.attempt });
+        },
       });
     }
   }

@@ -14,7 +14,6 @@ import type {
   LentJobAccountData,
 } from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
@@ -98,7 +97,7 @@ export class JobOffloader implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { keeper, log } = this.deps.side;
+    const { keeper, log, clock } = this.deps.side;
     for (const { job } of keeper.jobsElsewhere()) await this.lent.countAgain(keeper.get(job));
     const wake = () => {
       if (!this.isIdle) this.wakeup.wake();
@@ -111,7 +110,18 @@ export class JobOffloader implements LifecycleService {
       this.deps.peers.onChange(wake),
       log.onApplied((applied) => this.lent.recallCancelled(applied)),
     );
-    this.background.run('offloading jobs', (signal) => this.watch(signal));
+    let rounds = -1;
+    this.background.repeat('offloading jobs', {
+      clock,
+      wakeup: this.wakeup,
+      failureMessage: 'failed to offload a job',
+      pass: async (signal) => {
+        rounds = this.isIdle ? 0 : rounds + 1;
+        if (!this.options.isOff && (await this.round(signal))) rounds = 0;
+        await sleep(clock, ROUND_PAUSE_MS, signal);
+        return this.isIdle ? 'idle' : getExponentialDelayMs(rounds, POLL_BACKOFF);
+      },
+    });
   }
 
   async stop(): Promise<void> {
@@ -122,20 +132,6 @@ export class JobOffloader implements LifecycleService {
   private get isIdle(): boolean {
     const { queue, keeper } = this.deps.side;
     return queue.size === 0 && keeper.needs.waiting.size === 0;
-  }
-
-  private async watch(signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.deps.side;
-    for (let rounds = 0; !signal.aborted; rounds = this.isIdle ? 0 : rounds + 1) {
-      try {
-        if (!this.options.isOff && (await this.round(signal))) rounds = 0;
-      } catch (error) {
-        if (signal.aborted) return;
-        logger.warn({ reason: describeError(error) }, 'failed to offload a job');
-      }
-      await sleep(clock, ROUND_PAUSE_MS, signal);
-      await this.wakeup.wait(signal, this.isIdle ? undefined : getExponentialDelayMs(rounds, POLL_BACKOFF));
-    }
   }
 
   /** Runs one round of offloading, and returns whether any job was offered. */

@@ -279,13 +279,14 @@ const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/demo/waits.ts'];
 
 /**
  * The files that use the system clock: composition roots, entry points of processes and threads, and the default for
- * calls on a host without a clock. All other code receives a clock as an argument.
+ * hosts and released classes that are given no clock. All other code receives a clock as an argument.
  */
 const REAL_TIME = [
   'node/app/core.ts',
   'coordinator/coordinator.ts',
   'coordinator/dashboard/app/clock.ts',
   'coordinator/repository/log-thread-main.ts',
+  'node/jobs/dispatch/unwanted.ts',
   'node/jobs/handler/handler-main.ts',
   'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',
