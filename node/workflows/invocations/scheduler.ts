@@ -14,12 +14,13 @@ import type {
   AccountLogEntriesAppliedEvent,
   AccountLogWriteLeaseSource,
 } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import type { JobService } from '../../jobs/job.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
@@ -101,17 +102,20 @@ export class InvocationScheduler implements LifecycleService {
    */
   open(): void {
     this.isOpen = true;
-    this.background.run('resuming workflow invocations', async (signal) => {
-      const { log, logger } = this.deps;
-      const busy = log.census.where((has) => has.openInvocations > 0 || (has.openJobs > 0 && has.invocations > 0));
-      for await (const account of busy) {
-        signal.throwIfAborted();
-        if (!this.isHome(account)) continue;
-        await this.adopt(account).catch((err: unknown) => {
-          if (!isDomainError(err, 'log/corrupt')) throw err;
-          logger.error({ account, err }, 'cannot resume the workflows of an account with a corrupt log');
-        });
-      }
+    this.background.retry('resuming workflow invocations', {
+      clock: this.deps.clock,
+      attempt: async (signal) => {
+        const { log, logger } = this.deps;
+        const busy = log.census.where((has) => has.openInvocations > 0 || (has.openJobs > 0 && has.invocations > 0));
+        for await (const account of busy) {
+          signal.throwIfAborted();
+          if (!this.isHome(account)) continue;
+          await this.adopt(account).catch((err: unknown) => {
+            if (!isDomainError(err, 'log/corrupt')) throw err;
+            logger.error({ account, err }, 'cannot resume the workflows of an account with a corrupt log');
+          });
+        }
+      },
     });
   }
 
@@ -174,31 +178,32 @@ export class InvocationScheduler implements LifecycleService {
     one.isWanted = true;
     if (one.isBusy) return;
     one.isBusy = true;
-    this.background.run('scheduling a workflow', async (signal) => {
-      try {
-        while (one.isWanted && this.table.get(id) === one) {
-          one.isWanted = false;
-          await this.advanceLocked(one, signal).catch((error: unknown) => this.retryIfTransient(one, error, signal));
-        }
-      } finally {
-        one.isBusy = false;
-        if (!this.isHome(account) && this.table.get(id) === one) this.forget(one);
-      }
+    this.background.repeat('scheduling a workflow', {
+      clock: this.deps.clock,
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to advance a workflow invocation; will retry',
+      details: { invocation: id },
+      pass: (signal) => this.schedule(one, signal),
     });
   }
 
-  /**
-   * Schedules a retry after a transient error: disk, network, or a log sealed for a handover that may be cancelled.
-   * Rethrows other errors.
-   */
-  private async retryIfTransient(one: ActiveInvocation, error: unknown, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
-    // Do not retry if the account has moved away: its next home node resumes the invocation.
-    if (!this.isHome(one.account)) return;
-    if (!isTransientError(error)) throw error;
-    this.deps.logger.warn({ invocation: one.id, err: error }, 'failed to advance a workflow invocation; will retry');
-    await sleep(this.deps.clock, RETRY_MS, signal);
-    one.isWanted = true;
+  private async schedule(one: ActiveInvocation, signal: AbortSignal): Promise<NextPass> {
+    const isTracked = () => this.table.get(one.id) === one;
+    one.isWanted = false;
+    try {
+      if (isTracked()) await this.advanceLocked(one, signal);
+    } catch (error) {
+      // Do not retry if the account has moved away: its next home node resumes the invocation.
+      if (this.isHome(one.account)) {
+        // The log is sealed during a handover, which may be cancelled.
+        if (isDomainError(error, 'log/sealed')) return RETRY_MS;
+        throw error;
+      }
+    }
+    if (one.isWanted && isTracked()) return 'again';
+    one.isBusy = false;
+    if (!this.isHome(one.account) && isTracked()) this.forget(one);
+    return 'done';
   }
 
   private isHome(account: string): boolean {
