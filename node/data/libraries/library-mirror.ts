@@ -3,15 +3,17 @@
  * from earlier versions and preserves users' contributions. It also repeats purges in the logs that this node writes,
  * because content is only deleted when no log references it.
  */
+
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountLogEntry, DraftLogEntry } from '../../../protocol/account/entry.js';
 import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { DataLibraryFinder, type MultiAccountLibraryServices } from './library-finder.js';
 import type { MultiLogDataLibraryView } from './library-view.js';
@@ -38,6 +40,7 @@ export interface InstitutionLibraryMirrorDeps {
 const SETTLE_MS = 5000;
 /** Interval for polling for library contributions made on other nodes. */
 const POLL_MS = 5 * 60_000;
+const FAILURE_MESSAGE = 'failed to copy a library; will retry';
 
 export class InstitutionLibraryMirror implements LifecycleService {
   private readonly background: BackgroundTasks;
@@ -60,7 +63,12 @@ export class InstitutionLibraryMirror implements LifecycleService {
     this.unsubscribe = this.deps.log.onApplied(({ entries }) => {
       if (entries.some(isRelevant)) this.wakeup.wake();
     });
-    this.background.run("mirror the institution's libraries", (signal) => this.run(signal));
+    this.background.repeat("mirror the institution's libraries", {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      failureMessage: FAILURE_MESSAGE,
+      pass: (signal) => this.mirrorAll(signal),
+    });
   }
 
   async stop(): Promise<void> {
@@ -68,26 +76,26 @@ export class InstitutionLibraryMirror implements LifecycleService {
     await this.background.stop();
   }
 
-  private async run(signal: AbortSignal): Promise<void> {
+  private async mirrorAll(signal: AbortSignal): Promise<NextPass> {
     const { libraryHost: host, clock, logger } = this.deps;
     const finder = new DataLibraryFinder(this.deps);
-    const report = (error: unknown) => {
-      if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'failed to copy a library; will retry');
-      return undefined;
-    };
-    while (!signal.aborted) {
-      await sleep(clock, SETTLE_MS, signal);
-      const libraries = await finder.allHeld().catch(report);
-      for (const { library, account, institution, parts } of libraries ?? []) {
-        const isInvolved = institution === host.ownInstitution() || parts.some((part) => host.isHome(part.account));
-        if (!isInvolved || signal.aborted || this.deps.isPaused()) continue;
-        await finder
-          .open(library, account)
-          .then((view) => view && this.mirror(view, signal))
-          .catch(report);
+    await sleep(clock, SETTLE_MS, signal);
+    const libraries = await finder.allHeld();
+    // One library's error must not keep the others from being copied.
+    const errors: unknown[] = [];
+    for (const { library, account, institution, parts } of libraries) {
+      const isInvolved = institution === host.ownInstitution() || parts.some((part) => host.isHome(part.account));
+      if (!isInvolved || signal.aborted || this.deps.isPaused()) continue;
+      try {
+        const view = await finder.open(library, account);
+        if (view) await this.mirror(view, signal);
+      } catch (error) {
+        if (signal.aborted || !isDomainError(error)) errors.push(error);
+        else logger.warn({ reason: describeError(error) }, FAILURE_MESSAGE);
       }
-      await this.wakeup.wait(signal, libraries?.length === 0 ? undefined : POLL_MS);
     }
+    if (errors.length > 0) throw errors[0];
+    return libraries.length === 0 ? 'idle' : POLL_MS;
   }
 
   private async mirror(view: MultiLogDataLibraryView, signal: AbortSignal): Promise<void> {

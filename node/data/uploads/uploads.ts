@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { FileStore } from '@tus/file-store';
 import { EVENTS, Server } from '@tus/server';
-import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -110,7 +110,6 @@ export class Uploads implements LifecycleService {
   /** Uploads claimed by requests that have not finished yet, by upload id. */
   private readonly claims = new Map<string, { account: string; ended: Promise<void> }>();
   private readonly background: BackgroundTasks;
-  private cancelSweep: Cancel | undefined;
   private closedReason: string | undefined;
   /** Paths of the multipart form files being received. */
   private readonly receiving = new Set<string>();
@@ -193,12 +192,13 @@ export class Uploads implements LifecycleService {
     await createFoldersDurably(this.claimed);
     await this.removePartialFiles();
     await this.restore();
-    this.cancelSweep = this.deps.clock.every(SWEEP_INTERVAL_MS, () => this.sweepInBackground());
-    this.sweepInBackground();
+    this.background.repeat('remove abandoned uploads', {
+      clock: this.deps.clock,
+      pass: () => this.sweep().then(() => SWEEP_INTERVAL_MS),
+    });
   }
 
   async stop(): Promise<void> {
-    this.cancelSweep?.();
     await this.background.stop();
   }
 
@@ -472,12 +472,6 @@ export class Uploads implements LifecycleService {
     for (const name of await readdir(this.claimed)) {
       if (name.endsWith(PART)) await rm(join(this.claimed, name), { force: true });
     }
-  }
-
-  private sweepInBackground(): void {
-    this.background.run('remove abandoned uploads', async () => {
-      await this.sweep();
-    });
   }
 
   /** Removes expired uploads, and returns the number of files removed. */

@@ -3,13 +3,15 @@
  * installed on this node. Missing plugins are downloaded in the background, with increasing delays after failures, and
  * are not offered until installed.
  */
+
 import { readFile } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import {
   type FetchVisualizationsOptions,
   fetchVisualizations,
@@ -58,6 +60,7 @@ export class VisualizationPlugins implements LifecycleService {
   private offered: ReadonlyMap<string, InstalledPlugin> = new Map();
   private readonly background: BackgroundTasks;
   private readonly pins: readonly PinnedVisualizationPackage[];
+  private failedDownloads = 0;
 
   constructor(
     private readonly deps: VisualizationPluginsDeps,
@@ -71,7 +74,10 @@ export class VisualizationPlugins implements LifecycleService {
   async start(): Promise<void> {
     await this.loadPlugins();
     if (this.offered.size < this.pins.length) {
-      this.background.run('fetch visualisations', (signal) => this.fetchWithRetries(signal));
+      this.background.repeat('fetch visualisations', {
+        clock: this.deps.clock,
+        pass: (signal) => this.fetchMissing(signal),
+      });
     }
   }
 
@@ -103,23 +109,22 @@ export class VisualizationPlugins implements LifecycleService {
     return this.offered.get(name)?.logo ?? null;
   }
 
-  private async fetchWithRetries(signal: AbortSignal): Promise<void> {
-    for (let failures = 0; ; failures++) {
-      try {
-        await this.fetchOnce(signal);
-        await this.loadPlugins();
-        this.deps.log.info({ offered: this.offered.size }, 'visualisations are ready');
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        const retryMs = getExponentialDelayMs(failures, RETRY);
-        this.deps.log.warn(
-          { reason: describeError(error), retryMs },
-          'failed to download visualisation plugins; will retry',
-        );
-        await sleep(this.deps.clock, retryMs, signal);
-      }
+  private async fetchMissing(signal: AbortSignal): Promise<NextPass> {
+    try {
+      await this.fetchOnce(signal);
+    } catch (error) {
+      // A node without internet access is healthy, so this is not counted as a failing task.
+      signal.throwIfAborted();
+      const retryMs = getExponentialDelayMs(this.failedDownloads++, RETRY);
+      this.deps.log.warn(
+        { reason: describeError(error), retryMs },
+        'failed to download visualisation plugins; will retry',
+      );
+      return retryMs;
     }
+    await this.loadPlugins();
+    this.deps.log.info({ offered: this.offered.size }, 'visualisations are ready');
+    return 'done';
   }
 
   private async fetchOnce(signal: AbortSignal): Promise<void> {
