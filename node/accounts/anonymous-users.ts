@@ -99,7 +99,6 @@ export class AnonymousUsers implements LifecycleService {
     const { store, clock, accountLog } = this.deps;
     for await (const [account, bytes] of store.iterate(NS)) this.rows.set(account, row.parse(parseStoredJson(bytes)));
     this.undo.push(
-      clock.every(HOUR_MS, () => this.background.run('expiring anonymous accounts', () => this.forgetOld())),
       accountLog.onApplied(({ account, entries }) => {
         const isDue =
           this.rows.get(account)?.goesTo !== undefined && entries.some(({ type }) => type === 'job.outcome');
@@ -107,6 +106,14 @@ export class AnonymousUsers implements LifecycleService {
       }),
     );
     this.moveAll();
+    this.background.repeat('expiring anonymous accounts', {
+      clock,
+      pass: async (signal, { failures }) => {
+        if (failures === 0) await sleep(clock, HOUR_MS, signal);
+        await this.forgetOld();
+        return 'again' as const;
+      },
+    });
   }
 
   async stop(): Promise<void> {

@@ -350,7 +350,7 @@ async function openData(
 
   const institutions = lifecycle.add(
     'institutions',
-    new InstitutionRoleGroupQuotaLogs({ self: key.peerId, store, log, lease, membership, originOf, logger }),
+    new InstitutionRoleGroupQuotaLogs({ self: key.peerId, store, log, lease, membership, originOf, clock, logger }),
   );
   return { origins, unmerged, log, blobs, institutions, placement, evicted };
 }

@@ -4,8 +4,10 @@
  * The institutions' logs at this node. The node writes its own institution's log, and reads the logs of the
  * institutions whose users it hosts or whose data its users read. See docs/design/decisions/078-institution-log.md.
  */
+
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -30,6 +32,7 @@ export interface RoleGroupQuotaLogFetcher {
 export interface InstitutionRoleGroupQuotaLogsDeps
   extends InstitutionLogMigrationDeps,
     Omit<SignUpNodeAndInstitutionLookupDeps, 'log'> {
+  clock: Clock;
   logger: Logger;
 }
 
@@ -55,7 +58,12 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
   async start(): Promise<void> {
     await this.join();
     this.unsubscribe = this.deps.log.onApplied(({ account }) => {
-      if (this.views.has(account)) this.background.run("reload an institution's log", () => this.load(account));
+      if (!this.views.has(account)) return;
+      this.background.retry("reload an institution's log", {
+        clock: this.deps.clock,
+        details: { account },
+        attempt: () => this.load(account),
+      });
     });
   }
 

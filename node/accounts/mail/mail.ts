@@ -4,6 +4,7 @@
  * The outgoing e-mail queue. A message is persisted before it is acknowledged, and stays on disk until the mail server
  * accepts it or rejects it permanently, or until it expires.
  */
+
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
@@ -13,6 +14,8 @@ import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 
 export const mailErrors = defineErrors('mail', {
@@ -66,8 +69,9 @@ const RETRY = { firstMs: 30_000, mostMs: 3_600_000 };
 export class OutgoingMailQueue implements LifecycleService {
   private readonly waiting = new Map<string, QueuedMessage>();
   private readonly background: BackgroundTasks;
-  private wake: (() => void) | undefined;
-  private isSending = false;
+  /** Ids of the messages that need no further attempt, but are still on disk. */
+  private readonly finished = new Set<string>();
+  private wakeup: WakeupSignal | undefined;
 
   constructor(
     private readonly deps: {
@@ -112,7 +116,6 @@ export class OutgoingMailQueue implements LifecycleService {
   }
 
   async stop(): Promise<void> {
-    this.wake?.();
     await this.background.stop();
   }
 
@@ -158,29 +161,27 @@ export class OutgoingMailQueue implements LifecycleService {
   }
 
   private scheduleNext(): void {
-    this.wake?.();
-    this.wake = undefined;
-    if (!this.isOn || this.isSending || this.background.signal.aborted) return;
-    const next = [...this.waiting.values()].sort((a, b) => a.due - b.due)[0];
-    if (next === undefined || next.due === Number.POSITIVE_INFINITY) return;
-    const delay = next.due - this.deps.clock.monotonic();
-    if (delay > 0) {
-      this.wake = this.deps.clock.after(delay, () => this.scheduleNext());
+    if (this.wakeup !== undefined) {
+      this.wakeup.wake();
       return;
     }
-    this.isSending = true;
-    this.background.run('sending e-mail', async () => {
-      try {
-        await this.attempt(next);
-      } finally {
-        this.isSending = false;
-        this.scheduleNext();
-      }
-    });
+    const { clock } = this.deps;
+    this.wakeup = new WakeupSignal(clock);
+    this.background.repeat('sending e-mail', { clock, wakeup: this.wakeup, pass: () => this.sendNext() });
+  }
+
+  private async sendNext(): Promise<NextPass> {
+    if (this.finished.size > 0) await this.removeFinished();
+    const next = [...this.waiting.values()].sort((a, b) => a.due - b.due)[0];
+    if (!this.isOn || next === undefined || next.due === Number.POSITIVE_INFINITY) return 'idle';
+    const delay = next.due - this.deps.clock.monotonic();
+    if (delay > 0) return delay;
+    await this.attempt(next);
+    return 'again';
   }
 
   private async attempt(item: QueuedMessage): Promise<void> {
-    const { carrier, clock, log, store } = this.deps;
+    const { carrier, clock, log } = this.deps;
     const { id, to, until } = item.letter;
     const recordFailure = (error: unknown) => {
       // Servers quote the address, which could not be erased from the log.
@@ -206,6 +207,15 @@ export class OutgoingMailQueue implements LifecycleService {
     // A newer message with the same id may have replaced this one in the meantime.
     if (this.waiting.get(id) !== item) return;
     this.waiting.delete(id);
-    await store.commit([{ ns: NODE_DATABASE_NAMESPACES.mail, key: id, delete: true }]);
+    this.finished.add(id);
+    await this.removeFinished();
+  }
+
+  private async removeFinished(): Promise<void> {
+    for (const key of this.finished) {
+      if (!this.waiting.has(key))
+        await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.mail, key, delete: true }]);
+      this.finished.delete(key);
+    }
   }
 }
