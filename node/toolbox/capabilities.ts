@@ -90,19 +90,24 @@ export class ToolAndDataRequirementChecker implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.background.run('checking the requirements of waiting jobs', async (signal) => {
-      while (!signal.aborted) {
+    const { clock } = this.deps;
+    this.background.repeat('checking the requirements of waiting jobs', {
+      clock,
+      wakeup: this.watchWakeup,
+      pass: () => {
         for (const { lack, listeners } of [...this.watched.values()]) {
           if (this.lack(lack.need, lack.findTool) !== lack.text) listeners.tell();
         }
-        await this.watchWakeup.wait(signal, this.watched.size > 0 ? WATCH_MS : undefined);
-      }
+        return this.watched.size > 0 ? WATCH_MS : 'idle';
+      },
     });
-    this.background.run('watching tools and reference data', async (signal) => {
-      while (!signal.aborted) {
+    this.background.repeat('watching tools and reference data', {
+      clock,
+      wakeup: this.wakeup,
+      pass: () => {
         if (this.listeners.size > 0) this.pollForChanges();
-        await this.wakeup.wait(signal, this.listeners.size > 0 ? POLL_MS : undefined);
-      }
+        return this.listeners.size > 0 ? POLL_MS : 'idle';
+      },
     });
   }
 
@@ -257,8 +262,9 @@ export class ToolAndDataRequirementChecker implements LifecycleService {
   private pollForChanges(): void {
     const tables = this.tables();
     const [before, now] = [this.seen, [...this.runnableTools(), ...tables]];
-    this.seen = now;
     if (now.length !== before.length || now.some((one, index) => one !== before[index])) this.listeners.tell();
+    // Set last, so that the change is reported again if a listener fails.
+    this.seen = now;
     const fresh = tables.filter((table) => !this.surveyed.has(table));
     if (this.isSurveying || fresh.length === 0) return;
     this.isSurveying = true;

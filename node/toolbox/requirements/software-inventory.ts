@@ -85,7 +85,7 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
 
   start(): Promise<void> {
     this.started ??= this.look().then(() => {
-      for (const one of this.listings()) this.background.run('list programs', (signal) => this.poll(one, signal));
+      for (const one of this.listings()) this.poll(one);
     });
     return this.started;
   }
@@ -94,11 +94,16 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
     return this.background.stop();
   }
 
-  private async poll(listing: CachedImageOrCondaEnvListing<unknown>, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await sleep(this.deps.clock, listing.source.everyMs, signal);
-      await listing.look(signal);
-    }
+  private poll(listing: CachedImageOrCondaEnvListing<unknown>): void {
+    const { clock } = this.deps;
+    this.background.repeat('list programs', {
+      clock,
+      pass: async (signal, { failures }) => {
+        if (failures === 0) await sleep(clock, listing.source.everyMs, signal);
+        await listing.look(signal);
+        return 'again' as const;
+      },
+    });
   }
 
   private listings(): CachedImageOrCondaEnvListing<unknown>[] {
