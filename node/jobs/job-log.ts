@@ -12,5 +12,6 @@ export function withJobRequestIds(log: Logger, requestOf: (job: string) => strin
     warn: at('warn'),
     error: at('error'),
     child: (bindings) => withJobRequestIds(log.child(bindings), requestOf),
+    tasks: log.tasks,
   };
 }
