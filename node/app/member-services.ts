@@ -374,7 +374,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
       this.lifecycle.add('log watermark', this.writtenUntil);
       this.lifecycle.add(
         'restored holders',
-        new HolderBackupRestoreDetector({ holders: network.peers, ledger: this.deps.ledger, log }),
+        new HolderBackupRestoreDetector({ holders: network.peers, ledger: this.deps.ledger, clock, log }),
       );
       const { host } = network;
       this.lifecycle.add(

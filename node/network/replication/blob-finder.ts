@@ -3,6 +3,7 @@
  * queries the holders, because the former home has already placed copies, and fetches only the blobs that are still
  * under-replicated. One query covers thousands of blobs, which is far cheaper than fetching them.
  */
+
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { canBatchBlobFetch } from '../../../protocol/blobs/fetch-many.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
@@ -13,6 +14,7 @@ import type { Random } from '../../../protocol/runtime/random.js';
 import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import {
   type BlobTransferChannel,
   isHolderReachable,
@@ -121,7 +123,8 @@ export class MissingBlobHolderFinder {
   step(): number | undefined {
     if (this.toQuery.size > 0 && !this.isQuerying) {
       this.isQuerying = true;
-      this.deps.background.run('ask holders for blobs', (signal) => this.queryAll(signal));
+      const { background, clock } = this.deps;
+      background.repeat('ask holders for blobs', { clock, pass: (signal) => this.queryBatch(signal) });
     }
     this.requeueAfterBackoff();
     for (const [blob, size] of this.toFetch) {
@@ -157,24 +160,18 @@ export class MissingBlobHolderFinder {
     return Number.POSITIVE_INFINITY;
   }
 
-  private async queryAll(signal: AbortSignal): Promise<void> {
-    try {
-      while (this.toQuery.size > 0 && !signal.aborted) {
-        const blobs = firstOf(this.toQuery, QUERY_BATCH_SIZE);
-        const semaphore = new Semaphore(HOLDERS_QUERIED_MAX);
-        const questions = await this.queryPlan(blobs, signal);
-        await Promise.all(
-          [...questions].map(([peer, batch]) => semaphore.run(() => this.queryOne(peer, batch, signal))),
-        );
-        for (const blob of blobs) {
-          this.toQuery.delete(blob);
-          if (!this.deps.blobs.has(blob)) this.queried.add(blob);
-        }
-        this.deps.onFound(blobs);
-      }
-    } finally {
-      this.isQuerying = false;
+  private async queryBatch(signal: AbortSignal): Promise<NextPass> {
+    const blobs = firstOf(this.toQuery, QUERY_BATCH_SIZE);
+    const semaphore = new Semaphore(HOLDERS_QUERIED_MAX);
+    const questions = await this.queryPlan(blobs, signal);
+    await Promise.all([...questions].map(([peer, batch]) => semaphore.run(() => this.queryOne(peer, batch, signal))));
+    for (const blob of blobs) {
+      if (!this.deps.blobs.has(blob)) this.queried.add(blob);
+      this.toQuery.delete(blob);
     }
+    this.deps.onFound(blobs);
+    this.isQuerying = this.toQuery.size > 0;
+    return this.isQuerying ? 'again' : 'done';
   }
 
   /** Chooses which blobs to query each holder about. */
@@ -216,7 +213,7 @@ export class MissingBlobHolderFinder {
     this.slotsUsed += share;
     this.fetching.add(blob);
     const refund = repairBytes === undefined ? undefined : this.deps.allowance.chargeFetch(repairBytes);
-    this.deps.background.run(`fetch ${blob}`, async (signal) => {
+    this.deps.background.run('fetch a blob', async (signal) => {
       const { clock, lane, holders, logger } = this.deps;
       const spared = listNonServingPeers(holders);
       try {

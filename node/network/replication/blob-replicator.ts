@@ -7,12 +7,14 @@
  * backlog → parked (no suitable holder) → backlog (holders changed, space was freed, or a minute after a rejection)
  * The backlog is on disk (backlog.ts). Only enough of it is queued in memory to keep every holder busy.
  */
+
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { BlobReplicationBacklog, type UnderReplicatedBlob, type UnderReplicatedBlobGroupToScan } from './backlog.js';
 import { MissingBlobHolderFinder } from './blob-finder.js';
@@ -160,7 +162,17 @@ export class BlobReplicator implements LifecycleService {
     );
     const rules = this.deps.blobRules?.policy.rules;
     if (rules) this.releases.push(rules.onChange(() => this.optionsChanged()));
-    this.background.run('replicate blobs', (signal) => this.schedule(signal));
+    this.background.repeat('replicate blobs', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      retryMs: RETRY_MS,
+      failureMessage: 'failed to look up under-replicated blobs; will retry',
+      pass: (_signal, { failures }) => {
+        // The failed pass may have taken blobs off the backlog.
+        if (failures > 0) this.restart();
+        return this.schedule();
+      },
+    });
   }
 
   async stop(): Promise<void> {
@@ -324,34 +336,22 @@ export class BlobReplicator implements LifecycleService {
     this.wakeup.wake();
   }
 
-  private async schedule(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      let next: number | undefined;
-      try {
-        if (!this.paused) {
-          this.checkHours();
-          if (this.parkedUntil <= this.deps.clock.monotonic()) this.unpark();
-          const isDone = await this.placeBatch();
-          const delays = this.tracks.map(({ pushes }) => pushes.step());
-          next = earliest(
-            this.finder.step(),
-            ...delays,
-            this.allowance.nextLookMs(),
-            this.parkedUntil - this.deps.clock.monotonic(),
-          );
-          if (!isDone) {
-            await yieldToEventLoop();
-            continue;
-          }
-        }
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.logger.error({ err: error }, 'failed to look up under-replicated blobs; will retry');
-        this.restart();
-        next = RETRY_MS;
-      }
-      await this.wakeup.wait(signal, next);
-    }
+  private async schedule(): Promise<NextPass> {
+    if (this.paused) return 'idle';
+    const { clock } = this.deps;
+    this.checkHours();
+    if (this.parkedUntil <= clock.monotonic()) this.unpark();
+    const isDone = await this.placeBatch();
+    const delays = this.tracks.map(({ pushes }) => pushes.step());
+    const next = earliest(
+      this.finder.step(),
+      ...delays,
+      this.allowance.nextLookMs(),
+      this.parkedUntil - clock.monotonic(),
+    );
+    if (isDone) return next ?? 'idle';
+    await yieldToEventLoop();
+    return 'again';
   }
 
   private checkHours(): void {

@@ -60,20 +60,24 @@ export class LegacyPeerLogReplicationChannel {
     const ahead = { position: push.after };
     const deferred = extractPart(push, 'institution');
     this.ahead.set(name, ahead);
-    background.run("offer an institution's log to an older partner", async (signal) => {
-      for (let isRefused = true; isRefused; ) {
+    background.repeat("offer an institution's log to an older partner", {
+      clock,
+      details: { peer },
+      pass: async (signal) => {
         await sleep(clock, RETRY_MS, signal);
         // Retry only on `directory/away`. Any other failure is left to the normal journal replication loop, which
         // reports it.
-        isRefused = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
+        const isRefused = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
           lane.push(peer, deferred, limit),
         ).then(
           () => false,
           (error: unknown) => isDomainError(error, 'directory/away'),
         );
-      }
-      this.ahead.delete(name);
-      onResumed(peer);
+        if (isRefused) return 'again';
+        this.ahead.delete(name);
+        onResumed(peer);
+        return 'done';
+      },
     });
     return ahead;
   }

@@ -10,7 +10,6 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { findHolder, type HolderAbsence, type ReplicaHolder, type ReplicaHolderList } from './holders.js';
 import { classifyHolderAbsence } from './repair.js';
 
@@ -40,7 +39,6 @@ const POLL_MS = 1000;
 
 export class HolderAbsenceMonitor implements ReplicaHolderList, LifecycleService {
   private readonly background: BackgroundTasks;
-  private readonly wakeup: WakeupSignal;
   private readonly listeners = new Listeners();
   private absent = new Map<string, Absent>();
   /**
@@ -51,32 +49,34 @@ export class HolderAbsenceMonitor implements ReplicaHolderList, LifecycleService
   private isCutOff = false;
   /** Whether any peer's status has changed since all members were last checked. */
   private isStale = true;
-  private release: (() => void) | undefined;
 
   constructor(
     private readonly deps: HolderAbsenceMonitorDeps,
     private readonly options: { graceMs: number },
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
-    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
-    this.release = this.deps.peers.onChange(() => {
-      this.isStale = true;
-      this.wakeup.wake();
-    });
-    this.background.run('watch holders', async (signal) => {
-      while (!signal.aborted) {
+    const { peers, clock } = this.deps;
+    this.background.repeat('watch holders', {
+      clock,
+      wakeOn: [
+        (wake) =>
+          peers.onChange(() => {
+            this.isStale = true;
+            wake();
+          }),
+      ],
+      pass: (_signal, { failures }) => {
+        if (failures > 0) this.isStale = true;
         this.update();
-        const isCounting = [...this.absent.values()].some(({ absence }) => absence !== 'gone');
-        await this.wakeup.wait(signal, isCounting ? POLL_MS : undefined);
-      }
+        return [...this.absent.values()].some(({ absence }) => absence !== 'gone') ? POLL_MS : 'idle';
+      },
     });
   }
 
   stop(): Promise<void> {
-    this.release?.();
     return this.background.stop();
   }
 

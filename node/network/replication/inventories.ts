@@ -8,6 +8,7 @@
  * the ledger are queried, and unneeded ones are released first (docs/design/decisions/024-deleting-bytes.md).
  * Stored in `ledger.compared`: peer → JSON: since, endedAt, after.
  */
+
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -16,6 +17,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 import {
   type BlobTransferChannel,
   explainUncountedHolderCopies,
@@ -83,19 +85,14 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { store, clock, logger } = this.deps;
+    const { store, clock } = this.deps;
     for await (const [peer, bytes] of store.iterate(NS))
       this.progress.set(peer, progressShape.parse(parseStoredJson(bytes)));
-    this.background.run('audit holders', async (signal) => {
-      while (!signal.aborted) {
-        let waitMs = this.pollMs;
-        try {
-          waitMs = Math.min(waitMs, await this.compareDue(signal));
-        } catch (error) {
-          if (!signal.aborted) logger.error({ err: error }, "failed to audit the holders' copies; will retry");
-        }
-        await sleep(clock, Math.max(this.pauseMs, waitMs), signal).catch(() => {});
-      }
+    this.background.repeat('audit holders', {
+      clock,
+      retryMs: this.pollMs,
+      failureMessage: "failed to audit the holders' copies; will retry",
+      pass: async (signal) => Math.max(this.pauseMs, Math.min(this.pollMs, await this.compareDue(signal))),
     });
   }
 
@@ -113,6 +110,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   private async compareDue(signal: AbortSignal): Promise<number> {
     const { clock, logger } = this.deps;
     await this.syncHolders();
+    const errors: unknown[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const [peer, progress] of [...this.progress]) {
       const dueAt = getNextStaggeredTimeSlot(`${this.options.self} ${peer}`, progress.since, this.options.intervalMs);
@@ -120,11 +118,13 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
       else if (this.canQuery(peer)) {
         await this.compare(peer, progress, signal).catch((error: unknown) => {
           signal.throwIfAborted();
+          errors.push(error);
           this.retryAt.set(peer, clock.monotonic() + this.pollMs);
           logger.info({ peer, reason: describeError(error) }, 'failed to query a holder for its blobs');
         });
       }
     }
+    throwIfUnexpected(errors);
     return nextAt - clock.now();
   }
 

@@ -14,10 +14,12 @@ import type { Random } from '../../../protocol/runtime/random.js';
 import { getJitteredBackoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import type { SupervisedLoop } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { RestrictedAccountLogReplicator } from '../placement/separate-logs.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 import { LegacyPeerLogReplicationChannel } from './deferring-lane.js';
 import { InheritedAccountLogReplicator } from './foreign-segments.js';
 import {
@@ -148,7 +150,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         separate.onRulesChange(() => this.assign()),
         separate.onProgress(() => this.progressed.tell()),
       );
-    this.background.run('count foreign entries', (signal) => this.count(signal));
+    this.startCounting();
     this.assign();
   }
 
@@ -295,52 +297,56 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     this.progressed.tell();
   }
 
-  private async count(signal: AbortSignal): Promise<void> {
+  private startCounting(): void {
     let isFirst = true;
-    while (!signal.aborted) {
-      try {
-        if (isFirst) await this.foreign.countAll(signal);
+    this.background.repeat('count foreign entries', {
+      clock: this.deps.clock,
+      wakeup: this.toCount,
+      retryMs: COUNT_RETRY_MS,
+      failureMessage: 'failed to count log entries written by other nodes; will retry',
+      pass: async (signal, { failures }) => {
+        if (isFirst || failures > 0) await this.foreign.countAll(signal);
         else await this.foreign.count(signal);
         isFirst = false;
-        await this.toCount.wait(signal);
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.logger.warn(
-          { reason: describeError(error) },
-          'failed to count log entries written by other nodes; will retry',
-        );
-        isFirst = true;
-        await sleep(this.deps.clock, COUNT_RETRY_MS, signal).catch(() => {});
-      }
-    }
+        return 'idle' as const;
+      },
+    });
   }
 
   /**
-   * Runs a partner's send loop. A full message may time out on a slow connection, so the batch size drops after a
+   * Returns a partner's send loop. A full message may time out on a slow connection, so the batch size drops after a
    * failure and grows while pushes are fast.
    */
-  private async runSendLoop(peer: string, wakeup: WakeupSignal, send: Send, signal: AbortSignal): Promise<void> {
+  private createSendLoop(peer: string, wakeup: WakeupSignal, until: AbortSignal, send: Send): SupervisedLoop {
     const { clock, random, logger } = this.deps;
+    const failureMessage = 'failed to replicate to a log partner';
+    const retryMs = (count: number) => getJitteredBackoffMs(count, random.float());
     let failures = 0;
     let width = 1;
-    while (!signal.aborted) {
+    const pass = async (signal: AbortSignal) => {
       try {
         const since = clock.monotonic();
         const more = !this.paused && (await send(width, signal));
         failures = 0;
         if (more && clock.monotonic() - since < QUICK_MS) width = Math.min(1, 2 * width);
-        if (!more) await wakeup.wait(signal);
+        return more ? 'again' : 'idle';
       } catch (error) {
         // An aborted send returns its accounts to the queue. If the peer is already a partner again, its new loop may
         // have found that queue empty and gone to sleep.
-        if (signal.aborted) return this.workers.get(peer)?.foreign.wake();
+        if (signal.aborted) {
+          this.workers.get(peer)?.foreign.wake();
+          return 'done';
+        }
         failures += 1;
         width = WIDTH_MIN;
-        logger.warn({ peer, reason: describeError(error), failures }, 'failed to replicate to a log partner');
+        throwIfUnexpected([error]);
+        logger.warn({ peer, reason: describeError(error), failures }, failureMessage);
         // Ignore wakeups during the backoff, or a busy node would retry at every append.
-        await sleep(clock, getJitteredBackoffMs(failures, random.float()), signal).catch(() => {});
+        await sleep(clock, retryMs(failures), signal);
+        return 'again';
       }
-    }
+    };
+    return { clock, wakeup, until, retryMs, failureMessage, details: { peer }, pass };
   }
 
   /**
@@ -372,12 +378,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
       isSibling,
     };
     this.workers.set(peer, worker);
-    const run = (what: string, wakeup: WakeupSignal, send: Send) =>
-      this.background.run(`${what} to ${peer}`, (signal) =>
-        this.runSendLoop(peer, wakeup, send, AbortSignal.any([signal, worker.controller.signal])),
-      );
     const queried = new Set<string>();
-    run('log', worker.journal, (width, signal) =>
+    const sendJournal: Send = (width, signal) =>
       this.sendPending(peer, worker, queried, width, signal).catch((error: unknown) => {
         // Query the holder's position again, because it may have been restarted or reinstalled.
         queried.clear();
@@ -385,9 +387,11 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         // Do not reset this at shutdown, because the node's last announcement must still list its up-to-date partners.
         if (!signal.aborted) progress.hasCaughtUp = false;
         throw error;
-      }),
-    );
-    run('foreign segments', worker.foreign, (width, signal) => this.foreign.sendNext(peer, signal, width));
+      });
+    const sendForeign: Send = (width, signal) => this.foreign.sendNext(peer, signal, width);
+    const { signal } = worker.controller;
+    this.background.repeat('send the log', this.createSendLoop(peer, worker.journal, signal, sendJournal));
+    this.background.repeat('send foreign segments', this.createSendLoop(peer, worker.foreign, signal, sendForeign));
   }
 
   private async sendPending(

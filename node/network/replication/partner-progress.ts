@@ -6,10 +6,12 @@
  * - `failing`: a call failed or was rejected. Ends when the partner stores entries again.
  * A slow push does not prove that a partner is down, so it is probed meanwhile with a call that needs no fsync.
  */
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 
 const PROBE_AFTER_MS = 1000;
 const PROBE_DEADLINE_MS = 3500;
@@ -30,7 +32,7 @@ export class AccountLogReplicaPeerProgress {
       probe: (signal: AbortSignal) => Promise<unknown>;
       isConnected: () => boolean;
       onChange: () => void;
-      background: Pick<BackgroundTasks, 'run'>;
+      background: Pick<BackgroundTasks, 'repeat'>;
       clock: Clock;
     },
     private state: PartnerState = 'new',
@@ -54,8 +56,11 @@ export class AccountLogReplicaPeerProgress {
     let probing: AbortController | undefined;
     const cancel = clock.after(PROBE_AFTER_MS, () => {
       probing = new AbortController();
-      const { signal } = probing;
-      background.run('probe a slow log partner', () => this.probeUntil(signal));
+      background.repeat('probe a slow log partner', {
+        clock,
+        until: probing.signal,
+        pass: (ended) => this.probe(ended),
+      });
     });
     try {
       const response = await call;
@@ -79,15 +84,13 @@ export class AccountLogReplicaPeerProgress {
     if (!isBusy(error)) this.transition('failing');
   }
 
-  private async probeUntil(ended: AbortSignal): Promise<void> {
+  private async probe(ended: AbortSignal): Promise<NextPass> {
     const { clock, probe } = this.deps;
-    while (!ended.aborted) {
-      const isAlive = await runWithTimeout(clock, PROBE_DEADLINE_MS, ended, probe).then(() => true, isBusy);
-      if (ended.aborted) return;
-      if (isAlive) this.onResponse();
-      else if (this.state !== 'failing') this.transition('silent');
-      await sleep(clock, PROBE_AFTER_MS, ended).catch(() => {});
-    }
+    const isAlive = await runWithTimeout(clock, PROBE_DEADLINE_MS, ended, probe).then(() => true, isBusy);
+    if (ended.aborted) return 'done';
+    if (isAlive) this.onResponse();
+    else if (this.state !== 'failing') this.transition('silent');
+    return PROBE_AFTER_MS;
   }
 
   /**

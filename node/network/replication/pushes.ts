@@ -165,7 +165,7 @@ export class BlobPushScheduler {
       this.allowances.set(peer, allowance);
       const controller = new AbortController();
       this.running.set(peer, controller);
-      this.deps.background.run(`blobs to ${peer}`, (signal) => this.push(peer, blobs, [signal, controller.signal]));
+      this.deps.background.run('push blobs', (signal) => this.push(peer, blobs, [signal, controller.signal]));
     }
     return next;
   }

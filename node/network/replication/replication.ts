@@ -10,7 +10,7 @@ import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
-import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
@@ -90,24 +90,12 @@ export class ReplicationDurabilityTracker implements LifecycleService {
       this.wakeup.wake();
     });
     await this.catchUp();
-    this.background.run('track blobs', async (signal) => {
-      let failures = 0;
-      while (!signal.aborted) {
-        try {
-          await this.wakeup.wait(signal);
-          await this.catchUp();
-          failures = 0;
-        } catch (error) {
-          if (signal.aborted) return;
-          failures += 1;
-          this.deps.logger.error(
-            { err: error, failures },
-            'failed to add new blobs to the replication ledger; will retry',
-          );
-          await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
-          this.wakeup.wake();
-        }
-      }
+    this.background.repeat('track blobs', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to add new blobs to the replication ledger; will retry',
+      pass: () => this.catchUp().then(() => 'idle' as const),
     });
   }
 

@@ -25,6 +25,7 @@ it("a restored holder's earlier confirmations are invalidated, and those of othe
       },
     },
     ledger,
+    clock: new ManualClock(),
     log: silentLogger,
   });
   stop = () => holders.stop();
