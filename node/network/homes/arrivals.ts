@@ -6,8 +6,7 @@
 import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import { type AccountView, listNeededBlobs } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
@@ -114,28 +113,28 @@ export class IncomingAccountMoves {
     const arrival: Arrival = { ...createDeferred(), lease, tried: first.ended };
     this.arriving.set(account, arrival);
     const isOver = () => this.arriving.get(account) !== arrival || this.deps.leases.knownEpoch(account) > lease.epoch;
-    const work = async (signal: AbortSignal) => {
-      try {
-        for (let attempts = 1; !signal.aborted && !isOver(); attempts++) {
-          try {
-            await this.takeOvers.run(() => this.takeOver(account, from, lease, signal));
-            first.succeed();
-            return;
-          } catch (error) {
-            first.fail(error);
-            if (signal.aborted || isOver()) return;
-            this.deps.logger.warn({ account, reason: describeError(error) }, 'account takeover failed; will retry');
-            await sleep(this.deps.clock, attempts < QUICK_ATTEMPTS ? RETRY_MS : SLOW_RETRY_MS, signal).catch(() => {});
-          }
+    this.deps.background.retry('take an account over', {
+      clock: this.deps.clock,
+      retryMs: (failures) => (failures < QUICK_ATTEMPTS ? RETRY_MS : SLOW_RETRY_MS),
+      failureMessage: 'account takeover failed; will retry',
+      details: { account },
+      attempt: async (signal) => {
+        if (isOver()) return;
+        try {
+          await this.takeOvers.run(() => this.takeOver(account, from, lease, signal));
+          first.succeed();
+        } catch (error) {
+          first.fail(error);
+          if (!isOver()) throw error;
         }
-      } finally {
+      },
+      onEnd: () => {
         first.fail(accountHomeErrors('superseded', { account, epoch: lease.epoch }));
         if (this.arriving.get(account) === arrival) this.arriving.delete(account);
         arrival.end();
         this.deps.merges.go(account);
-      }
-    };
-    this.deps.background.run('take an account over', work);
+      },
+    });
     if (this.deps.background.signal.aborted) {
       this.arriving.delete(account);
       first.fail(accountHomeErrors('arriving'));
@@ -175,32 +174,26 @@ export class IncomingAccountMoves {
     await this.deps.merges.settle(account, new Set(view.historiesWithCollisions()));
     for (const follower of followers) await follower.adopted(account, view, from);
     this.settling.set(account, lease.epoch);
-    this.deps.background.run('track the blobs of an adopted account', (ended) =>
-      this.trackBlobs(account, lease.epoch, ended),
-    );
+    this.deps.background.retry('track the blobs of an adopted account', {
+      clock: this.deps.clock,
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to track the blobs of an adopted account; will retry',
+      details: { account },
+      attempt: (ended) => this.trackBlobs(account, lease.epoch, ended),
+    });
     logger.info({ account, epoch: lease.epoch, holders: collected.answered }, 'account takeover completed');
   }
 
   private async trackBlobs(account: string, epoch: number, signal: AbortSignal): Promise<void> {
-    const { log, leases, followers, logger, clock } = this.deps;
+    const { log, leases, followers, clock } = this.deps;
     const isMine = () => this.settling.get(account) === epoch && leases.current(account)?.epoch === epoch;
     // Yield first, so that requests waiting for the account are answered before all its datasets are sorted.
     await yieldToEventLoop();
-    while (!signal.aborted && isMine()) {
-      try {
-        const view = await log.view(account);
-        await giveFirstPageHeadStart(view, clock, signal);
-        for (const follower of followers) await follower.answerFor?.(account, blobsWhile(isMine, view, signal));
-        if (isMine() && !signal.aborted) await leases.arrived(account, epoch);
-        break;
-      } catch (error) {
-        if (signal.aborted) return;
-        logger.warn(
-          { account, reason: describeError(error) },
-          'failed to track the blobs of an adopted account; will retry',
-        );
-        await sleep(clock, RETRY_MS, signal).catch(() => {});
-      }
+    if (!signal.aborted && isMine()) {
+      const view = await log.view(account);
+      await giveFirstPageHeadStart(view, clock, signal);
+      for (const follower of followers) await follower.answerFor?.(account, blobsWhile(isMine, view, signal));
+      if (isMine() && !signal.aborted) await leases.arrived(account, epoch);
     }
     if (this.settling.get(account) === epoch) this.settling.delete(account);
   }

@@ -10,6 +10,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 import {
   type AccountHandoverDeps,
   type AssignedHomeNode,
@@ -74,7 +75,15 @@ export class AccountFailback implements LifecycleService {
       const activity = own ? this.hosted.get(account) : undefined;
       if (activity !== undefined) activity.workedAt = this.deps.clock.monotonic();
     });
-    this.background.run('account failback', (signal) => this.runLoop(signal));
+    const { clock } = this.deps;
+    this.background.repeat('account failback', {
+      clock,
+      pass: async (signal) => {
+        await sleep(clock, this.options.quietMs / CHECKS_PER_QUIET_PERIOD, signal);
+        await this.moveIdle(signal);
+        return 'again' as const;
+      },
+    });
   }
 
   async stop(): Promise<void> {
@@ -120,19 +129,16 @@ export class AccountFailback implements LifecycleService {
     if (isWork) activity.workedAt = activity.askedAt;
   }
 
-  private async runLoop(signal: AbortSignal): Promise<void> {
-    const { clock, coordinator, isLeaving, logger } = this.deps;
-    while (!signal.aborted) {
-      await sleep(clock, this.options.quietMs / CHECKS_PER_QUIET_PERIOD, signal).catch(() => {});
-      if (signal.aborted || isLeaving() || !coordinator.reachable()) continue;
-      const accounts = this.idle();
-      if (accounts.length === 0) continue;
-      try {
-        for (const account of await coordinator.mayGoHome(accounts, signal)) await this.moveIfIdle(account, signal);
-      } catch (error) {
-        // An older coordinator does not support failback.
-        logger.debug({ reason: describeError(error) }, 'failed to ask the coordinator which accounts may fail back');
-      }
+  private async moveIdle(signal: AbortSignal): Promise<void> {
+    const { coordinator, isLeaving, logger } = this.deps;
+    const accounts = isLeaving() || !coordinator.reachable() ? [] : this.idle();
+    if (accounts.length === 0) return;
+    try {
+      for (const account of await coordinator.mayGoHome(accounts, signal)) await this.moveIfIdle(account, signal);
+    } catch (error) {
+      throwIfUnexpected([error]);
+      // An older coordinator does not support failback.
+      logger.debug({ reason: describeError(error) }, 'failed to ask the coordinator which accounts may fail back');
     }
   }
 

@@ -3,15 +3,17 @@
  * numbers in favour of the item that the user already sees, and notifies the listeners. Each account has one merge at a
  * time. Failures are retried, because the client hides one of two items with the same number.
  */
+
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';
 import type { AccountLogEntry } from '../../../protocol/account/entry.js';
 import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { resolveHidCollisions } from './hid-collisions.js';
 import type { LogEntryRangeStart, UnmergedAccountLogEntryTracker } from './unmerged.js';
@@ -57,11 +59,14 @@ export class RemoteLogEntryMerger implements LifecycleService {
 
   /** Resumes merging the log entries that this node received and stored, but did not merge, before it restarted. */
   resume(log: Pick<AccountLog, 'entry'>): void {
-    this.background.run('resume merges', async (signal) => {
-      for await (const { account, entries } of this.deps.unmerged?.left(log) ?? []) {
-        if (signal.aborted) return;
-        this.cameIn(account, entries);
-      }
+    this.background.retry('resume merges', {
+      clock: this.deps.clock,
+      attempt: async (signal) => {
+        for await (const { account, entries } of this.deps.unmerged?.left(log) ?? []) {
+          if (signal.aborted) return;
+          this.cameIn(account, entries);
+        }
+      },
     });
   }
 
@@ -100,39 +105,40 @@ export class RemoteLogEntryMerger implements LifecycleService {
   go(account: string): void {
     if (this.merging.has(account) || !this.waiting.has(account)) return;
     this.merging.add(account);
-    this.background.run('merge', async (signal) => {
-      try {
-        while (!signal.aborted && this.deps.isHere(account)) {
-          const pending = this.waiting.get(account);
-          if (pending === undefined) return;
-          this.waiting.delete(account);
-          try {
-            await this.settle(account, pending.histories, pending.items);
-            await this.deps.onMerged(account, [...pending.blobs.values()]);
-            await this.deps.unmerged?.merged(pending.runs);
-            this.deps.logger.info({ account }, 'the account log of another node was merged');
-          } catch (error) {
-            const since = this.waiting.get(account);
-            this.waiting.set(account, {
-              runs: [...pending.runs, ...(since?.runs ?? [])],
-              histories: new Set([...pending.histories, ...(since?.histories ?? [])]),
-              items: new Set([...pending.items, ...(since?.items ?? [])]),
-              blobs: new Map([...pending.blobs, ...(since?.blobs ?? [])]),
-            });
-            // Stop if the account's writes are blocked for a handover. Its next home merges the received entries, or
-            // this node does if the account stays.
-            if (isDomainError(error, 'log/sealed') || signal.aborted) return;
-            this.deps.logger.warn(
-              { account, reason: describeError(error) },
-              'failed to merge account entries; will retry',
-            );
-            await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
-          }
-        }
-      } finally {
-        this.merging.delete(account);
-      }
+    this.background.repeat('merge received entries', {
+      clock: this.deps.clock,
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to merge account entries; will retry',
+      details: { account },
+      pass: () => this.mergeNext(account),
     });
+  }
+
+  private async mergeNext(account: string): Promise<NextPass> {
+    const pending = this.deps.isHere(account) ? this.waiting.get(account) : undefined;
+    if (pending !== undefined) {
+      this.waiting.delete(account);
+      try {
+        await this.settle(account, pending.histories, pending.items);
+        await this.deps.onMerged(account, [...pending.blobs.values()]);
+        await this.deps.unmerged?.merged(pending.runs);
+        this.deps.logger.info({ account }, 'the account log of another node was merged');
+        return 'again';
+      } catch (error) {
+        const since = this.waiting.get(account);
+        this.waiting.set(account, {
+          runs: [...pending.runs, ...(since?.runs ?? [])],
+          histories: new Set([...pending.histories, ...(since?.histories ?? [])]),
+          items: new Set([...pending.items, ...(since?.items ?? [])]),
+          blobs: new Map([...pending.blobs, ...(since?.blobs ?? [])]),
+        });
+        // Stop if the account's writes are blocked for a handover. Its next home merges the received entries, or this
+        // node does if the account stays.
+        if (!isDomainError(error, 'log/sealed')) throw error;
+      }
+    }
+    this.merging.delete(account);
+    return 'done';
   }
 
   /** Starts merging the received log entries of every account that has some waiting. */

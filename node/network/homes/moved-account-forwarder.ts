@@ -3,14 +3,17 @@
  * as the new home is reachable. Pending transfers are stored by held-leases.ts and survive restarts. The log partners
  * have the entries too, but this transfer is how the new home learns of them.
  */
+
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 
 const SEND_TIMEOUT_MS = 60_000;
 const RETRY_MS = 10_000;
@@ -29,7 +32,6 @@ export interface MovedAccountLogForwarderDeps {
 export class MovedAccountLogForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
-  private release: (() => void) | undefined;
 
   constructor(private readonly deps: MovedAccountLogForwarderDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -37,12 +39,16 @@ export class MovedAccountLogForwarder implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.release = this.deps.holders.onChange(() => this.wakeup.wake());
-    this.background.run('forward entries to new homes', (signal) => this.sendPending(signal));
+    this.background.repeat('forward entries to new homes', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      wakeOn: [(wake) => this.deps.holders.onChange(wake)],
+      retryMs: () => RETRY_MS,
+      pass: (signal) => this.sendPending(signal),
+    });
   }
 
   async stop(): Promise<void> {
-    this.release?.();
     await this.background.stop();
   }
 
@@ -55,14 +61,18 @@ export class MovedAccountLogForwarder implements LifecycleService {
    * node.
    */
   owe(account: string, epoch: number): void {
-    this.background.run('record entries pending for a new home', async () => {
-      await this.deps.leases.given(account, epoch, false);
-      this.wakeup.wake();
+    this.background.retry('record entries pending for a new home', {
+      clock: this.deps.clock,
+      details: { account },
+      attempt: async () => {
+        await this.deps.leases.given(account, epoch, false);
+        this.wakeup.wake();
+      },
     });
   }
 
   /** Sends an account's entries to its new home. Returns false after a failure, which is retried later. */
-  async give(account: string, epoch: number, home: string): Promise<boolean> {
+  async give(account: string, epoch: number, home: string, onError?: (error: unknown) => void): Promise<boolean> {
     const { clock, offerAccount } = this.deps;
     try {
       await runWithTimeout(clock, SEND_TIMEOUT_MS, this.background.signal, (limit) =>
@@ -76,24 +86,25 @@ export class MovedAccountLogForwarder implements LifecycleService {
         { account, home, reason },
         "failed to send an account's entries to its new home; will retry",
       );
+      onError?.(error);
       return false;
     }
   }
 
-  private async sendPending(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const connected = new Set(listReachablePeerIds(this.deps.holders));
-      let failed = false;
-      for (const { account, epoch, home } of this.deps.leases.toGive()) {
-        if (signal.aborted) return;
-        if (this.deps.isBusy(account) || !connected.has(home)) continue;
-        if (!(await this.give(account, epoch, home))) failed = true;
-      }
-      // After a failed transfer, sleep for the whole retry delay. Holder updates wake this loop every second, which
-      // would cause a retry every second.
-      if (failed) await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
-      else await this.wakeup.wait(signal);
+  private async sendPending(signal: AbortSignal): Promise<NextPass> {
+    const connected = new Set(listReachablePeerIds(this.deps.holders));
+    const errors: unknown[] = [];
+    for (const { account, epoch, home } of this.deps.leases.toGive()) {
+      signal.throwIfAborted();
+      if (this.deps.isBusy(account) || !connected.has(home)) continue;
+      await this.give(account, epoch, home, (error) => errors.push(error));
     }
+    if (errors.length === 0) return 'idle';
+    throwIfUnexpected(errors);
+    // After a failed transfer, sleep for the whole retry delay. Holder updates wake this loop every second, which
+    // would cause a retry every second.
+    await sleep(this.deps.clock, RETRY_MS, signal);
+    return 'again';
   }
 }
 

@@ -4,16 +4,17 @@
  * them. So every holder offers such accounts to the repository, which forwards new entries to the home (decision 030).
  * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
+
 import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 const OFFER_MS = 60_000;
@@ -40,41 +41,32 @@ export interface LostNodeAccountLogForwarderDeps {
 
 export class LostNodeAccountLogForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
-  private readonly wakeup: WakeupSignal;
   /** The accounts that still have to be offered to the repository. */
   private readonly pending = new Set<string>();
   private knownLost = new Set<string>();
-  private release: (() => void) | undefined;
 
   constructor(private readonly deps: LostNodeAccountLogForwarderDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
-    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
-    this.release = this.deps.holders.onChange(() => this.wakeup.wake());
-    this.background.run('forward entries of lost nodes', (signal) => this.run(signal));
+    const { holders, clock } = this.deps;
+    this.background.repeat('forward entries of lost nodes', {
+      clock,
+      wakeOn: [(wake) => holders.onChange(wake)],
+      retryMs: ROUND_PAUSE_MS,
+      failureMessage: 'failed to forward entries of lost nodes; will retry',
+      pass: async (signal) => {
+        await this.findAccounts();
+        await this.offerPending(signal);
+        await sleep(clock, ROUND_PAUSE_MS, signal);
+        return this.pending.size === 0 ? 'idle' : RETRY_MS;
+      },
+    });
   }
 
   stop(): Promise<void> {
-    this.release?.();
     return this.background.stop();
-  }
-
-  private async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.deps;
-    while (!signal.aborted) {
-      let isDone = false;
-      try {
-        await this.findAccounts();
-        await this.offerPending(signal);
-        isDone = this.pending.size === 0;
-      } catch (error) {
-        logger.warn({ reason: describeError(error) }, 'failed to search for entries of lost nodes; will retry');
-      }
-      await sleep(clock, ROUND_PAUSE_MS, signal).catch(() => {});
-      await this.wakeup.wait(signal, isDone ? undefined : RETRY_MS);
-    }
   }
 
   private async findAccounts(): Promise<void> {
@@ -92,8 +84,9 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
 
   private async offerPending(signal: AbortSignal): Promise<void> {
     const { repository, isPaused, clock, logger } = this.deps;
+    const errors: unknown[] = [];
     for (const account of this.pending) {
-      if (signal.aborted || isPaused() || !this.reaches(repository)) return;
+      if (signal.aborted || isPaused() || !this.reaches(repository)) break;
       try {
         if (await runWithTimeout(clock, OFFER_MS, signal, (limit) => this.offer(account, limit)))
           this.pending.delete(account);
@@ -102,8 +95,10 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
         if (isDomainError(error, 'log/untrusted') || isDomainError(error, 'placement/forbidden'))
           this.pending.delete(account);
         logger.debug({ account, err: error }, 'failed to forward entries of a lost node');
+        errors.push(error);
       }
     }
+    throwIfUnexpected(errors);
   }
 
   /**

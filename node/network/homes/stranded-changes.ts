@@ -3,10 +3,13 @@
  * what is missing. The coordinator derives them from the segment heads that each home reported. It is queried when an
  * account arrives, and repeatedly while changes are missing.
  */
+
 import { type ChangedUserItemCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
-import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 
 export interface StrandedAccountChanges {
   /** The name of the institution whose unreachable node has the account changes that this node lacks. */
@@ -33,8 +36,6 @@ const ACCOUNTS_MAX = 10_000;
 export class StrandedAccountChangesTracker implements LifecycleService {
   private readonly accounts = new Map<string, StrandedAccountChanges[]>();
   private readonly background: BackgroundTasks;
-  private cancel: Cancel | undefined;
-  private isPolling = false;
 
   constructor(
     private readonly deps: {
@@ -53,11 +54,13 @@ export class StrandedAccountChangesTracker implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.cancel = this.deps.clock.every(POLL_MS, () => this.pollAll());
+    this.background.repeat('query stranded changes', {
+      clock: this.deps.clock,
+      pass: (signal) => this.pollAll(signal),
+    });
   }
 
   async stop(): Promise<void> {
-    this.cancel?.();
     await this.background.stop();
   }
 
@@ -66,7 +69,7 @@ export class StrandedAccountChangesTracker implements LifecycleService {
   }
 
   /** Queries the directory for the account's changes that are stranded on other nodes, and caches the result. */
-  async look(account: string): Promise<void> {
+  async look(account: string, onError?: (error: unknown) => void): Promise<void> {
     try {
       const waiting = await this.deps.ask(account);
       if (total(waiting) < total(this.of(account))) await this.deps.onCame(account);
@@ -76,22 +79,19 @@ export class StrandedAccountChangesTracker implements LifecycleService {
       // Retain the account's last known stranded changes until the directory is reachable again.
       if (this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, this.of(account));
       this.deps.logger.debug({ account, err: error }, 'failed to query the changes stranded on other nodes');
+      onError?.(error);
     }
   }
 
-  private pollAll(): void {
-    if (this.isPolling || this.accounts.size === 0) return;
-    this.isPolling = true;
-    this.background.run('query stranded changes', async (signal) => {
-      try {
-        for (const account of [...this.accounts.keys()]) {
-          if (signal.aborted) return;
-          await this.look(account);
-        }
-      } finally {
-        this.isPolling = false;
-      }
-    });
+  private async pollAll(signal: AbortSignal): Promise<NextPass> {
+    await sleep(this.deps.clock, POLL_MS, signal);
+    const errors: unknown[] = [];
+    for (const account of [...this.accounts.keys()]) {
+      signal.throwIfAborted();
+      await this.look(account, (error) => errors.push(error));
+    }
+    throwIfUnexpected(errors);
+    return 'again';
   }
 }
 

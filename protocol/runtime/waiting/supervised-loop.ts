@@ -40,6 +40,8 @@ export interface SupervisedLoop {
   details?: object;
   /** Ends this loop before its service stops. */
   until?: AbortSignal;
+  /** Called when a loop that has started ends, for whatever reason. */
+  onEnd?(): void;
 }
 
 /** Runs `loop` until a pass returns `done` or `signal` aborts. An error is logged and counted, and the loop goes on. */
@@ -79,6 +81,7 @@ export async function runSupervisedLoop(
   } finally {
     for (const release of releases) release();
     task?.end();
+    loop.onEnd?.();
   }
 }
 

@@ -4,6 +4,7 @@ import {
   StrandedAccountChangesTracker,
 } from '../../../../../node/network/homes/stranded-changes.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { p2pHostErrors } from '../../../../../protocol/runtime/p2p/host-errors.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const ANNA = '00000000000000a1';
@@ -37,7 +38,7 @@ async function startTracker(responses: (StrandedAccountChanges[] | Error)[]) {
 
 describe('changes stranded on a lost node', () => {
   it('are polled for until they have arrived, even if the first query failed', async () => {
-    const away = new Error('away');
+    const away = p2pHostErrors('not-connected', { peer: 'coordinator' });
     const { waiting, came, again, asks } = await startTracker([away, [AT_UPPSALA], away, []]);
     await waiting.look(ANNA);
     expect(waiting.of(ANNA)).toEqual([]);
