@@ -2,6 +2,7 @@
  * Installs the bundles of subscribed institutions, one at a time. Publishers offer new bundles immediately. Offers can
  * be missed, so members are also queried when they come online and every ten minutes. Idle if there is no subscription.
  */
+
 import type { ToolOrDataBundleOfferMode, ToolOrDataBundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -10,6 +11,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { PublishedToolOrDataBundle } from '../../../protocol/trust/bundle.js';
 import { TOOL_AND_DATA_BUNDLES_PER_NODE_MAX } from '../../../protocol/wire/limits.js';
@@ -90,7 +92,8 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
   private readonly installing: WakeupSignal;
   private readonly searching: WakeupSignal;
   private current: { id: string; doneBytes: number } | undefined;
-  private release = () => {};
+  /** When to query each online member for bundles next. */
+  private queried = new Map<string, { nextAt: number; failures: number }>();
 
   constructor(private readonly deps: ToolAndDataBundleSubscriberDeps) {
     this.background = new BackgroundTasks(deps);
@@ -102,13 +105,21 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     for await (const [, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.subscriptions)) {
       this.follow(toolOrDataBundleSubscriptionSchema.parse(parseStoredJson(value)));
     }
-    this.release = this.deps.peers.onChange(() => this.searching.wake());
-    this.background.run('looking for subscribed bundles', (signal) => this.runSearchLoop(signal));
-    this.background.run('installing subscribed bundles', (signal) => this.runInstallLoop(signal));
+    const { peers, clock } = this.deps;
+    this.background.repeat('look for subscribed bundles', {
+      clock,
+      wakeup: this.searching,
+      wakeOn: [(wake) => peers.onChange(wake)],
+      pass: (signal) => this.searchDue(signal),
+    });
+    this.background.repeat('install subscribed bundles', {
+      clock,
+      wakeup: this.installing,
+      pass: () => this.installNext(),
+    });
   }
 
   async stop(): Promise<void> {
-    this.release();
     for (const { cancel } of this.followed.values()) cancel.abort(new Error('the node is stopping'));
     await this.background.stop();
   }
@@ -278,32 +289,29 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     return { ...terms, usedBytes, bundles };
   }
 
-  private async runSearchLoop(signal: AbortSignal): Promise<void> {
+  private async searchDue(signal: AbortSignal): Promise<NextPass> {
     const { peers, clock } = this.deps;
-    let queried = new Map<string, { nextAt: number; failures: number }>();
-    const nextAt = ({ peer }: BundleDiscoveryPeerInfo) => queried.get(peer)?.nextAt ?? 0;
-    while (!signal.aborted) {
-      const members = this.followed.size > 0 ? peers.list() : [];
-      // Forget members that went offline, so that they are queried as soon as they return.
-      const up = new Set(members.map(({ peer }) => peer));
-      queried = new Map([...queried].filter(([peer]) => up.has(peer)));
-      // To limit traffic in a large network, only connected peers and the publishers are queried repeatedly.
-      const watched = members.filter(
-        (one) => !queried.has(one.peer) || one.isConnected || this.followed.has(one.institution),
-      );
-      const due = watched.filter((one) => nextAt(one) <= clock.monotonic());
-      const silent: BundleDiscoveryPeerInfo[] = [];
-      for (const followed of due.length > 0 ? [...this.followed.values()] : []) {
-        silent.push(...(await this.search(followed, due, signal)));
-      }
-      for (const member of due) {
-        const failures = silent.includes(member) ? (queried.get(member.peer)?.failures ?? 0) + 1 : 0;
-        const pauseMs = failures > 0 ? getExponentialDelayMs(failures, RETRY) : SEARCH_MS;
-        queried.set(member.peer, { nextAt: clock.monotonic() + pauseMs, failures });
-      }
-      const waitMs = Math.max(0, Math.min(...watched.map(nextAt)) - clock.monotonic());
-      await this.searching.wait(signal, watched.length > 0 ? waitMs : undefined);
+    const nextAt = ({ peer }: BundleDiscoveryPeerInfo) => this.queried.get(peer)?.nextAt ?? 0;
+    const members = this.followed.size > 0 ? peers.list() : [];
+    // Forget members that went offline, so that they are queried as soon as they return.
+    const up = new Set(members.map(({ peer }) => peer));
+    this.queried = new Map([...this.queried].filter(([peer]) => up.has(peer)));
+    // To limit traffic in a large network, only connected peers and the publishers are queried repeatedly.
+    const watched = members.filter(
+      (one) => !this.queried.has(one.peer) || one.isConnected || this.followed.has(one.institution),
+    );
+    const due = watched.filter((one) => nextAt(one) <= clock.monotonic());
+    const silent: BundleDiscoveryPeerInfo[] = [];
+    for (const followed of due.length > 0 ? [...this.followed.values()] : []) {
+      silent.push(...(await this.search(followed, due, signal)));
     }
+    for (const member of due) {
+      const failures = silent.includes(member) ? (this.queried.get(member.peer)?.failures ?? 0) + 1 : 0;
+      const pauseMs = failures > 0 ? getExponentialDelayMs(failures, RETRY) : SEARCH_MS;
+      this.queried.set(member.peer, { nextAt: clock.monotonic() + pauseMs, failures });
+    }
+    const waitMs = Math.max(0, Math.min(...watched.map(nextAt)) - clock.monotonic());
+    return watched.length > 0 ? waitMs : 'idle';
   }
 
   /**
@@ -329,18 +337,18 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     return silent;
   }
 
-  private async runInstallLoop(signal: AbortSignal): Promise<void> {
+  private async installNext(): Promise<NextPass> {
     const { clock, isServing } = this.deps;
-    while (!signal.aborted) {
-      this.changes.tell();
-      const [next] = [...this.followed.values()]
-        .flatMap((followed) => this.select(followed).wanted.map((candidate) => ({ followed, candidate })))
-        .sort((a, b) => a.candidate.retryAt - b.candidate.retryAt);
-      if (next === undefined) await this.installing.wait(signal);
-      else if (!isServing()) await this.installing.wait(signal, DRAINING_MS);
-      else if (next.candidate.retryAt <= clock.monotonic()) await this.install(next.followed, next.candidate);
-      else await this.installing.wait(signal, next.candidate.retryAt - clock.monotonic());
-    }
+    this.changes.tell();
+    const [next] = [...this.followed.values()]
+      .flatMap((followed) => this.select(followed).wanted.map((candidate) => ({ followed, candidate })))
+      .sort((a, b) => a.candidate.retryAt - b.candidate.retryAt);
+    if (next === undefined) return 'idle';
+    if (!isServing()) return DRAINING_MS;
+    const waitMs = next.candidate.retryAt - clock.monotonic();
+    if (waitMs > 0) return waitMs;
+    await this.install(next.followed, next.candidate);
+    return 'again';
   }
 
   private async install(followed: ActiveSubscription, candidate: Candidate): Promise<void> {

@@ -32,20 +32,19 @@ export class AccountLogSyncWatermarkTracker implements LifecycleService {
   private readonly background: BackgroundTasks;
   private awaited: { at: number; writers: { writer: string; last: number }[] } | undefined;
   private reached: { until: number; storeId: string } | undefined;
-  private cancel: (() => void) | undefined;
 
   constructor(private readonly deps: AccountLogSyncWatermarkTrackerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 
   async start(): Promise<void> {
-    const look = () => this.background.run('update the log watermark', () => this.look());
-    this.cancel = this.deps.clock.every(POLL_MS, look);
-    look();
+    this.background.repeat('update the log watermark', {
+      clock: this.deps.clock,
+      pass: () => this.look().then(() => POLL_MS),
+    });
   }
 
   async stop(): Promise<void> {
-    this.cancel?.();
     await this.background.stop();
   }
 

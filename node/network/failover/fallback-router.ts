@@ -21,6 +21,7 @@ import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from '../homes/home-errors.js';
 import type { AccountServedHereGate } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeManager, type AccountHomeStatus } from '../homes/homes.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 import {
   type AccountLocationSearchResult,
   type AccountProxyTargetNode,
@@ -127,7 +128,20 @@ export class CoordinatorOutageUserRouter
   }
 
   async start(): Promise<void> {
-    this.background.run('hand back failed-over accounts', (signal) => this.runHandBackLoop(signal));
+    const { guests, clock } = this.deps;
+    let polls = 0;
+    this.background.repeat('hand back failed-over accounts', {
+      clock,
+      wakeup: this.wakeup,
+      // One account that keeps failing must not delay the others.
+      retryMs: () => POLL_MS,
+      pass: async (signal) => {
+        if (guests.owed.size === 0) return 'idle';
+        await sleep(clock, POLL_MS, signal);
+        await this.handBackDue(polls++ % POLLS_PER_SEARCH === 0, signal);
+        return 'again';
+      },
+    });
   }
 
   stop(): Promise<void> {
@@ -293,23 +307,21 @@ export class CoordinatorOutageUserRouter
     return liveness === 'dead' || liveness === 'left';
   }
 
-  private async runHandBackLoop(signal: AbortSignal): Promise<void> {
-    const { guests, clock, logger } = this.deps;
+  private async handBackDue(isRound: boolean, signal: AbortSignal): Promise<void> {
+    const { guests, logger } = this.deps;
     const semaphore = new Semaphore(CONCURRENT_SEARCHES_MAX / 2);
-    for (let polls = 0; !signal.aborted; polls++) {
-      if (guests.owed.size === 0) await this.wakeup.wait(signal);
-      await sleep(clock, POLL_MS, signal);
-      const isRound = polls % POLLS_PER_SEARCH === 0;
-      const due = [...guests.owed].filter(([, home]) => isRound || !this.isNeeded || !this.isGone(home));
-      const attempt = (account: string) =>
-        this.tryHandBack(account, signal).catch((error: unknown) =>
-          logger[isRound ? 'info' : 'debug'](
-            { account, reason: describeError(error) },
-            'cannot hand a failed-over account back to its home yet',
-          ),
+    const due = [...guests.owed].filter(([, home]) => isRound || !this.isNeeded || !this.isGone(home));
+    const errors: unknown[] = [];
+    const attempt = (account: string) =>
+      this.tryHandBack(account, signal).catch((error: unknown) => {
+        errors.push(error);
+        logger[isRound ? 'info' : 'debug'](
+          { account, reason: describeError(error) },
+          'cannot hand a failed-over account back to its home yet',
         );
-      await Promise.all(due.map(([account]) => semaphore.run(() => attempt(account))));
-    }
+      });
+    await Promise.all(due.map(([account]) => semaphore.run(() => attempt(account))));
+    throwIfUnexpected(errors);
   }
 
   private async tryHandBack(account: string, signal: AbortSignal): Promise<void> {

@@ -56,13 +56,22 @@ export class JobToolAndDataDigestUpdater implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.background.run('updating the digests of unfinished work', async (signal) => {
-      while (!signal.aborted) {
-        const needs = [...this.deps.open.values()].flatMap((work) => work.changeable());
-        if (needs.length === 0) await this.wakeup.wait(signal);
-        else await this.record(await this.find(needs, signal), signal);
-        await sleep(this.deps.clock, ROUND_MS, signal);
-      }
+    const { open, clock } = this.deps;
+    let isIdle = false;
+    this.background.repeat('update the digests of unfinished work', {
+      clock,
+      wakeup: this.wakeup,
+      retryMs: ROUND_MS,
+      pass: async (signal) => {
+        // Wake-ups follow every read of unfinished work, so collect them before scanning all accounts.
+        if (isIdle) await sleep(clock, ROUND_MS, signal);
+        const needs = [...open.values()].flatMap((work) => work.changeable());
+        isIdle = needs.length === 0;
+        if (isIdle) return 'idle';
+        await this.record(await this.find(needs, signal), signal);
+        await sleep(clock, ROUND_MS, signal);
+        return 'again';
+      },
     });
   }
 

@@ -24,6 +24,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 import { findNextJobRequirements, type ToolAndReferenceDataLookup } from './next-needs.js';
 import { PendingToolAndDataNeedsTracker } from './open-needs.js';
 
@@ -91,12 +92,18 @@ export class ToolCapabilityReporter implements LifecycleService {
         this.wakeup.wake();
       }),
     );
-    this.background.run('reporting tools and needs', async (signal) => {
-      while (!signal.aborted) {
-        const isDone = await this.flush(signal);
-        await sleep(this.deps.clock, isDone ? BATCH_MS : RETRY_MS, signal);
-        if (isDone) await this.wakeup.wait(signal);
-      }
+    const { clock } = this.deps;
+    this.background.repeat('report tools and needs', {
+      clock,
+      wakeup: this.wakeup,
+      retryMs: RETRY_MS,
+      pass: async (signal) => {
+        const errors: unknown[] = [];
+        const isDone = await this.flush(signal, (error) => errors.push(error));
+        throwIfUnexpected(errors);
+        await sleep(clock, isDone ? BATCH_MS : RETRY_MS, signal);
+        return isDone ? 'idle' : 'again';
+      },
     });
   }
 
@@ -150,7 +157,7 @@ export class ToolCapabilityReporter implements LifecycleService {
    * Sends pending changes to the coordinator. Returns false instead of throwing, so that a failure cannot block a
    * handover.
    */
-  flush(signal: AbortSignal): Promise<boolean> {
+  flush(signal: AbortSignal, onError?: (error: unknown) => void): Promise<boolean> {
     return this.mutex.run(async () => {
       try {
         while (this.isStale) await this.buildCatalog(signal);
@@ -164,6 +171,7 @@ export class ToolCapabilityReporter implements LifecycleService {
             { reason: describeError(error) },
             'tools and account needs are not reported to the coordinator yet; will retry',
           );
+        onError?.(error);
         return false;
       }
     });
@@ -187,18 +195,20 @@ export class ToolCapabilityReporter implements LifecycleService {
   private async buildCatalog(signal: AbortSignal): Promise<void> {
     const { capabilities, logger } = this.deps;
     this.isStale = false;
-    await capabilities.identifyTools(signal).catch((error: unknown) => {
+    try {
+      await capabilities.identifyTools(signal);
+      const all = capabilities.list();
+      if (all.length > ADVERTISED_MAX) {
+        logger.warn(
+          { entries: all.length, max: ADVERTISED_MAX },
+          'too many tools and reference data entries; advertising only some of them',
+        );
+      }
+      this.current = AdvertisedToolsAndReferenceData.of(all.slice(0, ADVERTISED_MAX));
+    } catch (error) {
       this.isStale = true;
       throw error;
-    });
-    const all = capabilities.list();
-    if (all.length > ADVERTISED_MAX) {
-      logger.warn(
-        { entries: all.length, max: ADVERTISED_MAX },
-        'too many tools and reference data entries; advertising only some of them',
-      );
     }
-    this.current = AdvertisedToolsAndReferenceData.of(all.slice(0, ADVERTISED_MAX));
   }
 
   private async advertise(signal: AbortSignal): Promise<void> {
@@ -220,7 +230,10 @@ export class ToolCapabilityReporter implements LifecycleService {
     for (const account of [...this.unread.keys()]) {
       signal.throwIfAborted();
       await this.readAccount(account).catch((error: unknown) => {
-        if (!isDomainError(error, 'log/corrupt')) throw error;
+        if (!isDomainError(error, 'log/corrupt')) {
+          this.unread.set(account, 'all');
+          throw error;
+        }
         // Skip an account with a corrupt log, so that the tool and reference data needs of other accounts are still
         // reported.
         this.unread.delete(account);

@@ -65,12 +65,15 @@ export class MissingToolAccountMover implements LifecycleService {
 
   async start(): Promise<void> {
     const { clock, coordinator } = this.deps;
-    this.background.run('moving accounts to their tools', async (signal) => {
-      while (!signal.aborted) {
-        if (this.queue.size === 0) await this.wakeup.wait(signal);
+    this.background.repeat('move accounts to their tools', {
+      clock,
+      wakeup: this.wakeup,
+      pass: async (signal) => {
+        if (this.queue.size === 0) return 'idle';
         await sleep(clock, ROUND_MS, signal);
-        if (this.queue.size > 0 && coordinator.isAvailable()) await this.round(signal);
-      }
+        if (coordinator.isAvailable()) await this.round(signal);
+        return 'again';
+      },
     });
   }
 
@@ -101,8 +104,17 @@ export class MissingToolAccountMover implements LifecycleService {
   }
 
   private async round(signal: AbortSignal): Promise<void> {
-    const { coordinator, homecoming, isAsking, mayMove } = this.deps;
     const batch = new Map([...this.queue].slice(0, TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX));
+    try {
+      await this.moveBatch(batch, signal);
+    } catch (error) {
+      for (const [account, deferrals] of batch) if (!this.queue.has(account)) this.queue.set(account, deferrals);
+      throw error;
+    }
+  }
+
+  private async moveBatch(batch: ReadonlyMap<string, number>, signal: AbortSignal): Promise<void> {
+    const { coordinator, homecoming, isAsking, mayMove } = this.deps;
     const accounts = [...batch.keys()];
     for (const account of accounts) this.queue.delete(account);
     const response = await coordinator.moves(accounts, signal).catch((error: unknown) => this.logFailure(error));

@@ -11,7 +11,6 @@ import type {
   AccountLogWriteLeaseSource,
 } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -66,7 +65,7 @@ export class InstitutionLogReplicationTracker implements AccountLogWriteLeaseSou
   }
 
   async start(): Promise<void> {
-    const { leases, holders, log, homed } = this.deps;
+    const { leases, holders, log, homed, institutions, clock } = this.deps;
     for (const account of homed()) this.arrived.add(account);
     this.releases.push(
       leases.onChange((account) => {
@@ -81,7 +80,18 @@ export class InstitutionLogReplicationTracker implements AccountLogWriteLeaseSou
         this.wakeup.wake();
       }),
     );
-    this.background.run('replicate institution logs', (signal) => this.run(signal));
+    this.background.repeat('replicate institution logs', {
+      clock,
+      wakeup: this.wakeup,
+      retryMs: () => REVIEW_DELAY_MS,
+      failureMessage: "failed to take over replication of an institution's log; will retry",
+      pass: async (signal, { failures }) => {
+        if (failures === 0) await sleep(clock, REVIEW_DELAY_MS, signal);
+        this.noteArrivals();
+        for (const id of new Set([institutions.id, ...this.hosted])) await this.review(id);
+        return 'idle' as const;
+      },
+    });
   }
 
   async stop(): Promise<void> {
@@ -98,24 +108,6 @@ export class InstitutionLogReplicationTracker implements AccountLogWriteLeaseSou
 
   onChange(listener: (account: string) => void): () => void {
     return this.listeners.add(listener);
-  }
-
-  private async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger, institutions } = this.deps;
-    while (!signal.aborted) {
-      await sleep(clock, REVIEW_DELAY_MS, signal);
-      try {
-        this.noteArrivals();
-        for (const id of new Set([institutions.id, ...this.hosted])) await this.review(id);
-        await this.wakeup.wait(signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        logger.warn(
-          { reason: describeError(error) },
-          "failed to take over replication of an institution's log; will retry",
-        );
-      }
-    }
   }
 
   private noteArrivals(): void {

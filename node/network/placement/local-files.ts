@@ -42,7 +42,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { blobRules, log, ledger, logger } = this.deps;
+    const { blobRules, log, ledger, clock } = this.deps;
     const { policy } = blobRules;
     this.releases.push(
       policy.rules.onChange(() => this.wakeup.wake()),
@@ -52,17 +52,12 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
           this.add(entries.flatMap((entry) => getReferencedBlobs(entry).map(({ blob }) => blob)));
       }),
     );
-    this.background.run('review the copies of local-only files', async (signal) => {
-      while (!signal.aborted) {
-        try {
-          await this.reviewAll(signal);
-          await this.wakeup.wait(signal);
-        } catch (error) {
-          logger.warn({ err: error }, 'failed to review the copies of local-only files; will retry');
-          this.reviewed.clear();
-          await this.wakeup.wait(signal, RETRY_MS);
-        }
-      }
+    this.background.repeat('review the copies of local-only files', {
+      clock,
+      wakeup: this.wakeup,
+      retryMs: RETRY_MS,
+      failureMessage: 'failed to review the copies of local-only files; will retry',
+      pass: (signal) => this.reviewAll(signal).then(() => 'idle' as const),
     });
   }
 
@@ -87,7 +82,13 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
     }
     const blobs = [...this.waiting];
     this.waiting.clear();
-    while (blobs.length > 0 && !signal.aborted) await this.review(blobs.splice(0, REVIEW_BATCH_SIZE));
+    try {
+      for (let from = 0; from < blobs.length && !signal.aborted; from += REVIEW_BATCH_SIZE)
+        await this.review(blobs.slice(from, from + REVIEW_BATCH_SIZE));
+    } catch (error) {
+      for (const blob of blobs) this.waiting.add(blob);
+      throw error;
+    }
   }
 
   private async review(blobs: string[]): Promise<void> {

@@ -94,13 +94,15 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
       holders.onChange(() => this.isIdle && this.wake()),
       policy.rules.onChange(() => this.wake()),
     );
-    this.background.run('erase the outside copies of local-only accounts', async (signal) => {
-      while (!signal.aborted) {
+    this.background.repeat('erase the outside copies of local-only accounts', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      pass: async (signal) => {
         this.isIdle = false;
         for (const account of this.accounts.keys()) await this.visitAll(account, signal);
         this.isIdle = [...this.accounts.keys()].every((account) => this.due(account).length === 0);
-        await this.wakeup.wait(signal, this.isIdle ? undefined : getExponentialDelayMs(this.rounds++, RETRY));
-      }
+        return this.isIdle ? 'idle' : getExponentialDelayMs(this.rounds++, RETRY);
+      },
     });
   }
 

@@ -27,7 +27,7 @@ export class OwnDataPlacementRulePublisher implements LifecycleService {
     this.release = this.deps.rules.onChange(() => {
       if (this.hasCorrected || this.isPublished()) return;
       this.hasCorrected = true;
-      this.background.run('sign the placement rule again', () => this.publish());
+      this.background.retry('sign the placement rule again', { clock: this.deps.clock, attempt: () => this.publish() });
     });
   }
 

@@ -3,9 +3,10 @@
  * push omits the entries that its receiver may not hold, and the receiver's journal position no longer covers those
  * accounts. From then on, each of them is synchronised and counted separately, with holders that its rules allow.
  */
+
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -25,6 +26,7 @@ import {
 } from '../replication/holders.js';
 import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
+import { throwIfUnexpected } from '../unexpected-errors.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const TRANSFER_MS = 10 * 60_000;
@@ -224,7 +226,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       this.startFetch(account, copies, peer);
       if (copies.sending.has(peer) || !this.isDue(account, copies, peer)) continue;
       copies.sending.set(peer, 0);
-      this.background.run('send a restricted log', (signal) => this.send(account, copies, peer, signal));
+      this.startSend(account, copies, peer);
     }
   }
 
@@ -280,30 +282,33 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     return limits;
   }
 
-  private startFetch(account: string, copies: ReplicationState, peer: string): void {
-    if (!copies.ahead.has(peer) || copies.fetching.has(peer) || !this.mayTransfer(account, copies, peer)) return;
-    copies.fetching.add(peer);
-    this.background.run('fetch a restricted log', (signal) => this.fetch(account, copies, peer, signal));
-  }
-
   /**
    * Fetches the entries that only a holder has. One that was unreachable during the takeover may have some, and no
    * repository forwards those of a local-only account. A failure does not affect the holder's confirmation. After a
    * pause or the holder's absence, `review` starts the fetch again.
    */
-  private async fetch(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
+  private startFetch(account: string, copies: ReplicationState, peer: string): void {
     const { lane, clock, logger } = this.deps;
-    const isWanted = () => !signal.aborted && copies.ahead.has(peer) && this.mayTransfer(account, copies, peer);
-    const pull = async () => {
+    const isWanted = () => copies.ahead.has(peer) && this.mayTransfer(account, copies, peer);
+    if (copies.fetching.has(peer) || !isWanted()) return;
+    copies.fetching.add(peer);
+    const pull = async (signal: AbortSignal) => {
       // The conditions may have changed while this fetch waited for its turn.
-      if (!isWanted()) return;
+      if (signal.aborted || !isWanted()) return;
       // Clear the mark first, so that entries which the holder reports during the pull cause another one.
       copies.ahead.delete(peer);
       await runWithTimeout(clock, TRANSFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
     };
-    for (let failures = 0; isWanted(); ) {
+    const retryMs = (count: number) => getExponentialDelayMs(count, FETCH_RETRY);
+    let failures = 0;
+    const pass = async (signal: AbortSignal) => {
+      if (!isWanted()) {
+        copies.fetching.delete(peer);
+        return 'done';
+      }
       try {
-        await this.limitsOf(peer).fetch.run(pull);
+        await this.limitsOf(peer).fetch.run(() => pull(signal));
+        return 'again';
       } catch (error) {
         copies.ahead.add(peer);
         if (failures++ === 0 && !signal.aborted)
@@ -311,15 +316,16 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
             { account, peer, reason: describeError(error) },
             'failed to fetch changes to an account that only a holder has; will retry',
           );
-        await sleep(clock, getExponentialDelayMs(failures, FETCH_RETRY), signal).catch(() => {});
+        throwIfUnexpected([error]);
+        return retryMs(failures);
       }
-    }
-    copies.fetching.delete(peer);
+    };
+    this.background.repeat('fetch a restricted log', { clock, retryMs, details: { account, peer }, pass });
   }
 
-  private async send(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
+  private startSend(account: string, copies: ReplicationState, peer: string): void {
     const { log, lane, clock, logger, storeOf } = this.deps;
-    const offer = async () => {
+    const offer = async (signal: AbortSignal) => {
       const { change } = copies;
       const storeId = storeOf(peer);
       const journal = (await log.writers()).find(({ writer }) => writer === log.writer);
@@ -330,21 +336,30 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       if (sent.holderHasMore) copies.ahead.add(peer);
       this.startFetch(account, copies, peer);
     };
-    for (let failures = 0; !signal.aborted && this.isDue(account, copies, peer); ) {
+    const retryMs = (count: number) => getExponentialDelayMs(count, RETRY);
+    let failures = 0;
+    const pass = async (signal: AbortSignal) => {
+      if (!this.isDue(account, copies, peer)) {
+        copies.sending.delete(peer);
+        return 'done';
+      }
       try {
-        await this.limitsOf(peer).send.run(offer);
+        await this.limitsOf(peer).send.run(() => offer(signal));
         failures = 0;
+        return 'again';
       } catch (error) {
         if (failures++ === 0)
           logger.info(
             { account, peer, reason: describeError(error) },
             'a holder has not accepted a restricted account log yet; will retry',
           );
+        throwIfUnexpected([error]);
+        return retryMs(failures);
+      } finally {
+        copies.sending.set(peer, failures);
+        this.progressed.tell();
       }
-      copies.sending.set(peer, failures);
-      this.progressed.tell();
-      if (failures > 0) await sleep(clock, getExponentialDelayMs(failures, RETRY), signal).catch(() => {});
-    }
-    copies.sending.delete(peer);
+    };
+    this.background.repeat('send a restricted log', { clock, retryMs, details: { account, peer }, pass });
   }
 }
