@@ -3,6 +3,7 @@
  * permanent; others are opened on demand and closed when idle. In a network of up to fifty nodes, all members are
  * contacts.
  */
+
 import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -13,6 +14,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { getExponentialDelayMs, getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const DIAL_MS = 8000;
@@ -102,7 +104,7 @@ export class PeerConnectionManager implements LifecycleService {
       }),
       clock.every(IDLE_CHECK_MS, () => this.closeIdle()),
     );
-    this.background.run('keep connected', (signal) => this.keepConnected(signal));
+    this.background.repeat('keep connected', { clock, wakeup: this.wakeup, pass: () => this.dialDue() });
   }
 
   async stop(): Promise<void> {
@@ -240,26 +242,24 @@ export class PeerConnectionManager implements LifecycleService {
     line.nextDialAt = this.deps.clock.monotonic() + PEER_FIRST_REDIAL_DELAY_MS;
   }
 
-  private async keepConnected(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const now = this.deps.clock.monotonic();
-      let next = Number.POSITIVE_INFINITY;
-      const due: { member: DialableMemberNode; line: ConnectionState }[] = [];
-      for (const peer of this.chosen) {
-        const member = this.members.get(peer);
-        if (member === undefined || member.addresses.length === 0) continue;
-        if (this.dials.has(peer) || this.deps.host.isConnected(peer)) continue;
-        const line = this.connection(peer);
-        if (line.nextDialAt > now) next = Math.min(next, line.nextDialAt - now);
-        else due.push({ member, line });
-      }
-      // A dial to a dead machine occupies its slot until the timeout. So dial the longest-waiting peers first, and
-      // exempt the first redial, which detects a failure, from the limit.
-      for (const { member, line } of due.sort((a, b) => a.line.nextDialAt - b.line.nextDialAt)) {
-        if (line.isLost || this.dials.size < CONCURRENT_DIALS_MAX) void this.dial(member);
-      }
-      await this.wakeup.wait(signal, Number.isFinite(next) ? Math.max(10, next) : undefined);
+  private dialDue(): NextPass {
+    const now = this.deps.clock.monotonic();
+    let next = Number.POSITIVE_INFINITY;
+    const due: { member: DialableMemberNode; line: ConnectionState }[] = [];
+    for (const peer of this.chosen) {
+      const member = this.members.get(peer);
+      if (member === undefined || member.addresses.length === 0) continue;
+      if (this.dials.has(peer) || this.deps.host.isConnected(peer)) continue;
+      const line = this.connection(peer);
+      if (line.nextDialAt > now) next = Math.min(next, line.nextDialAt - now);
+      else due.push({ member, line });
     }
+    // A dial to a dead machine occupies its slot until the timeout. So dial the longest-waiting peers first, and
+    // exempt the first redial, which detects a failure, from the limit.
+    for (const { member, line } of due.sort((a, b) => a.line.nextDialAt - b.line.nextDialAt)) {
+      if (line.isLost || this.dials.size < CONCURRENT_DIALS_MAX) void this.dial(member);
+    }
+    return Number.isFinite(next) ? Math.max(10, next) : 'idle';
   }
 
   /** Dials a member and records any failure, so that callers need not await the result. */
@@ -282,7 +282,7 @@ export class PeerConnectionManager implements LifecycleService {
     });
     this.dials.set(peer, dial);
     const ended = dial.catch(() => {});
-    this.background.run(`dial ${peer}`, () => ended);
+    this.background.run('dial a peer', () => ended);
     return dial;
   }
 

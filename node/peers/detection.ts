@@ -1,8 +1,3 @@
-/**
- * Runs failure detection among the members (protocol/membership/detector.ts): probes over open connections, gossip of
- * changes, and pairwise state exchange. `KnownMemberNodes` uses the result while the coordinator is down; otherwise the
- * coordinator's view applies.
- */
 import {
   decodeMembershipGossip,
   encodeMembershipGossip,
@@ -97,6 +92,8 @@ export class FailureDetectionService implements LifecycleService {
       if (members.get(peer) !== undefined) this.applyEffects(this.detector.connected(peer));
     };
     for (const peer of host.connectedPeers()) isConnected(peer);
+    // The loops end before the other tasks, so that nothing follows the announcement of the shutdown.
+    const stopped = new AbortController();
     this.cancels.push(
       host.onPeer(({ peer, connected }) => (connected ? isConnected(peer) : this.detector.disconnected(peer))),
       contacts.onChosen((chosen) => this.detector.watch(chosen)),
@@ -106,8 +103,22 @@ export class FailureDetectionService implements LifecycleService {
       members.onChange(({ peers }) => {
         for (const peer of peers) if (members.get(peer) === undefined) this.forget(peer);
       }),
-      clock.every(FAILURE_DETECTOR_TICK_MS, () => this.applyEffects(this.detector.tick(clock.monotonic()))),
-      clock.every(STATUS_POLL_MS, () => this.announceIfChanged()),
+      () => stopped.abort(),
+    );
+    const every = (intervalMs: number, work: () => void) => ({
+      clock,
+      until: stopped.signal,
+      pass: async (signal: AbortSignal) => {
+        await sleep(clock, intervalMs, signal);
+        work();
+        return 'again' as const;
+      },
+    });
+    const tick = () => this.applyEffects(this.detector.tick(clock.monotonic()));
+    this.background.repeat('detect failed peers', every(FAILURE_DETECTOR_TICK_MS, tick));
+    this.background.repeat(
+      'announce status changes',
+      every(STATUS_POLL_MS, () => this.announceIfChanged()),
     );
   }
 

@@ -1,4 +1,5 @@
 /** Synchronises this node's tombstones with the coordinator, and reports the local progress of each erasure. */
+
 import type { z } from 'zod';
 import {
   ACCOUNT_TOMBSTONES_PAGE_MAX,
@@ -22,6 +23,7 @@ import { signErasureOrder, verifyAccountTombstone } from '../../protocol/trust/e
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer, type RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import type { AccountErasureAuthority } from '../network/erasure/authority.js';
+import { throwIfUnexpected } from '../network/unexpected-errors.js';
 
 export interface AccountErasureSyncClientDeps {
   host: Pick<P2pHost, 'openStream' | 'isConnected'>;
@@ -71,20 +73,19 @@ export class AccountErasureSyncClient implements AccountErasureAuthority, Lifecy
       this.changedAt = clock.now();
       this.wake();
     });
-    this.background.run('confirm erasures', async (signal) => {
-      while (!signal.aborted) {
-        let isDone = false;
+    this.background.repeat('confirm erasures', {
+      clock,
+      wakeup: this.wakeup,
+      pass: async () => {
         try {
           await this.exchangeTombstones();
-          isDone = await this.confirm();
+          if (await this.confirm()) return 'idle';
         } catch (error) {
+          throwIfUnexpected([error]);
           log.info({ reason: describeError(error) }, 'failed to synchronise erasures with the coordinator; will retry');
         }
-        await this.wakeup.wait(
-          signal,
-          isDone ? undefined : getExponentialDelayMs(this.rounds++, ERASURE_RETRY_BACKOFF),
-        );
-      }
+        return getExponentialDelayMs(this.rounds++, ERASURE_RETRY_BACKOFF);
+      },
     });
   }
 

@@ -2,6 +2,7 @@
  * Sends and receives the periodic gossip heartbeats that older versions use instead of announcements (detection.ts).
  * With `onlyForOlder`, this node sends its own only while an older peer is serving.
  */
+
 import {
   decodeHeartbeat,
   encodeHeartbeat,
@@ -12,6 +13,7 @@ import {
 } from '../../protocol/membership/heartbeat.js';
 import { PeerLivenessTable } from '../../protocol/membership/peer-table.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -65,8 +67,15 @@ export class LegacyGossipHeartbeats implements LifecycleService {
       members.onChange(({ peers }) => {
         for (const peer of peers) if (members.get(peer) === undefined) this.table.forget(peer, 'no longer a member');
       }),
-      clock.every(TICK_MS, () => this.tick()),
     );
+    this.background.repeat('publish heartbeats for older peers', {
+      clock,
+      pass: async (signal) => {
+        await sleep(clock, TICK_MS, signal);
+        this.tick();
+        return 'again' as const;
+      },
+    });
   }
 
   async stop(): Promise<void> {

@@ -6,12 +6,14 @@
  * That can take hours, so accounts have their own loop. A round is never restarted early, or with frequent
  * reconnections the last accounts would never be published.
  */
+
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const PROVIDE_MS = 20_000;
@@ -88,8 +90,16 @@ export class DhtProviderPublisher implements LifecycleService {
       }),
       clock.every(REPUBLISH_MS, all),
     );
-    this.background.run('provide accounts', (signal) => this.provideAccounts(signal));
-    this.background.run('provide large blobs', (signal) => this.provideBlobs(signal));
+    this.background.repeat('provide accounts', {
+      clock,
+      wakeup: this.accountsWakeup,
+      pass: (signal, { failures }) => this.provideAccounts(signal, failures > 0),
+    });
+    this.background.repeat('provide large blobs', {
+      clock,
+      wakeup: this.wakeup,
+      pass: (signal, { failures }) => this.provideBlobs(signal, failures > 0),
+    });
   }
 
   async stop(): Promise<void> {
@@ -97,32 +107,24 @@ export class DhtProviderPublisher implements LifecycleService {
     await this.background.stop();
   }
 
-  private async provideAccounts(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      if (!this.areAccountsDue) {
-        await this.accountsWakeup.wait(signal);
-        continue;
-      }
-      await sleep(this.deps.clock, SETTLE_MS, signal).catch(() => {});
-      this.areAccountsDue = false;
-      await this.round(this.pacedAccounts(signal), signal);
-    }
+  private async provideAccounts(signal: AbortSignal, isRetry: boolean): Promise<NextPass> {
+    if (!this.areAccountsDue && !isRetry) return 'idle';
+    await sleep(this.deps.clock, SETTLE_MS, signal);
+    this.areAccountsDue = false;
+    await this.round(this.pacedAccounts(signal), signal);
+    return 'again';
   }
 
-  private async provideBlobs(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      for (const blob of [...this.fresh]) {
-        this.fresh.delete(blob);
-        await this.provide(blob, signal);
-      }
-      if (!this.areBlobsDue) {
-        await this.wakeup.wait(signal);
-        continue;
-      }
-      await sleep(this.deps.clock, SETTLE_MS, signal).catch(() => {});
-      this.areBlobsDue = false;
-      await this.round(this.largeBlobs(), signal);
+  private async provideBlobs(signal: AbortSignal, isRetry: boolean): Promise<NextPass> {
+    for (const blob of [...this.fresh]) {
+      this.fresh.delete(blob);
+      await this.provide(blob, signal);
     }
+    if (!this.areBlobsDue && !isRetry) return 'idle';
+    await sleep(this.deps.clock, SETTLE_MS, signal);
+    this.areBlobsDue = false;
+    await this.round(this.largeBlobs(), signal);
+    return 'again';
   }
 
   private async round(keys: AsyncIterable<string>, signal: AbortSignal): Promise<void> {

@@ -5,6 +5,7 @@
  * A rejection is stored for display and retried slowly, because most (wrong clock, version too old) need an operator's
  * action.
  */
+
 import type { z } from 'zod';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import {
@@ -34,6 +35,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import type { LoopProgress, NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
@@ -158,6 +160,7 @@ export class NodeRegistrationClient implements LifecycleService {
   private lastMessageMonotonic = 0;
   private problem: DomainError | undefined;
   private scheduleHeartbeat: (() => void) | undefined;
+  private failures = 0;
   private refusals = 0;
   private lastFailure: string | undefined;
   private aheadMs: number | undefined;
@@ -173,7 +176,12 @@ export class NodeRegistrationClient implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.background.run('registration', (signal) => this.keepRegistered(signal));
+    this.background.repeat('register with the coordinator', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      retryMs: (failures) => this.getPauseMs(failures),
+      pass: (signal, progress) => this.register(signal, progress),
+    });
   }
 
   async stop(): Promise<void> {
@@ -232,32 +240,35 @@ export class NodeRegistrationClient implements LifecycleService {
     }
   }
 
-  private async keepRegistered(signal: AbortSignal): Promise<void> {
-    let failures = 0;
-    while (!signal.aborted) {
-      try {
-        await this.runSession(signal, () => {
-          failures = 0;
-          this.refusals = 0;
-        });
-      } catch (error) {
-        if (signal.aborted) return;
-        failures += 1;
-        if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
-        if (isDomainError(error, 'host/refused')) this.problem = await this.whyRefused(error, signal);
-        const reason = describeError(this.problem ?? error);
-        this.lastFailure = reason;
-        this.deps.log.warn({ reason, failures }, 'not registered with the coordinator');
+  /** Registers, and stays registered until the stream breaks. `diagnosis` reports the reason. */
+  private async register(signal: AbortSignal, progress: LoopProgress): Promise<NextPass> {
+    this.isPausing = false;
+    try {
+      await this.runSession(signal, () => {
+        this.failures = 0;
+        this.refusals = 0;
+        progress.markRecovered();
+      });
+    } catch (error) {
+      if (signal.aborted) return 'done';
+      this.failures += 1;
+      if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
+      if (isDomainError(error, 'host/refused')) this.problem = await this.whyRefused(error, signal);
+      const reason = describeError(this.problem ?? error);
+      this.lastFailure = reason;
+      this.deps.log.warn({ reason, failures: this.failures }, 'not registered with the coordinator');
+    } finally {
+      if (!signal.aborted) {
+        this.setRegistered(false);
+        this.markTried();
       }
-      this.setRegistered(false);
-      this.markTried();
-      const pause = this.problem
-        ? REFUSED_PAUSE_MS
-        : Math.min(5000, getJitteredBackoffMs(failures, this.deps.random.float()));
-      this.isPausing = true;
-      await this.wakeup.wait(signal, pause);
-      this.isPausing = false;
     }
+    this.isPausing = true;
+    return this.getPauseMs(this.failures);
+  }
+
+  private getPauseMs(failures: number): number {
+    return this.problem ? REFUSED_PAUSE_MS : Math.min(5000, getJitteredBackoffMs(failures, this.deps.random.float()));
   }
 
   private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
@@ -446,7 +457,7 @@ export class NodeRegistrationClient implements LifecycleService {
     // Run commands in the background, because a takeover may need further messages from this stream.
     else if (message.kind === 'command') {
       const { id, do: command } = message;
-      this.background.run(`command ${command.what}`, () => this.executeCommand(id, command, channel));
+      this.background.run('execute a coordinator command', () => this.executeCommand(id, command, channel));
     }
   }
 

@@ -62,6 +62,12 @@ describe('heartbeats', () => {
   const digest = (sequence: number, peerId = other.peerId) =>
     encodeHeartbeat({ ...state(), peerId, sequence, sentAt: clock.now() });
   const turn = () => new Promise((resolve) => setImmediate(resolve));
+  const pass = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 1000) {
+      clock.advance(1000);
+      await turn();
+    }
+  };
 
   beforeEach(async () => {
     clock = new ManualClock();
@@ -79,8 +85,7 @@ describe('heartbeats', () => {
 
   it("publish the node's status every two seconds with increasing sequence numbers, until stopped", async () => {
     expect(gossip.subscribed?.[0]).toBe(heartbeatTopic(TEST_NETWORK_NAME));
-    clock.advance(10_000);
-    await turn();
+    await pass(10_000);
     const published = gossip.published.map(decodeHeartbeat);
     expect(published.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5]);
     expect(published[0]).toMatchObject({ peerId: own.peerId, boot: 3, state: 'serving', hearsCoordinator: true });
@@ -89,8 +94,7 @@ describe('heartbeats', () => {
     await turn();
     expect(gossip.published).toHaveLength(6);
     await heartbeats.stop();
-    clock.advance(10_000);
-    await turn();
+    await pass(10_000);
     expect(gossip.published).toHaveLength(6);
   });
 
@@ -109,28 +113,23 @@ describe('heartbeats', () => {
     await heartbeats.start();
     const newer = { ...state(), announces: true, peerId: other.peerId, sequence: 1, sentAt: clock.now() };
     gossip.from(other.peerId, encodeHeartbeat(newer));
-    clock.advance(10_000);
-    await turn();
+    await pass(10_000);
     expect(gossip.published).toEqual([]);
     gossip.from(other.peerId, digest(2));
-    clock.advance(4000);
-    await turn();
+    await pass(4000);
     expect(older).toEqual([2]);
     expect(gossip.published.map(decodeHeartbeat).map(({ announces }) => announces)).toEqual([true, true]);
-    clock.advance(60_000);
+    await pass(60_000);
     const { length } = gossip.published;
-    clock.advance(60_000);
-    await turn();
+    await pass(60_000);
     expect(gossip.published).toHaveLength(length);
   });
 
   it('continue after a failed publish', async () => {
     gossip.failing = true;
-    clock.advance(4000);
-    await turn();
+    await pass(4000);
     gossip.failing = false;
-    clock.advance(2000);
-    await turn();
+    await pass(2000);
     expect(gossip.published.map((bytes) => decodeHeartbeat(bytes).sequence)).toEqual([3]);
   });
 
@@ -151,7 +150,7 @@ describe('heartbeats', () => {
     gossip.from(other.peerId, digest(1));
     const seen = new Set<string | undefined>();
     for (let second = 0; second < 30; second++) {
-      clock.advance(1000);
+      await pass(1000);
       seen.add(heartbeats.table.get(other.peerId)?.liveness);
     }
     expect([...seen]).toEqual(['alive', 'suspect', 'dead']);
