@@ -4,9 +4,7 @@
  * and becomes invalid when that holder is restored or reinstalled.
  * Changes reach memory only after their fsync, so a full disk cannot lose or invent a confirmation. Blobs are stored
  * only on disk and counted by holder set (blob-table.ts), so the cost of a report or a holder change does not grow with
- * their number. The namespaces, as key → value:
- * - `ledger.log`: writer/peer → JSON: position, storeId, at
- * - `ledger.foreign`: account/peer → JSON: storeId, digest, entries
+ * their number. Confirmations of log entries are in log-table.ts. The other namespaces, as key → value:
  * - `ledger.cursor`: writer → the journal position scanned for blobs
  * - `ledger.own`: `store` → this node's store id (see `start`); `restored` → the writers restored from a backup
  */
@@ -25,6 +23,7 @@ import {
   removeLostHolders,
 } from './blob-table.js';
 import { type FailureDomainLookup, parseHolderNumbersFromSetKey } from './holder-sets.js';
+import { type AccountLogCopyConfirmation, LogConfirmationsTable } from './log-table.js';
 import type { ConfirmedBlobHolders } from './repair.js';
 
 export interface BlobCopyConfirmation {
@@ -48,12 +47,6 @@ export interface SafeAndAtRiskBlobTotals {
   atRisk: { blobs: number; bytes: number; oldestAgeMs: number };
 }
 
-export interface AccountLogCopyConfirmation {
-  position: number;
-  storeId: string;
-  at: number;
-}
-
 /** Describes a change to the ledger, so that listeners need to recheck only the affected items. */
 export interface ReplicationLedgerChange {
   /** The blobs that were tracked or released, or that gained or lost a confirmation. */
@@ -64,16 +57,9 @@ export interface ReplicationLedgerChange {
   log: boolean;
 }
 
-const size = z.number().int().nonnegative();
-const logShape = z.object({ position: z.number().int().nonnegative(), storeId: z.string(), at: z.number() });
-const foreignShape = z.object({ storeId: z.string(), digest: z.string(), entries: size });
-type Foreign = z.output<typeof foreignShape>;
-
 /** Number of journal positions without blobs after which the cursor is saved anyway. */
 const CURSOR_STEP = 256;
 
-const NS_LOG = 'ledger.log';
-const NS_FOREIGN = 'ledger.foreign';
 const NS_CURSOR = 'ledger.cursor';
 const NS_OWN = 'ledger.own';
 
@@ -87,10 +73,7 @@ export interface UnderReplicatedBlobGroup extends ConfirmedBlobHolders {
 
 export class ReplicationLedger implements LifecycleService {
   private readonly table: BlobHolderConfirmationsTable;
-  /** The confirmed journal positions, by writer and then by holder. */
-  private readonly logs = new Map<string, Map<string, AccountLogCopyConfirmation>>();
-  /** The confirmations of segments written by other nodes, by holder and then by account. */
-  private readonly foreign = new Map<string, Map<string, Foreign>>();
+  private readonly logTable: LogConfirmationsTable;
   private readonly cursors = new Map<string, number>();
   /** The writers whose cursor was saved since the start. */
   private readonly savedWriters = new Set<string>();
@@ -108,6 +91,7 @@ export class ReplicationLedger implements LifecycleService {
     private readonly options: { storeId?: string } = {},
   ) {
     this.table = new BlobHolderConfirmationsTable(deps.store);
+    this.logTable = new LogConfirmationsTable(deps.store);
   }
 
   /**
@@ -131,21 +115,9 @@ export class ReplicationLedger implements LifecycleService {
     const restored = await store.get(NS_OWN, 'restored');
     this.restoredWriters = new Set(restored && z.array(z.string()).parse(parseStoredJson(restored)));
     await this.table.start();
-    for (const { peer, storeId } of this.table.stores()) this.recordStoreId(peer, storeId);
-    for await (const [key, bytes] of store.iterate(NS_LOG)) {
-      const [writer, peer] = key.split('/') as [string, string];
-      const confirmed = logShape.parse(parseStoredJson(bytes));
-      getOrCreateMap(this.logs, writer).set(peer, confirmed);
-      this.recordStoreId(peer, confirmed.storeId);
-    }
-    for await (const [key, bytes] of store.iterate(NS_FOREIGN)) {
-      const [account, peer] = key.split('/') as [string, string];
-      const { success, data: confirmed } = foreignShape.safeParse(parseStoredJson(bytes));
-      // Skip rows in an older format without an entry count; the holder is queried again.
-      if (!success) continue;
-      getOrCreateMap(this.foreign, peer).set(account, confirmed);
-      this.recordStoreId(peer, confirmed.storeId);
-    }
+    await this.logTable.start();
+    for (const { peer, storeId } of [...this.table.stores(), ...this.logTable.stores()])
+      this.recordStoreId(peer, storeId);
     for await (const [writer, bytes] of store.iterate(NS_CURSOR))
       this.cursors.set(writer, z.number().parse(parseStoredJson(bytes)));
   }
@@ -246,21 +218,16 @@ export class ReplicationLedger implements LifecycleService {
     if (known === undefined || (keepStoreId !== undefined && known === keepStoreId)) return 0;
     const gone = this.table.numbersOf(peer, keepStoreId);
     if (only !== undefined) return this.lapseSome([only].flat(), gone);
-    const isGone = (one: { storeId: string } | undefined) => one !== undefined && one.storeId !== keepStoreId;
-    const ops = this.table.forgetOps(gone);
-    const writers = [...this.logs].filter(([, holders]) => isGone(holders.get(peer)));
-    for (const [writer] of writers) ops.push({ ns: NS_LOG, key: `${writer}/${peer}`, delete: true });
-    const accounts = [...(this.foreign.get(peer) ?? [])].filter(([, one]) => isGone(one));
-    for (const [account] of accounts) ops.push({ ns: NS_FOREIGN, key: `${account}/${peer}`, delete: true });
+    const logs = this.logTable.prepareLapse(peer, keepStoreId);
+    const ops = [...this.table.forgetOps(gone), ...logs.ops];
     await this.deps.store.commit(ops);
     const blobs = gone.reduce((sum, number) => sum + this.table.sets.heldBy(number), 0);
     this.table.forget(gone);
-    for (const [, holders] of writers) holders.delete(peer);
-    for (const [account] of accounts) this.foreign.get(peer)?.delete(account);
+    logs.apply();
     if (keepStoreId === undefined) this.stores.delete(peer);
     else this.stores.set(peer, keepStoreId);
-    if (ops.length > 0) this.listeners.tell({ blobs: [], holder: peer, log: writers.length > 0 });
-    return blobs + writers.length + accounts.length;
+    if (ops.length > 0) this.listeners.tell({ blobs: [], holder: peer, log: logs.hasJournals });
+    return blobs + logs.ops.length;
   }
 
   /** Returns a blob's ledger record, or undefined if this node does not track it. */
@@ -334,7 +301,7 @@ export class ReplicationLedger implements LifecycleService {
   }
 
   logConfirmation(writer: string, peer: string): AccountLogCopyConfirmation | undefined {
-    return this.logs.get(writer)?.get(peer);
+    return this.logTable.journalAt(writer, peer);
   }
 
   /** Records the journal position that a holder reported, even if it is lower than the previous one. */
@@ -342,10 +309,8 @@ export class ReplicationLedger implements LifecycleService {
     const known = this.logConfirmation(writer, peer);
     if (known?.position === position && known.storeId === storeId) return;
     await this.lapse(peer, storeId);
-    const confirmation: AccountLogCopyConfirmation = { position, storeId, at: this.deps.clock.now() };
-    await this.deps.store.commit([json(NS_LOG, `${writer}/${peer}`, confirmation)]);
+    await this.logTable.saveJournal(writer, peer, { position, storeId, at: this.deps.clock.now() });
     this.recordStoreId(peer, storeId);
-    getOrCreateMap(this.logs, writer).set(peer, confirmation);
     this.listeners.tell({ blobs: [], log: true });
   }
 
@@ -353,7 +318,7 @@ export class ReplicationLedger implements LifecycleService {
    * Returns the digest of the account's segments written by other nodes, as the holder last confirmed it, if at all.
    */
   foreignConfirmation(account: string, peer: string): string | undefined {
-    return this.foreign.get(peer)?.get(account)?.digest;
+    return this.logTable.foreignAt(account, peer)?.digest;
   }
 
   /** Records that a holder has the segments that other nodes wrote for an account. `entries` is their total length. */
@@ -364,33 +329,20 @@ export class ReplicationLedger implements LifecycleService {
     storeId: string,
   ): Promise<void> {
     await this.lapse(peer, storeId);
-    const confirmation: Foreign = { storeId, digest, entries };
-    await this.deps.store.commit([json(NS_FOREIGN, `${account}/${peer}`, confirmation)]);
+    await this.logTable.saveForeign(account, peer, { storeId, digest, entries });
     this.recordStoreId(peer, storeId);
-    getOrCreateMap(this.foreign, peer).set(account, confirmation);
   }
 
   /** Counts the account's entries from other nodes that `copies` distinct failure domains have confirmed. */
   safeForeignEntries(account: string, copies: number, domainOf: (peer: string) => string | undefined): number {
-    const best = new Map<string, number>();
-    for (const [peer, accounts] of this.foreign) {
-      const domain = domainOf(peer);
-      const entries = accounts.get(account)?.entries;
-      if (domain !== undefined && entries !== undefined) best.set(domain, Math.max(best.get(domain) ?? 0, entries));
-    }
-    return getQuorumValue(best, copies);
+    return this.logTable.safeForeignEntries(account, copies, domainOf);
   }
 
   /**
    * Returns the highest journal position that `copies` distinct failure domains have confirmed, or 0 if too few have.
    */
   safeLogPosition(writer: string, copies: number, domainOf: (peer: string) => string | undefined): number {
-    const best = new Map<string, number>();
-    for (const [peer, { position }] of this.logs.get(writer) ?? []) {
-      const domain = domainOf(peer);
-      if (domain !== undefined) best.set(domain, Math.max(best.get(domain) ?? 0, position));
-    }
-    return getQuorumValue(best, copies);
+    return this.logTable.safePosition(writer, copies, domainOf);
   }
 
   /** Counts the safe and the at-risk blobs. The cost depends on the holders, not on the number of blobs. */
@@ -489,20 +441,6 @@ export function getConfirmedFailureDomains(
 
 export function getConfirmedHolders({ confirmations, hasLostCopy }: BlobTrackedForReplication): ConfirmedBlobHolders {
   return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
-}
-
-/** Returns the highest log position or entry count that at least `copies` failure domains have confirmed. */
-function getQuorumValue(best: ReadonlyMap<string, number>, copies: number): number {
-  return [...best.values()].sort((a, b) => b - a)[copies - 1] ?? 0;
-}
-
-function getOrCreateMap<K, V>(maps: Map<string, Map<K, V>>, name: string): Map<K, V> {
-  let found = maps.get(name);
-  if (found === undefined) {
-    found = new Map();
-    maps.set(name, found);
-  }
-  return found;
 }
 
 function json(ns: string, key: string, value: unknown): KeyValueWriteOp {
