@@ -39,8 +39,8 @@ import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { EntityIdGenerator } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
-import { hasSignUpOrSignInRestrictions } from '../accounts/admission/policy.js';
-import { allowsAnonymousUsers, listAnonymousAccounts } from '../accounts/anonymous-users.js';
+import { createAnonymousRules } from '../accounts/anonymous-rules.js';
+import { listAnonymousAccounts } from '../accounts/anonymous-users.js';
 import { deriveAuditEvent } from '../accounts/audit-entries.js';
 import { AuditLog } from '../accounts/audit-log.js';
 import { loadSecretCipher } from '../accounts/auth/api-keys.js';
@@ -384,8 +384,6 @@ function createAccounts(
   log.onApplied(({ entries, own }) => {
     for (const event of own ? entries.map(deriveAuditEvent) : []) if (event !== undefined) void audit.record(event);
   });
-  const allowsVisitors = () =>
-    hasSignUpOrSignInRestrictions(options) ? options.requireLogin === false : allowsAnonymousUsers(options);
   const accounts = lifecycle.add(
     'accounts',
     new Accounts(
@@ -402,8 +400,7 @@ function createAccounts(
         log: logger,
         hasher: runtime.hasher,
         visitors: {
-          mayCome: () => membership.record === undefined && allowsVisitors(),
-          mayStay: () => !(options.requireLogin ?? hasSignUpOrSignInRestrictions(options)),
+          ...createAnonymousRules(options, () => membership.record === undefined),
           onCome: (account) => unclaimed.add(account),
           elsewhere: () => neighbours.now.accountCalls,
         },
