@@ -7,6 +7,7 @@ import type { CoordinatorAccountCommand } from '../../../protocol/calls/register
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
@@ -58,8 +59,16 @@ export interface HomeAssignmentSyncDeps {
     };
 }
 
-export class HomeAssignmentSync {
-  constructor(private readonly deps: HomeAssignmentSyncDeps) {}
+export class HomeAssignmentSync implements LifecycleService {
+  private readonly background: BackgroundTasks;
+
+  constructor(private readonly deps: HomeAssignmentSyncDeps) {
+    this.background = new BackgroundTasks({ log: deps.core.runtime.logger });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
 
   /**
    * Applies the assignments that changed while this node was disconnected, and registers accounts that the directory
@@ -124,7 +133,15 @@ export class HomeAssignmentSync {
     // account logs that it must first fetch from other holders.
     for (const [account, lease] of term > known ? held : []) {
       if (leases.knownEpoch(account) >= lease.epoch) continue;
-      void reportArrivedAccountToDirectory(deps, account, lease.token, homes.adopt(account, undefined, lease));
+      // The term is noted below, so no later registration would report the account again.
+      this.background.retry('report an account to the restored directory', {
+        clock: runtime.clock,
+        details: { account },
+        attempt: (signal) => {
+          const arrived = raceWithAbortSignal(homes.adopt(account, undefined, lease), signal);
+          return reportArrivedAccountToDirectory(deps, account, lease.token, arrived);
+        },
+      });
     }
     for (const [account, { epoch }] of held) homes.confirm(account, epoch);
     await lineage.note(TERM, String(term));

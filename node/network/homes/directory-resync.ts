@@ -64,11 +64,7 @@ export async function resyncRestoredAccountDirectory(
       const { epoch, token } = lease;
       if (now?.home === deps.self && now.epoch === epoch) listed.set(account, { epoch, token });
     } catch (error) {
-      if (!isDomainError(error) || error.code === 'directory/away') throw error;
-      deps.logger.warn(
-        { account, reason: describeError(error) },
-        'the restored directory rejected an account of this node',
-      );
+      logRejection(deps, account, error);
     }
   };
   const accounts = [...leases.accounts()];
@@ -79,7 +75,10 @@ export async function resyncRestoredAccountDirectory(
   }
 }
 
-/** Reports an account to a restored directory once the account's log has arrived on this node. */
+/**
+ * Reports an account to a restored directory once the account's log has arrived on this node. Throws unless the report
+ * succeeded or can never succeed.
+ */
 export async function reportArrivedAccountToDirectory(
   deps: AccountDirectoryResyncDeps,
   account: string,
@@ -88,13 +87,17 @@ export async function reportArrivedAccountToDirectory(
 ): Promise<void> {
   try {
     await arrived;
-    await reportAccount(deps, account, lease);
   } catch (error) {
-    deps.logger.warn(
-      { account, reason: describeError(error) },
-      'failed to report an account to the restored directory',
-    );
+    if (isDomainError(error, 'homes/superseded')) return;
+    throw error;
   }
+  await reportAccount(deps, account, lease).catch((error: unknown) => logRejection(deps, account, error));
+}
+
+/** Logs the directory's rejection of an account, and rethrows any other error. */
+function logRejection({ logger }: AccountDirectoryResyncDeps, account: string, error: unknown): void {
+  if (!isDomainError(error) || error.code === 'directory/away') throw error;
+  logger.warn({ account, reason: describeError(error) }, 'the restored directory rejected an account of this node');
 }
 
 async function reportAccount(

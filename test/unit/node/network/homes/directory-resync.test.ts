@@ -1,10 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import { HomeAssignmentSync, type HomeAssignmentSyncDeps } from '../../../../../node/network/homes/assignments.js';
 import {
   type AccountDirectoryResyncDeps,
   resyncRestoredAccountDirectory,
 } from '../../../../../node/network/homes/directory-resync.js';
+import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
 import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { advanceClockUntil } from '../../../../fixtures/node/network/drain/fixture.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
 
 /**
  * Creates a fake node and a directory that records its calls. `held` has the epochs of the node's accounts, and `gone`
@@ -78,6 +83,37 @@ describe('resynchronising a restored directory', () => {
   it('reports all accounts in a new term, and continues past one whose e-mail address is taken', async () => {
     const { deps, calls } = createFixture({ taken: 1, a: 3 });
     await resyncRestoredAccountDirectory(deps, listing({ a: 3 }), true);
+    expect(calls).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
+  });
+
+  it("reports an account whose log is still missing in a new term, even if the takeover's first attempt fails", async () => {
+    const { deps, calls } = createFixture({ a: 3 });
+    const clock = new ManualClock();
+    let takeovers = 0;
+    const assignments = new HomeAssignmentSync({
+      core: {
+        key: { peerId: 'me' },
+        store: new MemoryStore(),
+        log: deps.log,
+        lineage: { noted: () => '1', note: async () => {} },
+        leases: { ...deps.leases, accounts: () => [], knownEpoch: () => 0 },
+        localDirectory: { accounts: () => [] },
+        runtime: { clock, logger: silentLogger },
+      },
+      homes: {
+        beginCheck: () => {},
+        confirm: () => {},
+        reconcile: async () => {},
+        adopt: async (account: string) => {
+          if (++takeovers === 1) throw accountHomeErrors('no-holder', { account });
+        },
+      },
+      homecoming: { note: () => {} },
+      directory: { ...deps.directory, leases: () => [{ account: 'a', epoch: 3 }] },
+    } as unknown as HomeAssignmentSyncDeps);
+    await assignments.compare(2);
+    await advanceClockUntil(clock, () => calls.length === 3);
+    await assignments.stop();
     expect(calls).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
   });
 });
