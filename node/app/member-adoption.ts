@@ -10,6 +10,7 @@ import type { HomeNodeChangeListener } from '../network/homes/homes.js';
 import { RecentFilePrefetcher } from '../network/homes/prefetch.js';
 import type { StrandedAccountChangesTracker } from '../network/homes/stranded-changes.js';
 import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
+import { trackAdoptedBlobs } from '../network/replication/adopted-blobs.js';
 import { listNonServingPeers } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
@@ -45,11 +46,8 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
   }
 
   /** Adds an adopted account's blobs to the ledger, making this node responsible for their replication. */
-  async answerFor(account: string, blobs: Parameters<ReplicationDurabilityTracker['adopt']>[0]): Promise<void> {
-    const { replication, blobReplicator } = this.deps;
-    const isHomeLost = this.inherited.delete(account);
-    // The former home has already placed copies, so query the holders before sending any blob again.
-    for await (const fresh of replication.adopt(blobs, isHomeLost)) blobReplicator.survey(fresh);
+  answerFor(account: string, blobs: Parameters<ReplicationDurabilityTracker['adopt']>[0]): Promise<void> {
+    return trackAdoptedBlobs(this.deps, blobs, this.inherited.delete(account));
   }
 
   async adopted(account: string, view: AccountView): Promise<void> {

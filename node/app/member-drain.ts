@@ -5,11 +5,12 @@ import { createDrainProcedure, type DrainProcedure } from '../network/drain/proc
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import type { Replicators } from '../network/replication/replicators.js';
 import type { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { ToolAndDataBundleServices } from './member-bundles.js';
 import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
-import type { AccountToolMatchingServices } from './member-fit.js';
+import type { ToolReportingServices } from './member-fit.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeDataPlacementServices } from './member-placement.js';
 
@@ -20,10 +21,9 @@ interface DrainedServices {
   holders: HolderAbsenceMonitor;
   blobReplicator: BlobReplicator;
   bundles: ToolAndDataBundleServices;
-  fit: AccountToolMatchingServices;
+  fit: ToolReportingServices;
   placement: NodeDataPlacementServices;
-  isPaused(): boolean;
-  setPaused(paused: boolean): void;
+  replicators: Replicators;
 }
 
 export function createNodeDrainProcedure(
@@ -60,8 +60,8 @@ export function createNodeDrainProcedure(
       copies: {
         setCopies: (...wanted) => parts.blobReplicator.setCopies(...wanted),
         // Account handovers wait for log replication, so a drain resumes it together with blob replication.
-        setPaused: (paused) => parts.setPaused(paused),
-        isPaused: () => parts.isPaused(),
+        setPaused: (paused) => parts.replicators.setPaused(paused),
+        isPaused: () => parts.replicators.isPaused(),
         recount: () => parts.blobReplicator.recount(),
         refusals: () => parts.blobReplicator.refusals(),
         bytesPerSecond: () => parts.blobReplicator.bytesPerSecond(),

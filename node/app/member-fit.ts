@@ -3,6 +3,7 @@
  * root.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { type DrainToolCoverageGaps, findDrainToolCoverageGaps } from '../network/drain/unserved.js';
 import { JobToolAndDataDigestUpdater } from '../network/fit/digest-updates.js';
 import { ToolCapabilityReporter } from '../network/fit/reporter.js';
@@ -12,49 +13,27 @@ import { ToolCatalogRpcEndpoint } from '../peers/catalog-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
-export type AccountToolMatchingServices = ReturnType<typeof createAccountToolMatchingServices>;
+export type ToolReportingServices = ReturnType<typeof createToolReportingServices>;
 
-interface ToolMatchingDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming' | 'isAsking'> {
-  network: NodePeerNetwork;
-  homes: Pick<AccountHomeManager, 'status'>;
-  isLeaving(): boolean;
-}
-
-export function createAccountToolMatchingServices(
+/** Builds the services that report this node's tools and its accounts' needs. */
+export function createToolReportingServices(
   { core, domain, record }: JoinedNodeServicesDeps,
-  deps: ToolMatchingDeps,
+  { host, registration, peers }: NodePeerNetwork,
 ) {
-  const { homes, homecoming, isAsking, isLeaving } = deps;
-  const { host, registration, peers } = deps.network;
   const { log, leases } = core;
   const { clock, logger } = core.runtime;
-  const { capabilities, interactive } = domain;
+  const { capabilities } = domain;
   const calls = new ToolCatalogRpcEndpoint({
     host,
     registration,
     peers,
-    isLeaving,
     clock,
     coordinator: record.coordinator,
-    catalog: () => reporter.catalog,
-    newerDigest: (need) => capabilities.newerDigest(need),
     log: logger,
   });
-  const mayMove = (account: string) =>
-    !isLeaving() && homes.status(account).at === 'here' && !interactive?.runsFor(account);
-  const reportAgain = (account: string) => reporter.reportOtherWork(account);
-  const isBlocked = (account: string) => reporter.needs.get(account)?.isBlocked === true;
-  const moves = new MissingToolAccountMover({
-    coordinator: calls,
-    homecoming,
-    isAsking,
-    mayMove,
-    isBlocked,
-    reportAgain,
-    clock,
-    logger,
-  });
-  const reporter: ToolCapabilityReporter = new ToolCapabilityReporter({
+  const reads = new Listeners();
+  const reports = new Listeners<string[]>();
+  const reporter = new ToolCapabilityReporter({
     log,
     leases,
     capabilities,
@@ -67,9 +46,9 @@ export function createAccountToolMatchingServices(
       return job ? domain.jobs.jobSide.keeper.needs.unrecordedLines(view, job) : domain.scheduler.awaitedBy(id);
     },
     runsElsewhere: (job) => domain.jobs.jobSide.keeper.get(job)?.phase === 'elsewhere',
-    onRead: () => digests.wake(),
+    onRead: () => reads.tell(),
     onStepWaits: (listener) => domain.scheduler.waits.add(listener),
-    onReported: (accounts) => moves.consider(accounts),
+    onReported: (accounts) => reports.tell(accounts),
   });
   const digests = new JobToolAndDataDigestUpdater({
     log,
@@ -79,6 +58,7 @@ export function createAccountToolMatchingServices(
     open: reporter.needs,
     ask: (node, needs, signal) => calls.newerDigests(node, needs, signal),
   });
+  reads.add(() => digests.wake());
   const unserved = async (signal = new AbortController().signal): Promise<DrainToolCoverageGaps | null> => {
     if (!calls.isAvailable() || !(await reporter.flush(signal))) return null;
     try {
@@ -92,5 +72,30 @@ export function createAccountToolMatchingServices(
       throw error;
     }
   };
-  return { calls, reporter, moves, digests, unserved };
+  return { calls, reporter, reports, digests, unserved };
+}
+
+interface AccountMoverDeps extends Pick<MissingToolAccountMoverDeps, 'homecoming' | 'isAsking'> {
+  fit: ToolReportingServices;
+  homes: Pick<AccountHomeManager, 'status'>;
+  isLeaving(): boolean;
+}
+
+/** Builds the service that moves accounts to nodes that have their tools. */
+export function createAccountMover(
+  { core, domain }: JoinedNodeServicesDeps,
+  { fit: { calls, reporter, reports }, homes, homecoming, isAsking, isLeaving }: AccountMoverDeps,
+): MissingToolAccountMover {
+  const mover = new MissingToolAccountMover({
+    coordinator: calls,
+    homecoming,
+    isAsking,
+    mayMove: (account) => !isLeaving() && homes.status(account).at === 'here' && !domain.interactive?.runsFor(account),
+    isBlocked: (account) => reporter.needs.get(account)?.isBlocked === true,
+    reportAgain: (account) => reporter.reportOtherWork(account),
+    clock: core.runtime.clock,
+    logger: core.runtime.logger,
+  });
+  reports.add((accounts) => mover.consider(accounts));
+  return mover;
 }

@@ -4,12 +4,13 @@ import {
   type LostNodeAccountLogForwarderDeps,
 } from '../network/homes/orphaned-entries.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import type { Replicators } from '../network/replication/replicators.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
 export function createLostNodeAccountLogForwarder(
   { core, record }: JoinedNodeServicesDeps,
-  parts: { network: NodePeerNetwork; holders: HolderAbsenceMonitor; isPaused(): boolean },
+  parts: { network: NodePeerNetwork; holders: HolderAbsenceMonitor; replicators: Replicators },
   homeOf: LostNodeAccountLogForwarderDeps['homeOf'],
 ): LostNodeAccountLogForwarder {
   const { members, peers, lanes } = parts.network;
@@ -26,7 +27,7 @@ export function createLostNodeAccountLogForwarder(
       [...members.list().filter(({ peerId }) => isLost(peerId)), ...members.revoked()].map(({ peerId }) => peerId),
     courier: lanes,
     homeOf,
-    isPaused: () => parts.isPaused(),
+    isPaused: () => parts.replicators.isPaused(),
     clock: core.runtime.clock,
     logger: core.runtime.logger,
   });

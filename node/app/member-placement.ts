@@ -17,38 +17,44 @@ import {
   type RestrictedAccountLogReplicatorDeps,
 } from '../network/placement/separate-logs.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import { getAccountLogReplicaPeerCount } from '../network/replication/replicators.js';
+import type { RepositoryStore } from '../network/replication/repository-store.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
 const OWNERS_QUERY_TIMEOUT_MS = 10_000;
 
-/** Accessors for services that are built after the placement services. Must not be called during construction. */
-interface LateBoundServices {
-  blobReplicator(): BlobReplicator;
-  repositoryStore(): string | undefined;
-  logPartners(): number;
-}
-
 export type NodeDataPlacementServices = ReturnType<typeof createDataPlacementServices>;
+
+/** Connects the placement policy to the member list, and builds the rules for blobs on it. */
+export function createBlobRules(
+  { core, domain }: JoinedNodeServicesDeps,
+  network: NodePeerNetwork,
+): BlobPlacementRules {
+  const { store, placement: policy } = core;
+  policy.use({ members: network.members, statusOf: (peer) => network.peers.status(peer) });
+  return new BlobPlacementRules({
+    policy,
+    store,
+    askOwners: (blobs) => queryBlobOwners(network, blobs),
+    producersOf: (blob) => domain.jobs.across.producersOf(blob),
+  });
+}
 
 export function createDataPlacementServices(
   deps: JoinedNodeServicesDeps & Pick<RestrictedAccountLogReplicatorDeps, 'leases'>,
   network: NodePeerNetwork,
-  later: LateBoundServices,
+  {
+    blobRules,
+    blobReplicator,
+    repository,
+  }: { blobRules: BlobPlacementRules; blobReplicator: BlobReplicator; repository: RepositoryStore },
 ) {
   const { core, ledger, record } = deps;
   const { options, live, store, log, placement: policy } = core;
   const { clock, logger } = core.runtime;
-  const { host, members, peers, lanes } = network;
-  policy.use({ members, statusOf: (peer) => peers.status(peer) });
-  const storeOf = (peer: string) =>
-    peer === record.coordinator ? later.repositoryStore() : peers.status(peer)?.storeId;
-  const blobRules = new BlobPlacementRules({
-    policy,
-    store,
-    askOwners: (blobs) => queryBlobOwners(network, blobs),
-    producersOf: (blob) => deps.domain.jobs.across.producersOf(blob),
-  });
+  const { host, peers, lanes } = network;
+  const storeOf = (peer: string) => (peer === record.coordinator ? repository.current : peers.status(peer))?.storeId;
   const eviction = createEviction(deps, blobRules);
   const exchange = new DataPlacementRuleExchange({
     host,
@@ -66,12 +72,15 @@ export function createDataPlacementServices(
     })),
   );
   live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
-  const isPaused = () => later.blobReplicator().isPaused();
+  const isPaused = () => blobReplicator.isPaused();
   const separate = new RestrictedAccountLogReplicator(
     { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, clock, logger },
-    live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
+    live.follow(() => ({
+      partners: getAccountLogReplicaPeerCount(options['replication.copies']),
+      maySendTo: options['replication.maySendTo'],
+    })),
   );
-  const onReviewed = (blobs: string[]) => later.blobReplicator().changed(blobs);
+  const onReviewed = (blobs: string[]) => blobReplicator.changed(blobs);
   const localFiles = new LocalOnlyFileConfirmationPruner({ blobRules, store, log, ledger, onReviewed, clock, logger });
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [

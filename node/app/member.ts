@@ -158,7 +158,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   }
 
   seekTools(account: string, needs: readonly ToolOrDataRequirement[]): Promise<void> {
-    return this.services.fit.moves.seek(account, needs);
+    return this.services.mover.seek(account, needs);
   }
 
   async prefer(account: string, node?: string): Promise<HomeNodePreference> {

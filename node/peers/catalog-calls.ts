@@ -13,7 +13,6 @@ import {
   toolAndReferenceCatalogCalls,
 } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -28,26 +27,30 @@ export interface ToolCatalogRpcEndpointDeps {
   coordinator: string;
   registration: Pick<NodeRegistrationClient, 'registered' | 'coordinatorVersion'>;
   peers: Pick<ReplicaHolderList, 'list'>;
-  catalog(): AdvertisedToolsAndReferenceData;
-  newerDigest(need: ToolOrDataRequirement): string | undefined;
-  isLeaving(): boolean;
   clock: Clock;
   log: Logger;
 }
 
+/** This node's tools and reference data, as peers may query them. */
+export interface ServedToolCatalog {
+  catalog(): AdvertisedToolsAndReferenceData;
+  newerDigest(need: ToolOrDataRequirement): string | undefined;
+  isLeaving(): boolean;
+}
+
 const RESPONSE_TIMEOUT_MS = 3000;
 
-export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries, LifecycleService {
+export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries {
   constructor(private readonly deps: ToolCatalogRpcEndpointDeps) {}
 
-  async start(): Promise<void> {
-    const { host, catalog, isLeaving } = this.deps;
+  async serve({ catalog, newerDigest, isLeaving }: ServedToolCatalog): Promise<void> {
+    const { host } = this.deps;
     await serveCalls(this.deps, 'catalog', [
       defineRpcHandler(toolAndReferenceCatalogCalls.nodesWith, async ({ needs }) => ({
         nodes: isLeaving() || AdvertisedToolsAndReferenceData.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
       })),
       defineRpcHandler(toolAndReferenceCatalogCalls.newerDigests, async ({ needs }) => ({
-        digests: needs.map((need) => this.deps.newerDigest(need) ?? null),
+        digests: needs.map((need) => newerDigest(need) ?? null),
       })),
     ]);
   }

@@ -77,11 +77,14 @@ export class AccountHomeManager implements LifecycleService {
   private readonly gathering: AccountLogFromHoldersFetcher;
   private readonly merges: RemoteLogEntryMerger;
   private readonly forwarder: MovedAccountLogForwarder;
+  private readonly followers: HomeNodeChangeListener[];
   private readonly releases: (() => void)[] = [];
 
   constructor(private readonly deps: AccountHomeManagerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
-    const { log, leases, courier, followers } = deps;
+    const { log, leases, courier } = deps;
+    const followers = [...deps.followers];
+    this.followers = followers;
     this.check = new HomeLeaseConfirmationGate(leases);
     this.gathering = new AccountLogFromHoldersFetcher({ ...deps, background: this.background });
     this.merges = new RemoteLogEntryMerger({
@@ -98,12 +101,17 @@ export class AccountHomeManager implements LifecycleService {
       },
     });
     const { background, gathering, merges } = this;
-    this.arrivals = new IncomingAccountMoves({ ...deps, background, gathering, merges });
+    this.arrivals = new IncomingAccountMoves({ ...deps, followers, background, gathering, merges });
     this.forwarder = new MovedAccountLogForwarder({
       ...deps,
       offerAccount: (peer, account, signal) => courier.offerAccount(peer, account, signal),
       isBusy: (account) => this.leaving.has(account),
     });
+  }
+
+  /** Adds listeners that are themselves built on this manager. Call it before `start`. */
+  addFollowers(...followers: HomeNodeChangeListener[]): void {
+    this.followers.push(...followers);
   }
 
   async start(): Promise<void> {
@@ -284,7 +292,7 @@ export class AccountHomeManager implements LifecycleService {
     } finally {
       this.endSealing(account);
     }
-    for (const follower of this.deps.followers) await follower.released(account);
+    for (const follower of this.followers) await follower.released(account);
     this.partlyReleased.delete(account);
     return true;
   }
