@@ -21,7 +21,8 @@ export interface ProxyAndFallbackRoutingDeps {
   member: (node: number) => string | undefined;
   logPartners: () => string[];
   isLeaving: () => boolean;
-  digest?: () => { state: string };
+  /** Programs written against 0.2.0 may omit it. */
+  digest: () => { state: string };
 }
 
 export interface ProxyAndFallbackRoutingServices extends NodeToNodeHttpProxyServices {

@@ -24,9 +24,11 @@ export interface JoinedNodeServicesDeps {
   record: JoinedNetworkRecord;
   ledger: ReplicationLedger;
   replication: ReplicationDurabilityTracker;
-  secondHolder?: WriteReplicationWaiter;
+  /** Programs written against 0.2.0 may omit it. */
+  secondHolder: WriteReplicationWaiter;
   gate: DrainIncomingDataGate;
-  erasure?: AccountErasureServices | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  erasure: AccountErasureServices;
   digest: () => NodeHeartbeatLoadReport;
   acceptTunnel: (stream: P2pByteStream) => Promise<void>;
   onClone: (refusal: DomainError) => void;
@@ -39,13 +41,16 @@ export const DHT_ANNOUNCED_BLOB_BYTES_MIN = 64 * 2 ** 20;
 export interface PeerNetworkCallbacks {
   readonly written: AccountLogSyncWatermarkTracker['written'];
   readonly takesDetours: boolean;
-  readonly placement?: TransferDataPlacementRules;
-  readonly blobReplicator?: { pace: BandwidthThrottle };
+  /** Programs written against 0.2.0 may omit it. */
+  readonly placement: TransferDataPlacementRules;
+  /** Programs written against 0.2.0 may omit it. */
+  readonly blobReplicator: { pace: BandwidthThrottle };
   logPartners(): string[];
   followers?(): string[];
   onWelcome(welcome: RegistrationWelcome): Promise<void>;
   onAway(): void;
-  onErasures?(news: AccountErasureSyncDigest): void;
+  /** Programs written against 0.2.0 may omit it. */
+  onErasures(news: AccountErasureSyncDigest): void;
   onCommand(command: CoordinatorAccountCommand): Promise<void>;
 }
 
@@ -85,7 +90,7 @@ export function createNodePeerNetwork(
       leases,
       originOf: (account) => core.origins.of(account),
       gate: deps.gate,
-      placement: () => listener()?.placement,
+      placement: () => self().placement,
       info,
       lineage: core.lineage,
       peersFile: core.folder.file('peers.json'),

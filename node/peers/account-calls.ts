@@ -39,7 +39,8 @@ export class AccountRpcEndpoint
       visitors: Pick<AnonymousUsers, 'takeIn'>;
       landings: Pick<LandingRequests, 'answer'>;
       copies?: Pick<DatasetCopyAccessPropagator, 'inLibrariesOf'>;
-      secondHolder?: Pick<WriteReplicationWaiter, 'wrap'> | undefined;
+      /** Programs written against 0.2.0 may omit it. */
+      secondHolder: Pick<WriteReplicationWaiter, 'wrap'>;
       administer?: (
         peer: string,
         account: string,

@@ -3,7 +3,6 @@
  * permanent; others are opened on demand and closed when idle. In a network of up to fifty nodes, all members are
  * contacts.
  */
-
 import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';

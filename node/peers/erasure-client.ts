@@ -1,5 +1,4 @@
 /** Synchronises this node's tombstones with the coordinator, and reports the local progress of each erasure. */
-
 import type { z } from 'zod';
 import {
   ACCOUNT_TOMBSTONES_PAGE_MAX,

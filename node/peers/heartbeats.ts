@@ -2,7 +2,6 @@
  * Sends and receives the periodic gossip heartbeats that older versions use instead of announcements (detection.ts).
  * With `onlyForOlder`, this node sends its own only while an older peer is serving.
  */
-
 import {
   decodeHeartbeat,
   encodeHeartbeat,

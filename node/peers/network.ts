@@ -83,11 +83,13 @@ export interface NodePeerNetworkDeps {
   accountLog: AccountLog;
   blobs: BlobStore;
   published?: ServableExternalBlobs | undefined;
-  pacePublished?: BandwidthThrottle | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  pacePublished: BandwidthThrottle;
   leases: HeldAccountLeases;
   /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
-  placement?: () => TransferDataPlacementRules | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  placement: () => TransferDataPlacementRules;
   /** Decides which incoming data this node rejects during a drain. */
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
   info: DataFolderIdentity;
@@ -111,7 +113,8 @@ export interface NodePeerNetworkDeps {
   onRegistered: (welcome: RegistrationWelcome) => Promise<void>;
   /** Called when an attempt to register with the coordinator fails. */
   onAway: () => void;
-  onErasures?: (news: AccountErasureSyncDigest) => void;
+  /** Programs written against 0.2.0 may omit it. */
+  onErasures: (news: AccountErasureSyncDigest) => void;
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Kills the process immediately. Present only if the node allows game days (failure drills). */

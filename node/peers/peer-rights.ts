@@ -18,7 +18,8 @@ export interface PeerAccessPolicyDeps {
   gate: Pick<DrainIncomingDataGate, 'refusal'>;
   clock: Pick<Clock, 'now'>;
   isHome?: (account: string) => boolean;
-  placement?: Pick<TransferDataPlacementRules, 'policy' | 'blobRules'> | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  placement: Pick<TransferDataPlacementRules, 'policy' | 'blobRules'>;
   /** The coordinator's PeerId. */
   coordinator: string;
 }

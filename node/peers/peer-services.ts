@@ -36,7 +36,8 @@ export interface PeerProtocolServersDeps {
   members: NodeMembershipList;
   peers: Pick<KnownMemberNodes, 'status'>;
   rights: PeerAccessPolicy;
-  placement?: TransferDataPlacementRules | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  placement: TransferDataPlacementRules;
   origins: Pick<EpochZeroLogWriterValidator, 'whyNot'>;
   detection: Pick<FailureDetectionService, 'call'>;
   faults: Pick<GameDayFaultInjector, 'call'>;
@@ -44,7 +45,8 @@ export interface PeerProtocolServersDeps {
   blobs: BlobStore;
   /** The files of bundles, which every member may fetch. */
   published?: ServableExternalBlobs | undefined;
-  pacePublished?: BandwidthThrottle | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  pacePublished: BandwidthThrottle;
   store: KeyValueStore;
   storeId: string;
   /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */

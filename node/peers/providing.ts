@@ -6,7 +6,6 @@
  * That can take hours, so accounts have their own loop. A round is never restarted early, or with frequent
  * reconnections the last accounts would never be published.
  */
-
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';

@@ -5,7 +5,6 @@
  * A rejection is stored for display and retried slowly, because most (wrong clock, version too old) need an operator's
  * action.
  */
-
 import type { z } from 'zod';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import {
@@ -80,30 +79,34 @@ export interface NodeRegistrationClientDeps {
    */
   hello: (requestedStart?: string) => RegistrationHello | Promise<RegistrationHello>;
   digest: () => NodeHeartbeatFields;
-  /** Throws if a registration response or heartbeat comes from a coordinator that has been replaced. */
-  checkTerm?: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
+  /**
+   * Throws if a registration response or heartbeat comes from a coordinator that has been replaced. Programs written
+   * against 0.2.0 may omit it.
+   */
+  checkTerm: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
   onWelcome: (welcome: RegistrationWelcome) => Promise<void>;
   /**
    * Called when a registration attempt fails, so that the node falls back on local state. Not called if the data folder
    * was rejected as a copy.
    */
   onAway: () => void;
-  onErasures?: ((news: AccountErasureSyncDigest) => void) | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  onErasures: (news: AccountErasureSyncDigest) => void;
   onPeers: (peers: PeerStatus[]) => void;
   /**
    * Called with the coordinator's signed progress record. The node returns it at its next registration, so that the
-   * coordinator can detect its own restore from backup.
+   * coordinator can detect its own restore from backup. Programs written against 0.2.0 may omit it.
    */
-  onWitness?: (witness: string) => void;
+  onWitness: (witness: string) => void;
   /** Called with the result of the coordinator's check of this node's public URL. */
   onReachable: (url: PublicUrlReachability) => void;
   /** Called when the coordinator rejects this data folder as a copy. Two processes must not run with the same key. */
   onClone: (refusal: DomainError) => void;
   /**
    * Asks the coordinator, at its address for non-members, whether this node has been revoked, and updates `members`.
-   * Returns false if there was no response.
+   * Returns false if there was no response. Programs written against 0.2.0 may omit it.
    */
-  askStanding?: (signal: AbortSignal) => Promise<boolean>;
+  askStanding: (signal: AbortSignal) => Promise<boolean>;
   /** Executes a coordinator command. It is acknowledged afterwards, with the error code if this throws. */
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
 }

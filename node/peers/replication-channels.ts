@@ -84,7 +84,8 @@ export class ReplicationTransport
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolderLookup;
-      placement?: (() => TransferDataPlacementRules | undefined) | undefined;
+      /** Programs written against 0.2.0 may omit it. */
+      placement: () => TransferDataPlacementRules;
       /** The other nodes of this institution, which hold its local-only files. */
       siblings?: () => BlobSourcePeer[];
       /**

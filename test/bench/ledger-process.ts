@@ -3,6 +3,7 @@
  * repository and one of 50 nodes. `measure FOLDER COUNT` starts the ledger and replicator on it and prints the
  * measurements.
  */
+import { omitGuards } from '../support/omitted-guards.js';
 import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
 import {
@@ -72,6 +73,7 @@ async function measure(): Promise<LedgerMeasurements> {
   const never = () => Promise.reject(new Error('no transfer is expected'));
   const replicator = new BlobReplicator(
     {
+      ...omitGuards('blobRules', 'isAsked'),
       blobs: { has: () => true },
       ledger,
       lane: { send: never, have: never, fetch: never },

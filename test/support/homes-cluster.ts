@@ -30,6 +30,7 @@ import { openStore } from '../../protocol/runtime/store/store.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
+import { omitGuards } from './omitted-guards.js';
 
 export const HOMES_TEST_ACCOUNT_ID = '00000000000000a1';
 export const HOMES_TEST_HISTORY_ID = '00000000000000b1';
@@ -170,6 +171,7 @@ export class TestNode implements ReplicaHolderList {
     const access = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
     await serveBlobs({ host, blobs, access, clock, log: logger }, { storeId });
     this.lanes = new ReplicationTransport({
+      ...omitGuards('placement'),
       mayStore: async () => undefined,
       host,
       accountLog: log,
@@ -183,6 +185,7 @@ export class TestNode implements ReplicaHolderList {
     const { ledger, lanes, leases } = this;
     const replication = new ReplicationDurabilityTracker(
       {
+        ...omitGuards('placement', 'uploadsLeft'),
         log,
         ledger,
         holders: this,
@@ -198,14 +201,15 @@ export class TestNode implements ReplicaHolderList {
     const placement = { domain: this.name, maySendTo: null };
     const deps = { ledger, holders: this, clock, random, logger };
     this.logReplicator = new AccountLogReplicator(
-      { ...deps, log, leases, lane: lanes },
+      { ...omitGuards('separate'), ...deps, log, leases, lane: lanes },
       { ...placement, peerId: key.peerId, partners: 2, paused: false },
     );
     this.blobReplicator = new BlobReplicator(
-      { ...deps, blobs, lane: lanes },
+      { ...omitGuards('blobRules', 'isAsked'), ...deps, blobs, lane: lanes },
       { ...placement, copies: 2, pushDeadlineMs: WAIT_MS, paused: false },
     );
     this.homes = new AccountHomeManager({
+      ...omitGuards('unmerged', 'changes', 'fetchRightsOf'),
       self: key.peerId,
       isOwnClaim: () => false,
       log,

@@ -2,7 +2,6 @@
  * Installs the bundles of subscribed institutions, one at a time. Publishers offer new bundles immediately. Offers can
  * be missed, so members are also queried when they come online and every ten minutes. Idle if there is no subscription.
  */
-
 import type { ToolOrDataBundleOfferMode, ToolOrDataBundleOfferResponse } from '../../../protocol/calls/bundles.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';

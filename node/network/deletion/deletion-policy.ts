@@ -23,9 +23,9 @@ export interface NodeBlobDeletionPolicyDeps {
   leases: AccountLogWriteLeaseSource;
   /**
    * Whether an account is local-only. The repository lacks its log, so each node of its institution uses its own copy
-   * to decide which blobs the account needs.
+   * to decide which blobs the account needs. Programs written against 0.2.0 may omit it.
    */
-  isLocalOnly?: (account: string) => boolean;
+  isLocalOnly: (account: string) => boolean;
   ledger: Pick<ReplicationLedger, 'tracked' | 'release'>;
   jobs: { busySince(): number | undefined };
   clock: FutureTimestampClampingClock;

@@ -34,8 +34,11 @@ export interface AccountsDrainStepDeps {
   handover: Pick<CoordinatorDrainApi, 'prepare' | 'rehome' | 'reachable'>;
   /** Lists the accounts that the directory assigns to this node, including any that this node does not know of. */
   assigned: () => AsyncIterable<string>;
-  /** Closes the failed-over accounts that this node serves as a temporary home. */
-  closeGuests?: (signal: AbortSignal) => Promise<void>;
+  /**
+   * Closes the failed-over accounts that this node serves as a temporary home. Programs written against 0.2.0 may omit
+   * it.
+   */
+  closeGuests: (signal: AbortSignal) => Promise<void>;
   jobs?: Pick<DrainJobControl, 'accountsWithQueuedJobs'>;
   clock?: Clock;
   logger: Logger;

@@ -53,14 +53,16 @@ export interface ReplicateAllDataDrainStepDeps {
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: ReplicaHolderList;
   copies: DrainReplicationControl;
-  blobRules?: BlobPlacementRules;
+  /** Programs written against 0.2.0 may omit it. */
+  blobRules: BlobPlacementRules;
   clock: Clock;
   logger: Logger;
 }
 
 export interface ReplicateAllDataDrainStepOptions {
   copies: number;
-  limits?: ReplicationBandwidthLimits;
+  /** Programs written against 0.2.0 may omit it. */
+  limits: ReplicationBandwidthLimits;
 }
 
 const QUERY_BATCH_SIZE = 4096;

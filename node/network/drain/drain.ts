@@ -68,8 +68,11 @@ export interface NodeDrainServiceDeps {
   /** Returns the drain's steps and planner, or undefined on a standalone node. */
   leaving: () => DrainProcedure | undefined;
   receipts: DrainReceiptStore;
-  /** Called when a drained node starts again. Awaited before the drain journal is cleared. */
-  onReturn?: () => Promise<void>;
+  /**
+   * Called when a drained node starts again. Awaited before the drain journal is cleared. Programs written against
+   * 0.2.0 may omit it.
+   */
+  onReturn: () => Promise<void>;
   /** Resolves when no browser session polls this node any more. The drain waits at most a minute for it. */
   quiet: (signal: AbortSignal) => Promise<void>;
   /** Called when the drain state changes. The coordinator learns the state from the next heartbeat. */

@@ -110,7 +110,8 @@ export class SendInventoryDrainStep implements NodeDrainStep {
   constructor(
     private readonly deps: DrainInventorySource & {
       handover: Pick<CoordinatorDrainApi, 'inventory'>;
-      blobRules?: BlobPlacementRules | undefined;
+      /** Programs written against 0.2.0 may omit it. */
+      blobRules: BlobPlacementRules;
     },
     private readonly options: { itemsMax: number } = { itemsMax: DRAIN_INVENTORY_ITEMS_MAX },
   ) {}

@@ -66,7 +66,8 @@ export interface DrainDryRunDeps {
   blobs: Pick<BlobStore, 'list'>;
   ledger: Pick<ReplicationLedger, 'blob'>;
   holders: ReplicaHolderList;
-  blobRules?: BlobPlacementRules | undefined;
+  /** Programs written against 0.2.0 may omit it. */
+  blobRules: BlobPlacementRules;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */

@@ -36,8 +36,10 @@ import {
 
 export interface DrainProcedureDeps {
   handover: CoordinatorDrainApi;
-  bundles?: ToolAndDataBundleDrainDeps | undefined;
-  references?: PendingReferenceDataDigestCount;
+  /** Programs written against 0.2.0 may omit it. */
+  bundles: ToolAndDataBundleDrainDeps;
+  /** Programs written against 0.2.0 may omit it. */
+  references: PendingReferenceDataDigestCount;
   gate: DrainIncomingDataGate;
   uploads: DrainUploadControl;
   jobs: DrainJobControl & { counts(): { queued: number; running: number } };
@@ -46,16 +48,19 @@ export interface DrainProcedureDeps {
   leases: AccountLogWriteLeaseSource & { accounts(): string[] };
   /** Lists the accounts that the directory assigns to this node. */
   assigned: () => AsyncIterable<string>;
-  closeGuests?: (signal: AbortSignal) => Promise<void>;
+  /** Programs written against 0.2.0 may omit it. */
+  closeGuests: (signal: AbortSignal) => Promise<void>;
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
   ledger: DataDepsLedger;
   lane: Pick<BlobTransferChannel, 'have'>;
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: ReplicaHolderList;
-  blobRules?: BlobPlacementRules;
+  /** Programs written against 0.2.0 may omit it. */
+  blobRules: BlobPlacementRules;
   /** Lists this node's linked files, which are never copied to other nodes. */
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
-  unserved?: DrainProcedure['unserved'];
+  /** Programs written against 0.2.0 may omit it. */
+  unserved: DrainProcedure['unserved'];
   copies: DrainReplicationControl & { bytesPerSecond(): number | undefined };
   clock: Clock;
   logger: Logger;
@@ -70,7 +75,8 @@ export interface DrainProcedureOptions {
   /** The node's boot number, which increases at every start. */
   boot: number;
   copies: number;
-  limits?: ReplicationBandwidthLimits;
+  /** Programs written against 0.2.0 may omit it. */
+  limits: ReplicationBandwidthLimits;
   /** Time limit of the whole drain. Steps that wait for users or jobs get a fraction of it. */
   deadlineMs: number;
 }

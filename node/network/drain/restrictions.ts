@@ -25,7 +25,7 @@ export function explainTooFewAllowedHolders(
  * Lists the placement rules that would block a drain, each with the number of affected accounts. For `drain --dry-run`.
  */
 export async function findDrainPlacementBlockers(
-  { blobRules, holders }: { blobRules?: BlobPlacementRules | undefined; holders: ReplicaHolderList },
+  { blobRules, holders }: { blobRules: BlobPlacementRules | undefined; holders: ReplicaHolderList },
   accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },
   copies: number,
 ): Promise<string[]> {

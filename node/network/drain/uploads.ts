@@ -55,7 +55,8 @@ export class AwaitUserUploadsDrainStep implements NodeDrainStep {
     private readonly deps: {
       uploads: DrainUploadControl;
       jobs: DrainJobControl;
-      references?: PendingReferenceDataDigestCount | undefined;
+      /** Programs written against 0.2.0 may omit it. */
+      references: PendingReferenceDataDigestCount;
       clock: Clock;
     },
     private readonly options: { uploadsMs: number },

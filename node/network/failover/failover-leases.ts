@@ -24,7 +24,8 @@ export class HomeAndTemporaryHomeLeases implements AccountLogWriteLeaseSource, L
     private readonly deps: {
       store: KeyValueStore;
       held: Pick<HeldAccountLeases, 'current' | 'onChange'>;
-      isErased?: (account: string) => boolean;
+      /** Programs written against 0.2.0 may omit it. */
+      isErased: (account: string) => boolean;
     },
   ) {}
 

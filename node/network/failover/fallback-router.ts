@@ -76,8 +76,11 @@ export interface CoordinatorOutageUserRouterDeps extends AccountLocationSearchDe
   locate(account: string): Promise<{ home: string; serves: boolean }>;
   livenessOf: OutageServingNodeDecisionInput['livenessOf'];
   allReadGuests(): boolean;
-  /** Returns the reason why placement rules forbid this node to serve the account, if they do. */
-  whyNotHosted?(account: string): Promise<string | undefined>;
+  /**
+   * Returns the reason why placement rules forbid this node to serve the account, if they do. Programs written against
+   * 0.2.0 may omit it.
+   */
+  whyNotHosted(account: string): Promise<string | undefined>;
 }
 
 type ResolvedRoute = OutageServingNodeDecision & { destination?: AccountProxyTargetNode };

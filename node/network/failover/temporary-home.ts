@@ -30,8 +30,11 @@ export interface TemporaryHomeNodeServiceDeps {
   log: Pick<AccountLog, 'vector' | 'read' | 'adopted' | 'seal' | 'unseal'>;
   guests: HomeAndTemporaryHomeLeases;
   courier: AccountLogTransport;
-  /** Fetches the log of the account's institution if this node has none, while its holders are still reachable. */
-  fetchMissingRights?: (account: string) => Promise<void>;
+  /**
+   * Fetches the log of the account's institution if this node has none, while its holders are still reachable. Programs
+   * written against 0.2.0 may omit it.
+   */
+  fetchMissingRights: (account: string) => Promise<void>;
   uploads: AccountHandoverUploadHooks & { hasUnused(account: string): boolean };
   /** Resumes the account's jobs and workflows that were submitted on this node, or releases them to its home. */
   work: { resume(account: string): Promise<void>; release(account: string): Promise<void> };

@@ -49,8 +49,11 @@ export interface IncomingAccountMovesDeps {
   gathering: Pick<AccountLogFromHoldersFetcher, 'bring'>;
   merges: Pick<RemoteLogEntryMerger, 'go' | 'forget' | 'settle'>;
   followers: readonly HomeNodeChangeListener[];
-  /** Fetches the log of the account's institution, and rejects while that is not possible. */
-  fetchRightsOf?: (account: string) => Promise<void>;
+  /**
+   * Fetches the log of the account's institution, and rejects while that is not possible. Programs written against
+   * 0.2.0 may omit it.
+   */
+  fetchRightsOf: (account: string) => Promise<void>;
   background: BackgroundTasks;
   clock: Clock;
   logger: Logger;

@@ -51,14 +51,21 @@ export interface AccountHomeManagerDeps {
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldAccountLeases;
-  unmerged?: UnmergedAccountLogEntryTracker;
-  /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
-  changes?: { whenWritten(account: string): Promise<void> | undefined };
+  /** Programs written against 0.2.0 may omit it. */
+  unmerged: UnmergedAccountLogEntryTracker;
+  /**
+   * The bulk changes in progress. They are written in batches, which sealing the account would interrupt. Programs
+   * written against 0.2.0 may omit it.
+   */
+  changes: { whenWritten(account: string): Promise<void> | undefined };
   courier: AccountLogTransport;
   holders: ReplicaHolderList;
   followers: readonly HomeNodeChangeListener[];
-  /** Fetches the log of the account's institution, and rejects while that is not possible. */
-  fetchRightsOf?: (account: string) => Promise<void>;
+  /**
+   * Fetches the log of the account's institution, and rejects while that is not possible. Programs written against
+   * 0.2.0 may omit it.
+   */
+  fetchRightsOf: (account: string) => Promise<void>;
   /** Waits until the log partners have everything that this node wrote, or until `signal` aborts. */
   flushLog: (signal: AbortSignal) => Promise<void>;
   clock: Clock;

@@ -3,7 +3,6 @@
  * numbers in favour of the item that the user already sees, and notifies the listeners. Each account has one merge at a
  * time. Failures are retried, because the client hides one of two items with the same number.
  */
-
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';
 import type { AccountLogEntry } from '../../../protocol/account/entry.js';
 import type { BlobReferencedByLogEntry } from '../../../protocol/account/kind.js';
@@ -22,8 +21,11 @@ const RETRY_MS = 2000;
 
 export interface RemoteLogEntryMergerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  /** Durable record of the received log entries that await merging. Without it, pending merges are lost in a crash. */
-  unmerged?: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged'>;
+  /**
+   * Durable record of the received log entries that await merging. Without it, pending merges are lost in a crash.
+   * Programs written against 0.2.0 may omit it.
+   */
+  unmerged: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
   /** Called after log entries from other nodes are merged, with the blobs that those entries refer to. */

@@ -3,7 +3,6 @@
  * as the new home is reachable. Pending transfers are stored by held-leases.ts and survive restarts. The log partners
  * have the entries too, but this transfer is how the new home learns of them.
  */
-
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';

@@ -4,7 +4,6 @@
  * them. So every holder offers such accounts to the repository, which forwards new entries to the home (decision 030).
  * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
-
 import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';

@@ -26,11 +26,15 @@ export interface RemoteAccountReaderDeps {
   };
   leases: AccountLogWriteLeaseSource;
   courier: Pick<AccountLogTransport, 'pull'>;
-  /** Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried. */
-  check?: (account: string) => Promise<boolean>;
+  /**
+   * Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried.
+   * Programs written against 0.2.0 may omit it.
+   */
+  check: (account: string) => Promise<boolean>;
   /** Queries the members for the account that has this public name. */
   named?: (username: string) => Promise<string | undefined>;
-  placement?: Pick<DataPlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
+  /** Programs written against 0.2.0 may omit it. */
+  placement: Pick<DataPlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
   clock: Clock;
 }
 

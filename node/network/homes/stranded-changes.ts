@@ -3,7 +3,6 @@
  * what is missing. The coordinator derives them from the segment heads that each home reported. It is queried when an
  * account arrives, and repeatedly while changes are missing.
  */
-
 import { type ChangedUserItemCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';

@@ -3,7 +3,6 @@
  * push omits the entries that its receiver may not hold, and the receiver's journal position no longer covers those
  * accounts. From then on, each of them is synchronised and counted separately, with holders that its rules allow.
  */
-
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';

@@ -3,7 +3,6 @@
  * queries the holders, because the former home has already placed copies, and fetches only the blobs that are still
  * under-replicated. One query covers thousands of blobs, which is far cheaper than fetching them.
  */
-
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { canBatchBlobFetch } from '../../../protocol/blobs/fetch-many.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';

@@ -7,7 +7,6 @@
  * backlog → parked (no suitable holder) → backlog (holders changed, space was freed, or a minute after a rejection)
  * The backlog is on disk (backlog.ts). Only enough of it is queued in memory to keep every holder busy.
  */
-
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
@@ -118,9 +117,10 @@ export class BlobReplicator implements LifecycleService {
       ledger: ReplicationLedger;
       lane: BlobTransferChannel;
       holders: ReplicaHolderList;
-      blobRules?: Pick<BlobPlacementRules, 'of' | 'policy'>;
-      /** Whether users are currently sending requests to this node. */
-      isAsked?: () => boolean;
+      /** Programs written against 0.2.0 may omit it. */
+      blobRules: Pick<BlobPlacementRules, 'of' | 'policy'>;
+      /** Whether users are currently sending requests to this node. Programs written against 0.2.0 may omit it. */
+      isAsked: () => boolean;
       clock: Clock;
       random: Random;
       logger: Logger;

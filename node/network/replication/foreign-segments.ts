@@ -25,8 +25,8 @@ export interface InheritedAccountLogReplicatorDeps {
   ledger: Pick<ReplicationLedger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
     Partial<Pick<ReplicationLedger, 'isRestored'>>;
   lane: SingleAccountLogPushChannel;
-  /** Whether placement rules forbid sending the account to the peer. */
-  withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
+  /** Whether placement rules forbid sending the account to the peer. Programs written against 0.2.0 may omit it. */
+  withholds: (account: string, peer: string) => Promise<boolean> | undefined;
   clock: Clock;
 }
 

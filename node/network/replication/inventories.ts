@@ -8,7 +8,6 @@
  * the ledger are queried, and unneeded ones are released first (docs/design/decisions/024-deleting-bytes.md).
  * Stored in `ledger.compared`: peer → JSON: since, endedAt, after.
  */
-
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';

@@ -95,7 +95,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
       ledger: ReplicationLedger;
       leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
       lane: AccountLogBatchPushChannel & SingleAccountLogPushChannel;
-      separate?: RestrictedAccountLogReplicator;
+      /** Programs written against 0.2.0 may omit it. */
+      separate: RestrictedAccountLogReplicator;
       holders: ReplicaHolderList;
       clock: Clock;
       random: Random;

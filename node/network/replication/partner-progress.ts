@@ -6,7 +6,6 @@
  * - `failing`: a call failed or was rejected. Ends when the partner stores entries again.
  * A slow push does not prove that a partner is down, so it is probed meanwhile with a call that needs no fsync.
  */
-
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';

@@ -65,15 +65,16 @@ export class ReplicationDurabilityTracker implements LifecycleService {
       clock: Clock;
       logger: Logger;
       paused: () => boolean;
-      placement?: Pick<DataPlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
+      /** Programs written against 0.2.0 may omit it. */
+      placement: Pick<DataPlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
       /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
       foreignAtRisk: (copies: number, domainOf: FailureDomainLookup) => number;
       isForeignSafe: (account: string, copies: number, domainOf: FailureDomainLookup) => boolean;
       /**
        * Counts the data that only this node has and no entry refers to yet: accepted uploads, and undelivered job
-       * results.
+       * results. Programs written against 0.2.0 may omit it.
        */
-      uploadsLeft?: () => number;
+      uploadsLeft: () => number;
     },
     private readonly options: { copies: number },
   ) {

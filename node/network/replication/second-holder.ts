@@ -32,7 +32,7 @@ export interface LogReplicationProgressSource {
   /**
    * Returns the holders of one account's log: `partners`, unless placement rules make the account replicate separately.
    */
-  progressOf?(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[];
+  progressOf(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[];
   onProgress(listener: () => void): () => void;
 }
 
@@ -243,7 +243,7 @@ export class WriteReplicationWaiter implements LifecycleService {
   }
 
   private permitted(account: string, partners: readonly AccountLogReplicaPeer[]): AccountLogReplicaPeer[] {
-    return (this.partners?.progressOf?.(account, partners) ?? partners).filter(({ peer }) =>
+    return (this.partners?.progressOf(account, partners) ?? partners).filter(({ peer }) =>
       this.deps.mayPlace(account, peer),
     );
   }

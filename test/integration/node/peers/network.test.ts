@@ -23,6 +23,7 @@ import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../..
 import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
+import { omitGuards } from '../../../support/omitted-guards.js';
 
 const folders: string[] = [];
 const networks: NodePeerNetwork[] = [];
@@ -84,6 +85,7 @@ async function startMember(
   };
   const network = await NodePeerNetwork.create(
     {
+      ...omitGuards('placement', 'pacePublished', 'onErasures'),
       key,
       store,
       clock,

@@ -6,6 +6,7 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
+import { omitGuards } from '../../../support/omitted-guards.js';
 
 const ANNA = '00000000000000a1';
 const LANDING_UUID = '5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c';
@@ -21,6 +22,7 @@ it('password resets are forwarded to the home node, and a landing request is fou
   let isHome = true;
   const calls = (host: typeof home) =>
     new AccountRpcEndpoint({
+      ...omitGuards('secondHolder'),
       host,
       passwords: {
         mailTo: async (account) => void actions.push(['mail', account]),

@@ -10,6 +10,7 @@ import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { omitGuards } from '../../../support/omitted-guards.js';
 
 /** A clock that never advances, so that no hedged request or timeout can help the fetch. */
 const clock = new ManualClock();
@@ -38,6 +39,7 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
     });
   }
   const lane = new ReplicationTransport({
+    ...omitGuards('placement'),
     ...{ blobs, clock, log, accountLog: {} as AccountLog, mayStore: async () => undefined, isLarge: () => true },
     host: { ...host, findProviders: async function* () {} },
     likelyHolders: () => names.map((peer) => ({ peer })),

@@ -23,6 +23,7 @@ import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../..
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
+import { omitGuards } from '../../../support/omitted-guards.js';
 
 type Channel = MessageChannel<typeof nodeRegistrationChannel.down, typeof nodeRegistrationChannel.up>;
 
@@ -115,6 +116,7 @@ async function createFixture(change: Partial<NodeRegistrationClientDeps> = {}) {
   const events: string[] = [];
   const registration = new NodeRegistrationClient(
     {
+      ...omitGuards('checkTerm', 'onErasures', 'onWitness', 'askStanding'),
       host: network.host(key.peerId),
       members,
       clock,

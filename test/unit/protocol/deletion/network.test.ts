@@ -24,6 +24,7 @@ import {
   type TestLog,
   toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
+import { omitGuards } from '../../../support/omitted-guards.js';
 
 const graceMs = 30 * DAY_MS;
 const STORE = 'a'.repeat(32);
@@ -66,6 +67,7 @@ async function member(name: string, account: string) {
   const coordinator = new UnreferencedBlobChecker({ accounts: () => repository.log, reports, clock }, { graceMs });
   const judges = new NodeBlobDeletionPolicy(
     {
+      ...omitGuards('isLocalOnly'),
       log: {
         needs: {
           of: (blob) => {

@@ -78,6 +78,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryNetwork } from '../../../../support/memory-streams.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 
 function context(
   clock: ManualClock,
@@ -101,7 +102,10 @@ describe('the uploads step', () => {
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
     jobs.uploadsLeft = 2;
-    const step = new AwaitUserUploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: HOUR_MS });
+    const step = new AwaitUserUploadsDrainStep(
+      { ...omitGuards('references'), uploads, jobs, clock },
+      { uploadsMs: HOUR_MS },
+    );
     await step.begin();
     // A slow upload must not block new uploads.
     expect(uploads.closed).toBeUndefined();
@@ -118,7 +122,10 @@ describe('the uploads step', () => {
     const clock = new ManualClock();
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
-    const step = new AwaitUserUploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 1000 });
+    const step = new AwaitUserUploadsDrainStep(
+      { ...omitGuards('references'), uploads, jobs, clock },
+      { uploadsMs: 1000 },
+    );
     expect(await step.run(context(clock, { since: clock.now() - 1000 }))).toBeUndefined();
   });
 });
@@ -133,7 +140,10 @@ describe('the time limit of a step', () => {
     const stop = new AbortController();
     const began = clock.monotonic();
     const ends: number[] = [];
-    const uploading = new AwaitUserUploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: 10_000 })
+    const uploading = new AwaitUserUploadsDrainStep(
+      { ...omitGuards('references'), uploads, jobs, clock },
+      { uploadsMs: 10_000 },
+    )
       .run(context(clock, { since }))
       .then(() => ends.push(clock.monotonic() - began));
     const running = new JobsDrainStep({ uploads, jobs, clock }, { jobsMs: 10_000 })
@@ -426,7 +436,7 @@ describe('an inventory that is too large', () => {
     const fixture = await createSmallDrainFixture();
     const sent: number[] = [];
     const handover = { inventory: async (page: number) => sent.push(page) };
-    const source = { log: fixture.log, blobs: fixture.blobStore, handover };
+    const source = { log: fixture.log, blobs: fixture.blobStore, handover, ...omitGuards('blobRules') };
     const { reports, ...rest } = context(fixture.clock);
     await expect(new SendInventoryDrainStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
@@ -721,6 +731,7 @@ describe('an account sealed for handover', () => {
     const offered: string[] = [];
     const released: string[] = [];
     const manager = new AccountHomeManager({
+      ...omitGuards('unmerged', 'changes', 'fetchRightsOf'),
       self: 'node',
       isOwnClaim: () => false,
       log,
@@ -795,6 +806,7 @@ describe('replication in a drain', () => {
     const blobs = { has: () => true } as Partial<BlobStore> as BlobStore;
     const replicator = new BlobReplicator(
       {
+        ...omitGuards('blobRules', 'isAsked'),
         blobs,
         ledger,
         lane: {

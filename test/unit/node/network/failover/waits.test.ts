@@ -6,6 +6,7 @@ import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 
 const signer = await NodeKey.fromSeed(new Uint8Array(32).fill(1));
 const never = () => new Promise<never>(() => {});
@@ -15,8 +16,9 @@ const nothing = async () => undefined;
 function createFixture() {
   const clock = new ManualClock();
   const leases = { current: () => undefined, movedTo: () => undefined, onChange: () => () => {} };
-  const guests = new HomeAndTemporaryHomeLeases({ store: new MemoryStore(), held: leases });
+  const guests = new HomeAndTemporaryHomeLeases({ ...omitGuards('isErased'), store: new MemoryStore(), held: leases });
   const detours = new CoordinatorOutageUserRouter({
+    ...omitGuards('whyNotHosted', 'fetchMissingRights'),
     ...{ self: signer.peerId, signer, coordinator: '', credential: '', leases, guests, clock, logger: silentLogger },
     ...{ ask: never, hints: never, accountNamed: never, locate: never },
     homes: { status: () => ({ at: 'elsewhere', home: undefined }), whenHere: never, leave: never },

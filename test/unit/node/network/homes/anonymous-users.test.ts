@@ -12,6 +12,7 @@ import {
   waitForClusterState,
 } from '../../../../support/homes-cluster.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 
 const ANONYMOUS_ACCOUNT = '00000000000000d1';
 const DAY_MS = 24 * 3_600_000;
@@ -41,6 +42,7 @@ async function startAnonymousUsers(node: TestNode, home: () => string | undefine
   });
   const unexpected = () => Promise.reject(new Error('unexpected call'));
   const calls: AccountRpcEndpoint = new AccountRpcEndpoint({
+    ...omitGuards('secondHolder'),
     ...{ host, visitors, courier: lanes, clock, log: silentLogger },
     passwords: { mailTo: unexpected, choose: unexpected },
     entrance: { enter: unexpected },

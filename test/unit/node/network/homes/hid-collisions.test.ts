@@ -16,6 +16,7 @@ import {
   toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 
 afterEach(removeTestLogs);
 
@@ -79,6 +80,7 @@ describe('merging items created during a partition', () => {
     let notifyMerged = () => {};
     let left = 0;
     const merges = new RemoteLogEntryMerger({
+      ...omitGuards('unmerged'),
       log: test.log,
       isHere: () => true,
       onMerged: async () => notifyMerged(),
@@ -128,6 +130,7 @@ describe('merging items created during a partition', () => {
         let screen = await hids(a);
         for (const other of others) {
           const merges = new RemoteLogEntryMerger({
+            ...omitGuards('unmerged'),
             log: a.log,
             isHere: () => false,
             onMerged: async () => {},

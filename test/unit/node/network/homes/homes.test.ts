@@ -22,6 +22,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 
 afterEach(removeTestLogs);
 
@@ -102,6 +103,7 @@ async function createFixture() {
     ...{ whenHere: async () => {}, ids: { next: () => toHexEntityId(0x9000) } },
   });
   const homes = new AccountHomeManager({
+    ...omitGuards('unmerged', 'fetchRightsOf'),
     changes,
     self: 'me',
     isOwnClaim: () => state.isOwnClaim,

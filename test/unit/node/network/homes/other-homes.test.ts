@@ -2,6 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { UserDirectoryAccount } from '../../../../../node/accounts/directory.js';
 import { RemoteAccountReader } from '../../../../../node/network/homes/other-homes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 
 let owners: string[];
 let clock: ManualClock;
@@ -19,6 +20,7 @@ beforeEach(() => {
   sharing = [];
   respond = async () => {};
   homes = new RemoteAccountReader({
+    ...omitGuards('check', 'placement'),
     self: 'here',
     directory: {
       byId: async (account) => ({ account, home: 'there' }) as UserDirectoryAccount,

@@ -25,6 +25,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 afterEach(removeTestLogs);
@@ -52,7 +53,17 @@ async function createFixture(
   };
   const make = () =>
     new AccountLogReplicator(
-      { log: mine.log, ledger, leases, lane: lanes, holders, clock, random: constantRandom, logger: silentLogger },
+      {
+        ...omitGuards('separate'),
+        log: mine.log,
+        ledger,
+        leases,
+        lane: lanes,
+        holders,
+        clock,
+        random: constantRandom,
+        logger: silentLogger,
+      },
       { peerId: 'me', partners: 2, maySendTo: null, paused: false, ...more },
     );
   const replicator = make();

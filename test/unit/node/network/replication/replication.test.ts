@@ -22,6 +22,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { omitGuards } from '../../../../support/omitted-guards.js';
 import { FakeHolder, FakeHolders } from './fake-transport.js';
 
 afterEach(removeTestLogs);
@@ -51,6 +52,7 @@ async function createFixture() {
   const make = (tracked = ledger, log = mine.log) =>
     new ReplicationDurabilityTracker(
       {
+        ...omitGuards('placement'),
         log,
         ledger: tracked,
         holders,
