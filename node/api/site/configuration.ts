@@ -8,6 +8,7 @@
 import type { FastifyInstance } from 'fastify';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
+import { getLegacyToolVersions } from '../../toolbox/parameters/former.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { compareToolVersions } from '../../toolbox/toolbox.js';
@@ -70,11 +71,13 @@ export function configurationRoutes(
   });
 }
 
-/** Each tool with all its versions, the oldest first. */
+/** Each tool with all the versions that a request may name, the oldest first. */
 function lineages(tools: readonly Tool[]) {
   const versions = new Map<string, string[]>();
-  for (const tool of tools)
-    versions.set(getVersionlessToolId(tool), [...(versions.get(getVersionlessToolId(tool)) ?? []), tool.version]);
+  for (const tool of tools) {
+    const id = getVersionlessToolId(tool);
+    versions.set(id, [...new Set([...(versions.get(id) ?? []), tool.version, ...getLegacyToolVersions(tool)])]);
+  }
   return [...versions].map(([id, of]) => ({
     id,
     lineage: { tool_id: id, tool_versions: of.sort(compareToolVersions), lineage_type: 'stock' },
