@@ -1,57 +1,50 @@
 /**
  * Programs written against a release keep working, and what a release denied stays denied: the requests that were
- * recorded from each release are sent to this version. Intended changes are listed in
- * test/support/replay/exceptions.ts.
+ * recorded from each release are sent to this version, and the responses' values are compared.
  */
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { RECORDED_RELEASES } from '../support/releases/interface.js';
-import { ALLOWED_API_CHANGES, type ApiBehaviourChange, matchesAllowedChange } from '../support/replay/exceptions.js';
-import { findBreakingChanges, type ResponseSummary } from '../support/replay/outcomes.js';
+import { type ChangeReview, reviewChanges } from '../support/replay/changes.js';
+import { KNOWN_CHANGES } from '../support/replay/exceptions.js';
 import { RequestReplayer } from '../support/replay/player.js';
 import { readRecordedExchanges } from '../support/replay/records.js';
+import { replayRequests } from '../support/replay/replay.js';
 
-const READERS_OF_PRIVATE_TEXT = ['owner', 'session', 'admin'];
+const scratch = scratchFolder('galaxy-replay-');
+const reviews = new Map<string, ChangeReview>();
+
+// Each release gets its own programs: it was sent only the steps that it supports, which changes later counts and lists.
+beforeAll(async () => {
+  await Promise.all(
+    RECORDED_RELEASES.map(async (release) => {
+      const player = new RequestReplayer({ folder: join(scratch.path, release), release });
+      try {
+        await player.start();
+        const changes = await replayRequests(readRecordedExchanges(release), player);
+        reviews.set(release, reviewChanges(changes, KNOWN_CHANGES, { release, kind: 'request' }));
+      } finally {
+        await player.stop();
+      }
+    }),
+  );
+});
+
+afterAll(async () => {
+  await killAllPrograms();
+  scratch.remove();
+});
 
 describe.each(RECORDED_RELEASES)('the recorded requests of version %s', (release) => {
-  const exceptions = ALLOWED_API_CHANGES.filter(({ releases }) => releases.includes(release));
-  const changes: ApiBehaviourChange[] = [];
-  const scratch = scratchFolder('galaxy-replay-');
-
-  beforeAll(async () => {
-    const player = new RequestReplayer({ folder: scratch.path, release });
-    await player.start();
-    for (const { step, outcomes: recorded } of readRecordedExchanges(release)) {
-      const missing = player.missingVariables(step);
-      const current = missing.length === 0 ? await player.play(step) : undefined;
-      for (const [caller, outcome] of recorded) {
-        const found = current
-          ? findBreakingChanges(
-              outcome,
-              current.get(caller) as ResponseSummary,
-              READERS_OF_PRIVATE_TEXT.includes(caller),
-            )
-          : [`was not sent, because nothing set ${missing.join(', ')}`];
-        changes.push(...found.map((change) => ({ caller, request: `${step.method} ${step.path}`, change })));
-      }
-    }
-  });
-
-  afterAll(async () => {
-    await killAllPrograms();
-    scratch.remove();
-  });
-
-  it('keep their statuses, fields and types, and gain no access', () => {
-    const unexplained = changes.filter(
-      (change) => !exceptions.some((exception) => matchesAllowedChange(exception, change)),
-    );
-    expect(unexplained.map(({ caller, request, change }) => `${request} as ${caller}: ${change}`)).toEqual([]);
+  it('keep their statuses, fields, types and values, and gain no access', () => {
+    const lines = reviews
+      .get(release)
+      ?.unexplained.map(({ step, caller, change }) => `${step} as ${caller}: ${change}`);
+    expect(lines).toEqual([]);
   });
 
   it('need every exception that is listed for them', () => {
-    expect(
-      exceptions.filter((exception) => !changes.some((change) => matchesAllowedChange(exception, change))),
-    ).toEqual([]);
+    expect(reviews.get(release)?.unused).toEqual([]);
   });
 });

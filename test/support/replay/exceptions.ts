@@ -1,119 +1,322 @@
-/** Intended API changes since earlier releases. An exception that matches no change fails the replay. */
+/**
+ * The differences from earlier releases that the replay accepts. An exception has one of three reasons, and fails the
+ * replay if one of its changes does not occur.
+ */
+import type { ChangeSelector } from './changes.js';
+import { type EarlyRelease, RELEASE_CONFLICTS } from './conflicts.js';
 
-export interface ApiBehaviourChange {
-  caller: string;
-  /** The method and the path as they are recorded, for example `GET /api/jobs/$job`. */
-  request: string;
-  change: string;
+/**
+ * The 29 ways in which 0.3.0 broke programs: tables and row numbers of "From 0.2.0 to 0.3.0" in
+ * docs/operate/upgrading.md, as released. This list is closed.
+ */
+export const LISTED_BREAKS = [
+  ...(['Access 4', 'Access 9'] as const),
+  ...(['Network 1', 'Network 3', 'Network 7', 'Network 8', 'Network 10'] as const),
+  ...(['Outside 1', 'Outside 2', 'Outside 3', 'Outside 4'] as const),
+  ...(['API 3', 'API 4', 'API 5', 'API 6', 'API 7', 'API 10', 'API 14', 'API 15', 'API 16', 'API 17'] as const),
+  ...(['Jobs 8', 'Jobs 9', 'Jobs 10', 'Jobs 11', 'Jobs 12', 'Jobs 13', 'Jobs 14', 'Jobs 15'] as const),
+] as const;
+export type ListedBreak = (typeof LISTED_BREAKS)[number];
+
+export type ReplayException = ChangeSelector &
+  (
+    | { reason: 'a leak was closed' | 'the old result was wrong' }
+    | { reason: 'a listed break'; row: ListedBreak; releases: readonly EarlyRelease[] }
+  );
+
+const EARLY: EarlyRelease[] = ['0.1.0', '0.2.0'];
+
+function listedBreak(row: ListedBreak, releases = EARLY) {
+  return { reason: 'a listed break', row, releases } as const;
 }
 
-export interface AllowedApiChange {
-  releases: string[];
-  callers: string[];
-  request: RegExp;
-  change: RegExp;
-  reason: string;
-}
-
-export function matchesAllowedChange(
-  exception: AllowedApiChange,
-  { caller, request, change }: ApiBehaviourChange,
-): boolean {
-  return exception.callers.includes(caller) && exception.request.test(request) && exception.change.test(change);
-}
-
-/** Intended API changes in 0.2.0. No response suits clients of both releases, so the later behaviour applies. */
-const SINCE_0_2_0: Omit<AllowedApiChange, 'releases'>[] = [
+const CLOSED_LEAKS: ReplayException[] = [
   {
-    callers: ['owner', 'other', 'admin'],
-    request: /^GET \/api\/(histories|.*\/\$\w+)\?keys=/,
-    change: /^(\[\])?\.id is missing$/,
-    reason: 'For histories and single items, Galaxy and 0.2.0 send exactly the keys that were named.',
-  },
-  {
-    callers: ['owner'],
-    request: /^GET \/api\/dataset_collections\/\$list\/attributes$/,
-    change: /^\.tags was string and is array$/,
-    reason: "Tags are a list in Galaxy's types and in 0.2.0.",
-  },
-  {
-    callers: ['other', 'admin'],
-    request: /^GET \/api\/histories\?search=history&/,
-    change: /^\[\] is missing$/,
-    reason: 'An account gets its "Unnamed history" when it first needs a current history, not when it is created.',
-  },
-  {
-    callers: ['admin'],
-    request: /^\w+ \/api\/jobs\/\$|^GET \/api\/dataset_collections\/\$list\b/,
-    change: /^denied access is allowed/,
-    reason: "As in Galaxy, an administrator manages every user's jobs and reads their collections.",
-  },
-  {
-    callers: ['other'],
-    request: /^GET \/api\/jobs\/\$openJob\?when=published$/,
-    change: /^denied access is allowed/,
-    reason: 'A published history shows how its datasets were made.',
-  },
-  {
-    callers: ['anonymous'],
-    request: /^GET \/api\/notifications$/,
-    change: /^denied access is allowed/,
-    reason: 'The web client requests this before sign-in. The list is empty.',
-  },
-  {
-    callers: ['anonymous'],
-    request: /^GET \/$/,
-    change: /^status 302 became 200$/,
-    reason:
-      'A standalone node on a loopback address does not redirect anonymous users to the sign-in page (`requireLogin`).',
-  },
-  {
-    callers: ['anonymous'],
-    request: /^GET \/api\/remote_files\/plugins$/,
-    change: /^status 200 became 403$/,
-    reason: 'The list was always empty in 0.1.0. It now names file sources, and 0.2.0 denies it to anonymous users.',
-  },
-  {
-    callers: ['owner', 'other'],
-    request: /^GET \/api\/jobs\?(user_id|user_details|view=admin_job_list)/,
-    change: /^status 200 became 403$/,
-    reason: 'Galaxy and 0.2.0 reserve these parameters for administrators.',
-  },
-  {
-    callers: ['owner'],
-    request: /^POST \/api\/tools$/,
-    change: /^status 404 became 400$/,
-    reason: 'A request without a tool id is malformed.',
-  },
-  {
-    callers: ['anonymous', 'other', 'admin'],
-    request: /dataset|contents|jobs|tools/,
-    change: /^status 404 became 403$/,
-    reason: "Access to another user's item is still denied, with Galaxy's status.",
-  },
-];
-
-export const ALLOWED_API_CHANGES: AllowedApiChange[] = [
-  ...SINCE_0_2_0.map((exception) => ({ ...exception, releases: ['0.1.0'] })),
-  {
+    reason: 'a leak was closed',
     releases: ['0.2.0'],
     callers: ['other'],
     request: /\$(dataset|output|job|upload|task)\b|\$openDataset\?when=withdrawn$|\/contents\?when=unshared$/,
-    change: /^status (200|404) became 403$/,
-    reason: 'Datasets and jobs are private unless shared, as in 0.1.0, because their ids can be guessed.',
+    changes: ['status 200 became 403', 'status 404 became 403'],
+    note: 'Datasets and jobs are private unless shared, as in 0.1.0, because their ids can be guessed.',
   },
   {
-    releases: ['0.1.0', '0.2.0'],
+    reason: 'a leak was closed',
+    releases: ['0.2.0'],
+    callers: ['other'],
+    request: /\/api\/jobs\/\$job\/(build_for_rerun|error|resume)$/,
+    changes: ['.err_code was 403003 and is 403002'],
+    note: 'The job could be read, but not changed. Now it cannot be read either.',
+  },
+  {
+    reason: 'a leak was closed',
+    releases: EARLY,
     callers: ['anonymous', 'other'],
     request: /\?when=linked$/,
-    change: /^status 200 became 403$/,
-    reason: '"Accessible by link" needs a session that presented the link, because ids can be guessed.',
+    changes: ['status 200 became 403'],
+    note: '"Accessible by link" needs a session that presented the link, because ids can be guessed.',
   },
   {
-    releases: ['0.2.0'],
-    callers: ['owner'],
-    request: /\/slug\?when=taken$/,
-    change: /^status 400 became 409$/,
-    reason: 'A taken slug is a conflict, as in Galaxy and 0.1.0.',
+    reason: 'a leak was closed',
+    releases: EARLY,
+    request: /^GET \/api\/datasets\/\$copy\?when=purged$/,
+    changes: [/\.peek was ".*confidential.*" and is ".*<\/th><\/tr><\/table>"/],
+    note: 'A purged dataset still showed its first lines.',
   },
 ];
+
+const WRONG_RESULTS: ReplayException[] = [
+  {
+    reason: 'the old result was wrong',
+    releases: EARLY,
+    request: /^GET \/api\/datatypes\/sniffers$/,
+    changes: [/the body lacks "galaxy\.datatypes\.[\w.]+"/],
+    note: 'The list named every datatype, with invented classes, instead of those that are detected.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: EARLY,
+    request: /^GET \/api\/datatypes\/edam_(data|formats)\/detailed$/,
+    changes: [
+      /\.fasta\.label was "Sequences" and is "(Sequence|FASTA)"/,
+      '.fasta.definition was null and is "Sequences"',
+    ],
+    note: "The label was the datatype's description instead of EDAM's term.",
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.1.0'],
+    request: /^POST \/api\/histories\/\$history\/tags\/colour$/,
+    changes: ['.user_value was null and is "red"', '.id names another item'],
+    note: "A tag's value was dropped. The tag's id is derived from its text.",
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.1.0'],
+    request: /\/api\/(histories(\/\$history\/archive.*|\/archived.*)?|users\/(current|\$owner))$/,
+    changes: [/(\[\])?\.tags(_used)?\[\] was "colour" and is "colour:red"/],
+    note: "A tag's value was dropped.",
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.1.0'],
+    request: /^GET \/api\/(histories\/\$history\/jobs_summary\?|tools\/cat1\/test_data$)/,
+    changes: ['the body also has "<id>"', /the body also has "Concatenate datasets \(cat1\) > Test-\d"/],
+    note: 'These lists were empty although the job and the tests existed.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.1.0'],
+    request: /^GET \/api\/jobs\?search=tool:cat1$/,
+    changes: ['the body lacks "Show beginning1"', 'the body lacks "__DATA_FETCH__"'],
+    note: 'The search was ignored.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: EARLY,
+    request: /^PUT \/api\/histories\/batch\/delete\?purge=true$/,
+    changes: ['[].purged was false and is true'],
+    note: '`purge` was ignored.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.2.0'],
+    request: /\/api\/(datasets|(histories|folders|libraries)\/\$\w+\/contents|libraries\/datasets)\b/,
+    changes: [/(\[dataset\])?\.created_from_basename was null and is "[\w. ]+"/],
+    note: 'An upload had no file name, unlike in 0.1.0 and in Galaxy.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.2.0'],
+    request: /^POST \/api\/histories\/\$otherHistory\/contents$/,
+    changes: [/\.copied_from_(ldda|library_dataset_dataset_association)_id was null and is "<id>"/],
+    note: 'A copy of a library dataset did not name its source.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.2.0'],
+    request: /\/api\/workflows\/(download\/\$workflow|\$workflow\/(download\?style=ga|refactor))$/,
+    changes: [
+      /(\.workflow)?\.steps\.0\.inputs also has "text"/,
+      /(\.workflow)?\.steps\.1\.outputs also has "out_file1"/,
+    ],
+    note: 'Steps were exported without their inputs and outputs.',
+  },
+];
+
+const BROKEN_REQUESTS: ReplayException[] = [
+  {
+    ...listedBreak('Access 4', ['0.2.0']),
+    request: /^GET \/api\/short_term_storage\/\$flyExport$/,
+    changes: ['.forgotten was false and is true'],
+    note: 'Exports name deleted datasets.',
+  },
+  {
+    ...listedBreak('API 3', ['0.2.0']),
+    request: /\/slug\?when=taken$/,
+    changes: ['status 400 became 409'],
+    note: 'A taken slug is a conflict, as in Galaxy and 0.1.0.',
+  },
+  {
+    ...listedBreak('API 3', ['0.2.0']),
+    request: /^GET \/api\/(jobs|datasets)\/\$\w+(\/metrics|\?full=true)$/,
+    changes: [/(the body|\.job_metrics) also has "(start_epoch|end_epoch|runtime_seconds)"/],
+    note: 'Three metrics are listed twice, as in 0.1.0.',
+  },
+  {
+    ...listedBreak('API 4'),
+    request: /^GET \/api\/datasets\/\$nothing$/,
+    changes: ['.state was "empty" and is "ok"'],
+    note: 'An empty output is `ok`.',
+  },
+  {
+    ...listedBreak('API 4', ['0.2.0']),
+    request: /^GET \/api\/jobs\/\$orphan$/,
+    changes: ['.state was "error" and is "paused"'],
+    note: 'A job with a deleted input is paused.',
+  },
+  {
+    ...listedBreak('API 5', ['0.2.0']),
+    request: /^POST \/api\/tools\/fetch\?when=collection$/,
+    changes: ['.outputs also has "uploaded"'],
+    note: 'An uploaded collection is also listed under `outputs`.',
+  },
+  {
+    ...listedBreak('API 7'),
+    request:
+      /^GET \/galaxy-node\/(reachability|hand-off)$|^POST \/(api\/(tools\/fetch|dataset_collections|workflows|pages|invocations\/from_store)|user\/change_password)$/,
+    changes: ['.err_code was 400008 and is 400007'],
+    note: 'A missing parameter has its own code.',
+  },
+  {
+    ...listedBreak('API 7'),
+    request: /&range=reversed$/,
+    changes: ['status 200 became 416'],
+    note: 'An invalid range is rejected.',
+  },
+  {
+    ...listedBreak('API 7', ['0.2.0']),
+    request: /^POST \/api\/pages\?when=malformed$|^PATCH \/api\/folders\/\$deletedFolder$/,
+    changes: ['status 200 became 400', 'status 400 became 403'],
+    note: 'A malformed directive gets 400, and a change to a deleted folder 403.',
+  },
+  {
+    ...listedBreak('API 10'),
+    request: /^GET .*&q=tag&qv=group$/,
+    changes: ['the body also has "alpha"', 'the body also has "zebrafish"'],
+    note: '`tag=group` also matches `group:x`.',
+  },
+  {
+    ...listedBreak('API 10'),
+    request: /^GET \/api\/histories\/count\?when=archived$/,
+    changes: [/the body was [34] and is 2/],
+    note: 'The count omits archived histories. In 0.1.0 it also included "Unnamed history".',
+  },
+  {
+    ...listedBreak('API 14', ['0.2.0']),
+    callers: ['curator'],
+    request: /^PATCH \/api\/libraries\/datasets\/\$sharedItem$/,
+    changes: ['denied access is allowed: 403 became 200'],
+    note: "A new library dataset inherits its folder's roles.",
+  },
+  {
+    ...listedBreak('API 15', ['0.2.0']),
+    request: /^GET \/api\/datasets\/\$fetched$/,
+    changes: ['.name was "download" and is "served.txt"'],
+    note: '`Content-Disposition` names a fetched file.',
+  },
+  {
+    ...listedBreak('Jobs 12', ['0.2.0']),
+    request: /\/api\/users\/(current|\$owner)|\/admin\/users_list$|\/archive/,
+    changes: [/\S*(size|disk_usage) was (49 and is 50|"49 bytes" and is "50 bytes")/],
+    note: "The owner's one line of CSV ends in CR LF.",
+  },
+];
+
+/** The later release's record has the bytes that are now expected. */
+const OTHER_BYTES = /\.outputs\[\]\.bytes was .*/;
+
+const BROKEN_TOOL_RUNS: ReplayException[] = [
+  {
+    ...listedBreak('API 4', ['0.2.0']),
+    toolCase: /^__(CROSS_PRODUCT_\w+|FILTER_FROM_FILE|MERGE_COLLECTION|SORTLIST)__ .*@other/,
+    changes: [/\.collections\[\](\.elements\[\])+\.state was "empty" and is "ok"/],
+    note: 'An empty dataset is `ok`.',
+  },
+  {
+    ...listedBreak('Jobs 8'),
+    toolCase: /^Grep1 .*pattern=\\<cat/,
+    changes: [OTHER_BYTES],
+    note: 'Select uses Perl patterns.',
+  },
+  {
+    ...listedBreak('Jobs 9'),
+    toolCase: /^Filter1 \| input=@dots/,
+    changes: [OTHER_BYTES],
+    note: 'A column with a `.` is compared as text.',
+  },
+  {
+    ...listedBreak('Jobs 10'),
+    toolCase:
+      /^(sort1 \| input=@ties|comp1 |Count1 \| input=@comments|Summary_Statistics1 |Grouping1 \| input1=@means)/,
+    changes: [OTHER_BYTES],
+    note: 'Ties and matches are sorted, Count includes comments, and means and deviations follow Galaxy.',
+  },
+  {
+    ...listedBreak('Jobs 11'),
+    toolCase: /^random_lines1 \| num_lines=2 /,
+    changes: [OTHER_BYTES],
+    note: 'A seed selects other lines.',
+  },
+  {
+    ...listedBreak('Jobs 11'),
+    toolCase: /^random_lines1 \| num_lines=99 /,
+    changes: [/\.(states\[\]|outputs\[\]\.state) was "ok" and is "error"/, /\.outputs\[\]\.(tags|bytes) is missing/],
+    note: 'Requesting more lines than exist fails.',
+  },
+  {
+    ...listedBreak('Jobs 12'),
+    toolCase: /^(head |Cut1 .*@genes\.bed)/,
+    changes: [
+      '.outputs[].output_name was "output" and is "out_file1"',
+      '.outputs[].extension was "tabular" and is "interval"',
+    ],
+    note: "Text tools use Galaxy's output names and datatypes.",
+  },
+  {
+    ...listedBreak('Jobs 12', ['0.2.0']),
+    toolCase: /^(csv_to_tabular|tabular_to_csv|CONVERTER_fasta_to_tabular) /,
+    changes: [/\.outputs\[\]\.output_name was "output1" and is "(tabular|csv|output)"/],
+    note: "Converters use Galaxy's output names.",
+  },
+  {
+    ...listedBreak('Jobs 12', ['0.2.0']),
+    toolCase: /^(tabular_to_csv|CONVERTER_uncompressed_to_gz) /,
+    changes: [
+      /\.outputs\[\]\.bytes was "gzip of (.*)" and is "BGZF of \1"/,
+      /\.outputs\[\]\.bytes was ".*\\n" and is ".*\\r\\n"/,
+    ],
+    note: 'CSV lines end in CR LF, and compression writes BGZF.',
+  },
+  {
+    ...listedBreak('Jobs 15', ['0.2.0']),
+    toolCase: /^__APPLY_RULES__ /,
+    changes: ['.collections[].elements[].tags lacks "group:input"'],
+    note: 'Apply Rules keeps only mapped tags.',
+  },
+];
+
+export const REPLAY_EXCEPTIONS = [...CLOSED_LEAKS, ...WRONG_RESULTS, ...BROKEN_REQUESTS, ...BROKEN_TOOL_RUNS];
+
+/**
+ * The one deliberate change to 0.3.0's behaviour, which protects programs from a listed break. 0.2.0 and 0.3.0 purge
+ * different items for this request, and a purge cannot be undone.
+ */
+export const PURGE_SAFEGUARD: ChangeSelector & { row: ListedBreak } = {
+  row: 'API 10',
+  releases: [...EARLY, '0.3.0'],
+  request: /\/\$fish\/contents(\/bulk\?q=tag&qv=group|\?v=dev&when=purged-by-tag)$/,
+  changes: ['status 200 became 400', '[].deleted was true and is false', '[].purged was true and is false'],
+  note: 'A bulk purge by tag is rejected if the two meanings of `tag=group` select different items.',
+};
+
+export const KNOWN_CHANGES: ChangeSelector[] = [...REPLAY_EXCEPTIONS, ...RELEASE_CONFLICTS, PURGE_SAFEGUARD];

@@ -1,71 +1,61 @@
-/** Reduces a response to what a program relies on, and finds the changes that would break such a program. */
+/** Finds the changes of a response that would break a program. */
+import { elementPath, fieldPath, isJsonObject, type JsonValue } from './paths.js';
+import type { ValueComparer } from './values.js';
+import type { FieldRules } from './variable-fields.js';
 
-/** Field paths, such as `.tags[]`, with the types that were seen there. The path of the whole body is empty. */
-export type ResponseShape = Map<string, Set<string>>;
+/** Field paths with the types that were seen there. */
+type ResponseShape = Map<string, Set<string>>;
 
 export interface ResponseSummary {
   status: number;
-  shape: ResponseShape;
+  /** The media type of a body that is not JSON. */
+  mediaType: string | undefined;
+  /** The normalised body. */
+  body: JsonValue;
   /** Whether the response has text that the owner never shared. A list denies access by omission, not by its status. */
   showsPrivateText: boolean;
 }
 
-/** The scenario puts this word into the names and contents of what the owner does not share. */
-const PRIVATE_TEXT = 'confidential';
+export interface ComparisonContext {
+  values: ValueComparer;
+  mayReadPrivateText: boolean;
+  rules: FieldRules;
+}
+
 const DENIED = [401, 403, 404];
-const GENERATED_KEY = /[0-9a-f]{12}/;
 
-export function summarizeResponse(status: number, contentType: string | undefined, text: string): ResponseSummary {
-  const isJson = text !== '' && contentType?.includes('json');
-  const mediaType = contentType?.split(';')[0] ?? 'null';
-  return {
-    status,
-    shape: isJson ? shapeOf(JSON.parse(text)) : new Map([['', new Set([mediaType])]]),
-    showsPrivateText: text.includes(PRIVATE_TEXT),
-  };
-}
-
-function shapeOf(value: unknown, path = '', shape: ResponseShape = new Map()): ResponseShape {
-  const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
-  shape.set(path, (shape.get(path) ?? new Set<string>()).add(type));
-  if (Array.isArray(value)) {
-    for (const [index, element] of value.entries()) shapeOf(element, `${path}[${kindAt(value, index)}]`, shape);
-  } else if (type === 'object') {
-    for (const [key, field] of Object.entries(value as object)) {
-      shapeOf(field, `${path}.${GENERATED_KEY.test(key) ? '*' : key}`, shape);
-    }
-  }
-  return shape;
-}
-
-type Element = { history_content_type?: string; plugin?: string; name?: string } | null;
-
-/**
- * Returns the label that distinguishes a list element's path. Datasets, collections and each job metric get separate
- * paths, so that one kind's fields cannot hide another's missing ones.
- */
-function kindAt(list: Element[], index: number): string {
-  const { history_content_type: contentType, plugin, name } = list[index] ?? {};
-  if (plugin === undefined || name === undefined) return contentType ?? '';
-  const earlier = list.slice(0, index).filter((other) => other?.name === name).length;
-  return earlier === 0 ? name : `${name}#${earlier + 1}`;
-}
-
-/**
- * Lists the breaking differences between two responses. New fields, values replacing null, and newly valid requests are
- * not breaking.
- */
+/** Lists the breaking differences between two responses. New fields and newly valid requests are not breaking. */
 export function findBreakingChanges(
   recorded: ResponseSummary,
   current: ResponseSummary,
-  mayReadPrivateText: boolean,
+  { values, mayReadPrivateText, rules }: ComparisonContext,
 ): string[] {
   const statuses = `${recorded.status} became ${current.status}`;
   if (DENIED.includes(recorded.status) && current.status < 400) return [`denied access is allowed: ${statuses}`];
   if (current.showsPrivateText && !recorded.showsPrivateText && !mayReadPrivateText) return ['private text is shown'];
-  if (recorded.status === current.status) return shapeChanges(recorded.shape, current.shape);
-  const isImprovement = recorded.status >= 500 || (recorded.status === 400 && current.status < 400);
-  return isImprovement ? [] : [`status ${statuses}`];
+  if (recorded.status !== current.status) {
+    const isImprovement = recorded.status >= 500 || (recorded.status === 400 && current.status < 400);
+    return isImprovement ? [] : [`status ${statuses}`];
+  }
+  const ofShape = shapeChanges(shapeOfResponse(recorded), shapeOfResponse(current));
+  const changedPaths = ofShape.map((change) => change.replace(/ (is missing|was \S+ and is \S+)$/, ' '));
+  const ofValues = values.compare(recorded.body, current.body, rules);
+  return [...ofShape, ...ofValues.filter((change) => !changedPaths.some((path) => change.startsWith(path)))];
+}
+
+function shapeOfResponse({ mediaType, body }: ResponseSummary): ResponseShape {
+  return mediaType === undefined ? shapeOf(body) : new Map([['', new Set([mediaType])]]);
+}
+
+function shapeOf(value: JsonValue, path = '', shape: ResponseShape = new Map()): ResponseShape {
+  const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
+  shape.set(path, (shape.get(path) ?? new Set<string>()).add(type));
+  if (Array.isArray(value)) {
+    for (const [index, element] of value.entries()) shapeOf(element, elementPath(path, value, index), shape);
+  } else if (isJsonObject(value)) {
+    for (const [key, field] of Object.entries(value)) shapeOf(field, fieldPath(path, key), shape);
+  }
+  return shape;
 }
 
 function shapeChanges(recorded: ResponseShape, current: ResponseShape): string[] {

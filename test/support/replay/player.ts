@@ -4,18 +4,28 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DEMO_INSTITUTIONS, DemoNetwork } from '../../../bin/demo/network.js';
+import { gunzipSync } from 'node:zlib';
+import { DEMO_INSTITUTIONS, DEMO_STOCKHOLM_CLIENT_SUBNET, DemoNetwork } from '../../../bin/demo/network.js';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgramToExit, spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
 import { buildNodeStartArguments, eventually, getTestPassword } from '../stand-alone.js';
-import { type ResponseSummary, summarizeResponse } from './outcomes.js';
+import { type DownloadSite, startDownloadSite } from './download-site.js';
 import type { ReplayStep } from './steps.js';
 
 export const COORDINATOR_CALLERS = ['public', 'operator'];
 const VARIABLE = /\$(\w+)/g;
+const HOST = '127.0.3.71';
+const USERS = ['owner', 'other', 'admin', 'curator'];
+export const UNFINISHED_JOB_STATES = ['new', 'upload', 'waiting', 'queued', 'running', 'deleting'];
+
+export interface ReplayedResponse {
+  status: number;
+  contentType: string | undefined;
+  text: string;
+}
 
 export interface RequestReplayerOptions {
   folder: string;
@@ -28,12 +38,19 @@ export interface RequestReplayerOptions {
 export class RequestReplayer {
   private readonly clients = new Map<string, () => GalaxyApiClient>();
   private readonly variables = new Map<string, string>();
+  private site: DownloadSite | undefined;
 
   constructor(private readonly options: RequestReplayerOptions) {}
 
   /** Starts the standalone node and the network. Their processes run until `killAllPrograms`. */
   async start(): Promise<void> {
+    this.site = await startDownloadSite(HOST);
+    this.variables.set('site', this.site.url);
     await Promise.all([this.startNode(), this.startNetwork()]);
+  }
+
+  async stop(): Promise<void> {
+    await this.site?.close();
   }
 
   /** The variables of a step that no earlier response has set. */
@@ -42,28 +59,40 @@ export class RequestReplayer {
     return used.filter((name) => !this.variables.has(name));
   }
 
-  /** Sends a step's request as each of its callers, and returns the response summaries by caller. */
-  async play(step: ReplayStep): Promise<Map<string, ResponseSummary>> {
-    const outcomes = new Map<string, ResponseSummary>();
+  /** Sends a step's request as each of its callers, and returns the responses by caller. */
+  async play(step: ReplayStep): Promise<Map<string, ReplayedResponse>> {
+    const responses = new Map<string, ReplayedResponse>();
     for (const caller of step.callers) {
       const response = await (step.until.length > 0 ? this.poll(caller, step) : this.send(caller, step));
-      outcomes.set(
-        caller,
-        summarizeResponse(response.status, response.headers['content-type'], response.body.toString()),
-      );
+      responses.set(caller, readResponse(response, step));
+      if (step.method !== 'GET' && response.status < 400 && !step.leavesJobsQueued) await this.waitForJobs(caller);
       if (caller !== step.callers.at(-1)) continue;
       for (const [variable, field] of step.saves) {
         const value = fieldOf(response, field);
         if (value !== undefined) this.variables.set(variable, value);
       }
     }
-    return outcomes;
+    return responses;
+  }
+
+  /** Waits for a user's jobs, because later responses would otherwise depend on the machine's speed. */
+  private async waitForJobs(caller: string): Promise<void> {
+    const client = USERS.includes(caller) ? this.clients.get(caller)?.() : undefined;
+    if (client === undefined) return;
+    await eventually(`the jobs of ${caller} have finished`, async () => {
+      const response = await client.fetch('/api/jobs');
+      // The scenario ends by changing a password, which can revoke the API key.
+      if (response.status !== 200) return true;
+      return !response.json<{ state: string }[]>().some(({ state }) => UNFINISHED_JOB_STATES.includes(state));
+    });
   }
 
   private poll(caller: string, step: ReplayStep): Promise<GalaxyApiResponse> {
     return eventually(step.text, async () => {
       const response = await this.send(caller, step);
-      if (step.until.every(([field, value]) => fieldOf(response, field) === value)) return response;
+      const isReached = ([field, pattern]: [string, string]) =>
+        new RegExp(`^(${pattern})$`).test(fieldOf(response, field) ?? '');
+      if (step.until.every(isReached)) return response;
       throw new Error(response.body.toString());
     });
   }
@@ -88,11 +117,11 @@ export class RequestReplayer {
   private async startNode(): Promise<void> {
     const { packageFolder } = this.options;
     const folder = join(this.options.folder, 'node');
-    const args = buildNodeStartArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
+    const args = buildNodeStartArguments({ folder, listen: HOST, more: this.nodeSettings() });
     const { url } = await spawnProgram('galaxy-node', args, { packageFolder }).ready;
     // Use a new client for each request, so that no anonymous session cookie persists.
     this.clients.set('anonymous', () => new GalaxyApiClient(url));
-    for (const name of ['owner', 'other', 'admin']) {
+    for (const name of USERS) {
       const browser = new SimulatedUser(url);
       await browser.signUp(`${name}@example.org`, name, getTestPassword(name));
       const { id } = await browser.whoAmI();
@@ -119,6 +148,7 @@ export class RequestReplayer {
     writeFileSync(join(files, 'a.txt'), 'text\n');
     const settings = {
       'tools.userTools': 'everyone',
+      'uploads.privateHosts': JSON.stringify([HOST]),
       'uploads.fileSources': JSON.stringify([{ id: 'files', label: 'Files', folder: files }]),
     };
     const known = readReleaseRecord(this.options.release, 'options');
@@ -132,6 +162,7 @@ export class RequestReplayer {
     const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0, packageOf: () => packageFolder });
     await Promise.all([network.startCoordinator(), network.startNode('member', DEMO_INSTITUTIONS.uppsala)]);
     await network.join('member');
+    this.variables.set('visitor', DEMO_STOCKHOLM_CLIENT_SUBNET.address);
     const operator = new GalaxyApiClient(network.networkUrl);
     this.clients.set('operator', () => operator);
     this.clients.set('public', () => new GalaxyApiClient(network.networkUrl));
@@ -139,6 +170,13 @@ export class RequestReplayer {
     const link = (await sendControlCommand(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
     this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
   }
+}
+
+function readResponse({ status, headers, body }: GalaxyApiResponse, { contains }: ReplayStep): ReplayedResponse {
+  if (contains === undefined || status !== 200)
+    return { status, contentType: headers['content-type'], text: body.toString() };
+  const text = JSON.stringify({ [contains]: gunzipSync(body).includes(contains) });
+  return { status, contentType: 'application/json', text };
 }
 
 /**

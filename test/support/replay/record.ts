@@ -1,56 +1,89 @@
 /**
- * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario to a built release (this checkout by
- * default), and records the outcomes in test/data/releases. The release's route table must be recorded already.
+ * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario and the tool cases to a built release
+ * (this checkout by default), and records the outcomes in test/data/releases. The release's route table must be
+ * recorded already.
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { killAllPrograms, scratchFolder } from '../processes.js';
+import { ResponseNormaliser } from './normaliser.js';
 import { RequestReplayer } from './player.js';
-import { type RecordedHttpExchange, writeRecordedExchanges } from './records.js';
+import {
+  type RecordedHttpExchange,
+  type RecordedToolRun,
+  writeRecordedExchanges,
+  writeRecordedToolRuns,
+} from './records.js';
 import { computeRouteCoverage, findRouteForStep, readReleaseRoutes } from './routes.js';
-import { parseScenario, type ReplayStep } from './steps.js';
+import { describeRequest, parseScenario, type ReplayStep } from './steps.js';
+import { listBundledTools, parseToolCases } from './tool-cases.js';
+import { playToolCases, type ToolRun } from './tool-player.js';
 
 const packageFolder = resolve(process.argv[2] ?? packageRoot());
 const { version: release } = JSON.parse(readFileSync(join(packageFolder, 'package.json'), 'utf8')) as {
   version: string;
 };
-const scenario = parseScenario(readFileSync(join(packageRoot(), 'test/data/request-scenario.txt'), 'utf8'));
 const routes = readReleaseRoutes(release);
-const scratch = scratchFolder();
-const exchanges: RecordedHttpExchange[] = [];
+const scratch = scratchFolder('galaxy-replay-');
+
+const readTestData = (name: string) => readFileSync(join(packageRoot(), 'test/data', name), 'utf8');
+const isAtLeast = (version: string) => release.localeCompare(version, 'en', { numeric: true }) >= 0;
 
 function isServed(step: ReplayStep): boolean {
-  if (step.since === undefined) return findRouteForStep(routes, step) !== undefined;
-  return release.localeCompare(step.since, 'en', { numeric: true }) >= 0;
+  return step.since === undefined ? findRouteForStep(routes, step) !== undefined : isAtLeast(step.since);
+}
+
+async function recordRequests(): Promise<RecordedHttpExchange[]> {
+  const player = new RequestReplayer({ folder: scratch.path, release, packageFolder });
+  const normaliser = new ResponseNormaliser();
+  const exchanges: RecordedHttpExchange[] = [];
+  try {
+    await player.start();
+    for (const step of parseScenario(readTestData('request-scenario.txt')).filter(isServed)) {
+      const missing = player.missingVariables(step);
+      if (missing.length > 0) {
+        console.log(`skipped, because nothing set ${missing.join(', ')}: ${describeRequest(step)}`);
+        continue;
+      }
+      const responses = [...(await player.play(step))];
+      const outcomes = new Map(responses.map(([caller, response]) => [caller, normaliser.summarise(response, step)]));
+      exchanges.push({ step, outcomes });
+    }
+  } finally {
+    await player.stop();
+  }
+  return exchanges;
+}
+
+async function recordTools(): Promise<RecordedToolRun[]> {
+  const tools = listBundledTools(packageFolder);
+  const cases = parseToolCases(readTestData('tool-cases.txt')).filter(
+    ({ toolId, since = release }) => tools.includes(toolId) && isAtLeast(since),
+  );
+  const uncovered = tools.filter((id) => !cases.some(({ toolId }) => toolId === id));
+  if (uncovered.length > 0) throw new Error(`test/data/tool-cases.txt has no case for ${uncovered.join(', ')}.`);
+  const runs = await playToolCases(cases, { folder: join(scratch.path, 'tools'), release, packageFolder });
+  return cases.map((toolCase) => {
+    const { result, details } = runs.get(toolCase.text) as ToolRun;
+    if (/"status":[^2]|"error"/.test(JSON.stringify(result))) console.log(`failed: ${toolCase.text}\n${details}`);
+    return { toolCase, result };
+  });
 }
 
 try {
-  const player = new RequestReplayer({ folder: scratch.path, release, packageFolder });
-  await player.start();
-  for (const step of scenario.filter(isServed)) {
-    const missing = player.missingVariables(step);
-    if (missing.length > 0) {
-      console.log(`skipped, because nothing set ${missing.join(', ')}: ${step.method} ${step.path}`);
-      continue;
-    }
-    const outcomes = await player.play(step);
-    for (const { status, shape } of outcomes.values()) {
-      const isOmitted = (path: string) => status < 400 && path !== '' && step.only?.test(path) === false;
-      for (const path of [...shape.keys()].filter(isOmitted)) shape.delete(path);
-    }
-    exchanges.push({ step, outcomes });
-  }
+  const toolRuns = await recordTools();
+  const exchanges = await recordRequests();
+  writeRecordedToolRuns(release, toolRuns);
+  writeRecordedExchanges(release, exchanges);
+  const { served, onlyRefused, notRequested } = computeRouteCoverage(release, exchanges);
+  for (const route of onlyRefused) console.log(`always rejected: ${route}`);
+  for (const route of notRequested) console.log(`not requested: ${route}`);
+  const requested = routes.length - notRequested.length;
+  console.log(
+    `Version ${release} has ${routes.length} routes: ${requested} were requested, ${served.length} with success.`,
+  );
 } finally {
   await killAllPrograms();
   scratch.remove();
 }
-
-writeRecordedExchanges(release, exchanges);
-const { served, onlyRefused, notRequested } = computeRouteCoverage(release, exchanges);
-for (const route of onlyRefused) console.log(`always rejected: ${route}`);
-for (const route of notRequested) console.log(`not requested: ${route}`);
-const requested = routes.length - notRequested.length;
-console.log(
-  `Version ${release} has ${routes.length} routes: ${requested} were requested, ${served.length} with success.`,
-);

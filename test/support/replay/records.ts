@@ -1,9 +1,15 @@
-/** Reads and writes `requests.tsv` and `shapes.tsv` of a release. Responses with the same shape share one line. */
+/**
+ * Reads and writes a release's `requests.tsv`, `responses.tsv` and `tools.tsv`. A response's larger objects are stored
+ * once each, under a label that is derived from their content.
+ */
+import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RELEASE_RECORDS_FOLDER } from '../releases/interface.js';
-import type { ResponseShape, ResponseSummary } from './outcomes.js';
+import type { ResponseSummary } from './outcomes.js';
+import type { JsonValue } from './paths.js';
 import { parseReplayStep, type ReplayStep } from './steps.js';
+import { parseToolCase, type ToolCase } from './tool-cases.js';
 
 export interface RecordedHttpExchange {
   step: ReplayStep;
@@ -11,46 +17,69 @@ export interface RecordedHttpExchange {
   outcomes: Map<string, ResponseSummary>;
 }
 
+export interface RecordedToolRun {
+  toolCase: ToolCase;
+  result: JsonValue;
+}
+
+/** Shorter objects stay inside their parent's line. */
+const SHARED_OBJECT_CHARS_MIN = 200;
+const LABEL = /^#[0-9a-f]{8}$/;
+
 export function writeRecordedExchanges(release: string, exchanges: readonly RecordedHttpExchange[]): void {
   const labels = new Map<string, string>();
-  const requests = exchanges.map(({ step, outcomes }) => {
-    const cells = Array.from(outcomes, ([caller, { status, shape, showsPrivateText }]) => {
-      const fields = formatShape(shape);
-      if (!labels.has(fields)) labels.set(fields, `#${labels.size + 1}`);
-      return `${caller} ${status} ${labels.get(fields)}${showsPrivateText ? ' private' : ''}`;
+  const labelOf = (json: string) => {
+    if (!labels.has(json)) labels.set(json, `#${createHash('sha256').update(json).digest('hex').slice(0, 8)}`);
+    return labels.get(json) as string;
+  };
+  const format = (value: JsonValue): string =>
+    JSON.stringify(value, (_key, part: JsonValue) => {
+      if (part === value || typeof part !== 'object' || part === null) return part;
+      const json = format(part);
+      return json.length < SHARED_OBJECT_CHARS_MIN ? JSON.parse(json) : labelOf(json);
     });
-    return [step.text, ...cells];
-  });
-  const shapes = Array.from(labels, ([fields, label]) => [label, fields]);
+  const requests = exchanges.map(({ step, outcomes }) => [
+    step.text,
+    ...Array.from(outcomes, ([caller, { status, mediaType, body, showsPrivateText }]) =>
+      [caller, status, labelOf(format(body)), mediaType, showsPrivateText && 'private'].filter(Boolean).join(' '),
+    ),
+  ]);
   writeTable(release, 'requests.tsv', requests);
-  writeTable(release, 'shapes.tsv', shapes);
+  writeTable(
+    release,
+    'responses.tsv',
+    Array.from(labels, ([json, label]) => [label, json]),
+  );
 }
 
 export function readRecordedExchanges(release: string): RecordedHttpExchange[] {
-  const shapes = new Map(readTable(release, 'shapes.tsv').map(([label, ...fields]) => [label, parseShape(fields)]));
+  const lines = new Map(readTable(release, 'responses.tsv').map(([label = '', json = '']) => [label, json]));
+  const parse = (label: string): JsonValue => {
+    const json = lines.get(label);
+    if (json === undefined) throw new Error(`responses.tsv of ${release} has no line ${label}`);
+    return JSON.parse(json, (_key, part) => (typeof part === 'string' && LABEL.test(part) ? parse(part) : part));
+  };
   return readTable(release, 'requests.tsv').map(([text = '', ...cells]) => {
     const outcomes = cells.map((cell): [string, ResponseSummary] => {
-      const [caller = '', status, label, flag] = cell.split(' ');
-      const shape = shapes.get(label);
-      if (shape === undefined) throw new Error(`shapes.tsv of ${release} has no line ${label}`);
-      return [caller, { status: Number(status), shape, showsPrivateText: flag === 'private' }];
+      const [caller = '', status, label = '', ...flags] = cell.split(' ');
+      const mediaType = flags.find((flag) => flag !== 'private');
+      const showsPrivateText = flags.includes('private');
+      return [caller, { status: Number(status), mediaType, body: parse(label), showsPrivateText }];
     });
     return { step: parseReplayStep(text), outcomes: new Map(outcomes) };
   });
 }
 
-function formatShape(shape: ResponseShape): string {
-  const fields = [...shape].sort(([a], [b]) => (a < b ? -1 : 1));
-  return fields.map(([path, types]) => `${path}:${[...types].sort().join('|')}`).join('\t');
+export function writeRecordedToolRuns(release: string, runs: readonly RecordedToolRun[]): void {
+  const rows = runs.map(({ toolCase, result }) => [toolCase.text, JSON.stringify(result)]);
+  writeTable(release, 'tools.tsv', rows);
 }
 
-function parseShape(fields: string[]): ResponseShape {
-  return new Map(
-    fields.map((field) => {
-      const colon = field.lastIndexOf(':');
-      return [field.slice(0, colon), new Set(field.slice(colon + 1).split('|'))];
-    }),
-  );
+export function readRecordedToolRuns(release: string): RecordedToolRun[] {
+  return readTable(release, 'tools.tsv').map(([text = '', json = '']) => ({
+    toolCase: parseToolCase(text),
+    result: JSON.parse(json),
+  }));
 }
 
 function writeTable(release: string, file: string, rows: string[][]): void {

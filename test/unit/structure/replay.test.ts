@@ -1,50 +1,195 @@
-/** Tests the response comparison and the recorded requests that test/e2e/replay.test.ts depends on. */
-import { expect, it } from 'vitest';
+/** Tests the comparisons, records and exceptions that the replays in test/e2e depend on. */
+import { gzipSync } from 'node:zlib';
+import { describe, expect, expectTypeOf, it } from 'vitest';
+import { packageRoot } from '../../../protocol/runtime/package.js';
 import { readProjectFile } from '../../fixtures/docs/markdown.js';
-import { findBreakingChanges, summarizeResponse } from '../../support/replay/outcomes.js';
-import { readRecordedExchanges } from '../../support/replay/records.js';
+import { RECORDED_RELEASES } from '../../support/releases/interface.js';
+import { reviewChanges } from '../../support/replay/changes.js';
+import { RELEASE_CONFLICTS } from '../../support/replay/conflicts.js';
+import {
+  KNOWN_CHANGES,
+  LISTED_BREAKS,
+  PURGE_SAFEGUARD,
+  REPLAY_EXCEPTIONS,
+  type ReplayException,
+} from '../../support/replay/exceptions.js';
+import { ResponseNormaliser } from '../../support/replay/normaliser.js';
+import type { ReplayedResponse } from '../../support/replay/player.js';
+import { readRecordedExchanges, readRecordedToolRuns } from '../../support/replay/records.js';
+import { compareToolRun, replayRequests } from '../../support/replay/replay.js';
 import { computeRouteCoverage } from '../../support/replay/routes.js';
-import { parseScenario } from '../../support/replay/steps.js';
+import { describeRequest, parseReplayStep, parseScenario } from '../../support/replay/steps.js';
+import { describeOutputBytes } from '../../support/replay/tool-bytes.js';
+import { listBundledTools, parseToolCase, parseToolCases } from '../../support/replay/tool-cases.js';
 
-const json = (body: unknown, status = 200) => summarizeResponse(status, 'application/json', JSON.stringify(body));
+const json = (body: unknown, status = 200) => ({ status, contentType: 'application/json', text: JSON.stringify(body) });
+const text = (body: string, contentType = 'text/plain') => ({ status: 200, contentType, text: body });
 const metric = { plugin: 'core', name: 'runtime' };
 const dataset = { history_content_type: 'dataset' };
 const collection = { history_content_type: 'dataset_collection', id: 'a' };
+const [A, B, C, D] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(16));
 
-it.each([
-  ['.a is missing', json({ a: { b: 1 } }), json({})],
-  ['.a[].b was number and is string', json({ a: [{ b: 1 }] }), json({ a: [{ b: '1' }] })],
-  ['.a was string and is null', json({ a: '' }), json({ a: null })],
-  ['[runtime#2] is missing', json([metric, metric]), json([metric])],
-  ['[dataset].id is missing', json([{ ...dataset, id: 'b' }, collection]), json([dataset, collection])],
-  ['the body was object and is text/html', json({ a: 1 }), summarizeResponse(200, 'text/html', 'a page')],
-  ['status 409 became 400', json({}, 409), json({}, 400)],
-  ['status 200 became 403', json({}), json({}, 403)],
-  ['denied access is allowed: 404 became 200', json({}, 404), json({})],
-  ['denied access is allowed: 403 became 302', json({}, 403), json({}, 302)],
-  ['private text is shown', json([]), json([{ name: 'confidential table' }])],
-])('the comparison reports: %s', (change, recorded, current) => {
-  expect(findBreakingChanges(recorded, current, false)).toEqual([change]);
+/** Records the first list of responses to one request, and replays the record against the second. */
+async function compare(recorded: ReplayedResponse[], current: ReplayedResponse[], request = 'GET /api/things') {
+  const step = parseReplayStep(`other ${request}`);
+  const normaliser = new ResponseNormaliser();
+  const exchanges = recorded.map((one) => ({ step, outcomes: new Map([['other', normaliser.summarise(one, step)]]) }));
+  const remaining = current.values();
+  const play = async () => new Map([['other', remaining.next().value as ReplayedResponse]]);
+  return (await replayRequests(exchanges, { play, missingVariables: () => [] })).map(({ change }) => change);
+}
+
+describe('the comparison of responses', () => {
+  it.each([
+    ['.a is missing', json({ a: { b: 1 } }), json({})],
+    ['.a[].b was number and is string', json({ a: [{ b: 1 }] }), json({ a: [{ b: '1' }] })],
+    ['.a was string and is null', json({ a: '' }), json({ a: null })],
+    ['[dataset].id is missing', json([{ ...dataset, id: 'b' }, collection]), json([dataset, collection])],
+    ['the body was object and is text/html', json({ a: 1 }), text('a page', 'text/html')],
+    ['status 409 became 400', json({}, 409), json({}, 400)],
+    ['status 200 became 403', json({}), json({}, 403)],
+    ['denied access is allowed: 404 became 200', json({}, 404), json({})],
+    ['denied access is allowed: 403 became 302', json({}, 403), json({}, 302)],
+    ['private text is shown', json([]), json([{ name: 'confidential table' }])],
+    ['.state was "empty" and is "ok"', json({ state: 'empty' }), json({ state: 'ok' })],
+    ['.a was null and is 1', json({ a: null }), json({ a: 1 })],
+    ['the body was 2 and is 1', json(2), json(1)],
+    ['the body was "a" and is "b"', text('a'), text('b')],
+    ['.err_code was 400008 and is 400007', json({ err_code: 400008 }, 400), json({ err_code: 400007 }, 400)],
+    ['.err_msg was string and is number', json({ err_msg: 'text' }, 400), json({ err_msg: 1 }, 400)],
+    ['the body is reordered', json([{ name: 'a' }, { name: 'b' }]), json([{ name: 'b' }, { name: 'a' }])],
+    ['the body lacks "b"', json([{ name: 'a' }, { name: 'b' }]), json([{ name: 'a' }])],
+    ['.tags also has "b"', json({ tags: ['a'] }), json({ tags: ['a', 'b'] })],
+    ['.b names another item', json({ a: A, b: A }), json({ a: C, b: D })],
+    ['.b names another item', json({ a: A, b: B }), json({ a: C, b: C })],
+  ])('reports: %s', async (change, recorded, current) => {
+    expect(await compare([recorded], [current])).toEqual([change]);
+  });
+
+  it('tells repeated metrics apart', async () => {
+    expect(await compare([json([metric, metric])], [json([metric])])).toContain('[runtime#2] is missing');
+  });
+
+  it('follows ids from one response to the next', async () => {
+    const recorded = [json([A, B]), json([{ id: A }, { id: B }])];
+    expect(await compare(recorded, [json([C, D]), json([{ id: C }, { id: D }])])).toEqual([]);
+    expect(await compare(recorded, [json([C, D]), json([{ id: D }, { id: C }])])).toEqual(['the body is reordered']);
+  });
+
+  it('allows new fields, newly supported requests, and other ids, times, ports and wording', async () => {
+    const recorded = { [A as string]: true, at: '2024-01-01T10:00:00.5', url: 'http://127.0.0.1:1/a', message: 'Yes.' };
+    const current = { [B as string]: true, at: '2025-02-02T11:11:11', url: 'http://127.0.0.1:2/a', message: 'Fine.' };
+    expect(await compare([json(recorded)], [json({ ...current, added: [] })])).toEqual([]);
+    expect(await compare([json([{ id: 'a' }])], [json([collection])])).toEqual([]);
+    expect(await compare([json({}, 501)], [json([])])).toEqual([]);
+  });
+
+  it('lets a catalogue grow, but not shrink', async () => {
+    const changes = await compare([json(['bam', 'txt'])], [json(['vcf', 'txt'])], 'GET /api/datatypes');
+    expect(changes).toEqual(['the body lacks "bam"']);
+  });
+
+  it('compares the selected fields, and the length of their list', async () => {
+    const [recorded, current] = [json([{ name: 'a', size: 1 }]), json([{ name: 'a', size: 2 }, { name: 'b' }])];
+    const changes = await compare([recorded], [current], String.raw`GET /api/things | only ^\[\]\.name$`);
+    expect(changes).toEqual(['the body also has "b"']);
+  });
 });
 
-it('the comparison allows new fields, other values and ids, and newly supported requests', () => {
-  const recorded = json({ a: null, b: 1, '0123456789abcdef': true });
-  expect(findBreakingChanges(recorded, json({ a: 'x', b: 2, c: [], fedcba9876543210: false }), false)).toEqual([]);
-  expect(findBreakingChanges(json([{ id: 'b' }]), json([collection]), false)).toEqual([]);
-  expect(findBreakingChanges(json({}, 501), json([]), false)).toEqual([]);
+describe('the comparison of tool outputs', () => {
+  const describeText = (content: string) => describeOutputBytes(Buffer.from(content, 'latin1'), '/node');
+  const run = (content: string) => ({ outputs: [{ output_name: 'output', bytes: describeText(content) }] });
+
+  it.each([
+    ['short text', 'a\t1\n'],
+    ['long text', 'a\t1\n'.repeat(1000)],
+    ['binary data', '\0\xff1'],
+  ])('reports one changed byte of %s', (_, content) => {
+    const recorded = { toolCase: parseToolCase('cat1'), result: run(content) };
+    expect(compareToolRun(recorded, run(content))).toEqual([]);
+    expect(compareToolRun(recorded, run(content.replace('1', '2')))).toMatchObject([
+      { step: 'cat1', change: expect.stringContaining('.outputs[].bytes was') },
+    ]);
+  });
+
+  it('ignores command lines, paths and the compression level, but not the rest of a header', () => {
+    const sam = (command: string, version = 1) => `@PG\tID:bwa\tCL:${command}\tVN:${version}\n@CO\t/node/${command}\n`;
+    expect(describeText(sam('a'))).toBe(describeText(sam('b')));
+    expect(describeText(sam('a'))).not.toBe(describeText(sam('a', 2)));
+    for (const level of [1, 9]) expect(describeOutputBytes(gzipSync('text', { level }), '/node')).toBe('gzip of text');
+  });
+});
+
+describe('exceptions', () => {
+  const change = { step: 'GET /a', caller: 'other', change: '.state was "new" and is "ok"' };
+  const selector = { releases: ['0.2.0'], request: /^GET \/a$/, changes: [change.change], note: '' };
+  const review = (changes: (typeof change)[], more = {}) =>
+    reviewChanges(changes, [{ ...selector, ...more }], { release: '0.2.0', kind: 'request' });
+
+  it('explain only their release, step, caller and field', () => {
+    expect(review([change])).toEqual({ unexplained: [], unused: [] });
+    const others = [{ releases: ['0.1.0'] }, { request: /\/b/ }, { callers: ['owner'] }, { changes: [/\.state/] }];
+    for (const other of others) expect(review([change], other).unexplained).toEqual([change]);
+  });
+
+  it('must name the caller who gains access', () => {
+    const access = { ...change, change: 'private text is shown' };
+    expect(review([access], { changes: [/.*/] }).unexplained).toEqual([access]);
+    expect(review([access], { changes: [/.*/], callers: ['other'] }).unexplained).toEqual([]);
+  });
+
+  it('are unused if one of their changes does not occur', () => {
+    expect(review([change], { changes: [change.change, '.a is missing'] }).unused).toHaveLength(1);
+  });
+
+  it('have one of three reasons, and the closed lists excuse nothing after 0.2.0', () => {
+    const reasons = ['a leak was closed', 'the old result was wrong', 'a listed break'] as const;
+    expectTypeOf<ReplayException['reason']>().toEqualTypeOf<(typeof reasons)[number]>();
+    expect(new Set(REPLAY_EXCEPTIONS.map(({ reason }) => reason))).toEqual(new Set(reasons));
+    expect(new Set(LISTED_BREAKS).size).toBe(29);
+    const breaks = REPLAY_EXCEPTIONS.filter((exception) => exception.reason === 'a listed break');
+    expect(LISTED_BREAKS).toEqual(expect.arrayContaining(breaks.map(({ row }) => row)));
+    const excused = [...breaks, ...RELEASE_CONFLICTS].flatMap(({ releases }) => releases);
+    expect(new Set(excused)).toEqual(new Set(['0.1.0', '0.2.0']));
+    expect(KNOWN_CHANGES).toEqual([...REPLAY_EXCEPTIONS, ...RELEASE_CONFLICTS, PURGE_SAFEGUARD]);
+  });
+
+  it('of earlier releases hide nothing, because 0.3.0 recorded the same steps', () => {
+    const listSteps = (release: string) => [
+      ...readRecordedExchanges(release).map(({ step }) => describeRequest(step)),
+      ...readRecordedToolRuns(release).map(({ toolCase }) => toolCase.text),
+    ];
+    const pinned = new Set(listSteps('0.3.0'));
+    expect(['0.1.0', '0.2.0'].flatMap(listSteps).filter((step) => !pinned.has(step))).toEqual([]);
+  });
 });
 
 it('a scenario expands its alternatives, and rejects an unknown clause', () => {
   const steps = parseScenario('# comment\nowner <GET|PUT> /a<|/b>\n  | save x=id\n');
-  expect(steps.map(({ method, path }) => `${method} ${path}`)).toEqual(['GET /a', 'GET /a/b', 'PUT /a', 'PUT /a/b']);
+  expect(steps.map(describeRequest)).toEqual(['GET /a', 'GET /a/b', 'PUT /a', 'PUT /a/b']);
   expect(() => parseScenario('owner GET /a | keep x=id')).toThrow('not a step');
-  expect(parseScenario(readProjectFile('test/data/request-scenario.txt')).length).toBeGreaterThan(800);
+  expect(parseScenario(readProjectFile('test/data/request-scenario.txt')).length).toBeGreaterThan(1000);
 });
 
 it.each([
   ['0.1.0', { served: 208, onlyRefused: 15, notRequested: 0 }],
   ['0.2.0', { served: 573, onlyRefused: 81, notRequested: 34 }],
+  ['0.3.0', { served: 591, onlyRefused: 94, notRequested: 35 }],
 ])('the requests of version %s cover its routes: %o', (release, expected) => {
   const coverage = Object.entries(computeRouteCoverage(release, readRecordedExchanges(release)));
   expect(Object.fromEntries(coverage.map(([kind, routes]) => [kind, routes.length]))).toEqual(expected);
+});
+
+/** Bundled tools that no release has yet. The next release records their cases. */
+const UNRELEASED_TOOLS: string[] = [];
+
+it('every bundled tool has a case, and a recorded run that the node accepted', () => {
+  const cases = parseToolCases(readProjectFile('test/data/tool-cases.txt')).map(({ toolId }) => toolId);
+  const recorded = readRecordedToolRuns(RECORDED_RELEASES.at(-1) as string)
+    .filter(({ result }) => (result as { status: number }).status === 200)
+    .map(({ toolCase }) => toolCase.toolId);
+  const tools = listBundledTools(packageRoot());
+  expect(tools).toContain('cat1');
+  expect(tools.filter((id) => !cases.includes(id))).toEqual([]);
+  expect(tools.filter((id) => !recorded.includes(id))).toEqual(UNRELEASED_TOOLS);
 });

@@ -1,0 +1,45 @@
+/** Compares a release's records with what this version does. */
+import type { ReplayChange } from './changes.js';
+import { ResponseNormaliser } from './normaliser.js';
+import { findBreakingChanges } from './outcomes.js';
+import { isJsonObject, type JsonValue } from './paths.js';
+import type { ReplayedResponse, RequestReplayer } from './player.js';
+import type { RecordedHttpExchange, RecordedToolRun } from './records.js';
+import { describeRequest } from './steps.js';
+import { ValueComparer } from './values.js';
+import { getFieldRules } from './variable-fields.js';
+
+const READERS_OF_PRIVATE_TEXT = ['owner', 'session', 'admin'];
+
+/** Sends the recorded requests in order, and lists how the responses differ. */
+export async function replayRequests(
+  exchanges: readonly RecordedHttpExchange[],
+  player: Pick<RequestReplayer, 'play' | 'missingVariables'>,
+): Promise<ReplayChange[]> {
+  const normaliser = new ResponseNormaliser();
+  const values = new ValueComparer();
+  const changes: ReplayChange[] = [];
+  for (const { step, outcomes } of exchanges) {
+    const request = describeRequest(step);
+    const missing = player.missingVariables(step);
+    const responses = missing.length === 0 ? await player.play(step) : undefined;
+    for (const [caller, recorded] of outcomes) {
+      const found = responses
+        ? findBreakingChanges(recorded, normaliser.summarise(responses.get(caller) as ReplayedResponse, step), {
+            values,
+            mayReadPrivateText: READERS_OF_PRIVATE_TEXT.includes(caller),
+            rules: getFieldRules(request, recorded.status),
+          })
+        : [`was not sent, because nothing set ${missing.join(', ')}`];
+      changes.push(...found.map((change) => ({ step: request, caller, change })));
+    }
+  }
+  return changes;
+}
+
+/** Lists how a tool's result differs from its record. No part is variable, but a rejected run may now be valid. */
+export function compareToolRun({ toolCase, result }: RecordedToolRun, current: JsonValue): ReplayChange[] {
+  if (isJsonObject(result) && result.status === 400 && isJsonObject(current) && current.status === 200) return [];
+  const changes = new ValueComparer().compare(result, current, { isVariable: () => false, isCatalogue: () => false });
+  return changes.map((change) => ({ step: toolCase.text, caller: 'owner', change }));
+}
