@@ -47,7 +47,12 @@ export class HistoryOwners {
   private readonly owners: SharedItemOwnerLookup;
 
   constructor(deps: Pick<SharedItemOwnerLookupDeps, 'log'>) {
-    this.owners = new SharedItemOwnerLookup({ log: deps.log });
+    this.owners = new SharedItemOwnerLookup({
+      log: deps.log,
+      libraryHost: undefined,
+      otherHomes: undefined,
+      refreshRights: undefined,
+    });
   }
 
   find(history: string): Promise<HistoryWithOwner | undefined> {

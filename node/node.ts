@@ -40,7 +40,6 @@ import { createStatusReports, type NodeStatusDetails } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
 import { isBlobDeletionPaused } from './network/deletion/pause.js';
-import { DrainIncomingDataGate } from './network/drain/gate.js';
 import type { JoinedNetworkRecord } from './network/network-record.js';
 import { NodeShutdownController } from './network/shutdown.js';
 import { startServingAfterHomeCheck } from './network/startup.js';
@@ -204,8 +203,7 @@ async function createServices(
     siteUrl: site.siteUrl,
     isDeletionPaused: isPaused,
   });
-  const gate = new DrainIncomingDataGate();
-  core.institutions.lease.isFrozen = () => gate.frozen;
+  const { gate } = core;
   const drain = await openNodeDrainService(core, ledger, site);
   return {
     core,

@@ -66,9 +66,10 @@ import { ToolCredentials } from './tool-credentials/tool-credentials.js';
 import { DiskQuotaChecker } from './usage.js';
 import { UserLookup } from './user-lookup.js';
 
+/** Programs written against 0.2.0 omit the guards, so each is checked for at run time. */
 export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser'> {
   /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
-  hostedQuota?: (account: string) => number | null;
+  hostedQuota: (account: string) => number | null;
   store: KeyValueStore;
   accountLog: AccountLog;
   leases: AccountLogWriteLeaseSource;
@@ -83,10 +84,10 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
   /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */
   visitors?: Pick<AnonymousUsersDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   userHomes?: RemoteUserAdministrationDeps['userHomes'];
-  isErased?: (account: string) => boolean;
+  isErased: (account: string) => boolean;
   /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
   rights?: RoleGroupQuotaStore;
-  institutions?: InstitutionRoleGroupQuotaLogs;
+  institutions: InstitutionRoleGroupQuotaLogs | undefined;
   log?: Logger;
   hasher?: PasswordHasher | undefined;
 }
@@ -94,8 +95,8 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
 export interface AccountsOptions {
   passwordHashing: PasswordHashingOptions;
   sessionHours: number;
-  /** Restrictions on sign-up and sign-in. If omitted, anyone may sign up. */
-  rules?: SignUpAndSignInRules;
+  /** Restrictions on sign-up and sign-in. Programs written against 0.1.0 omit them, and then anyone may sign up. */
+  rules: SignUpAndSignInRules;
 }
 
 export interface SignInResult {

@@ -46,7 +46,7 @@ export interface AnonymousUsersDeps {
   ids: { next(): string };
   clock: Clock;
   /** Clock for expiry decisions; see `JumpResistantClock`. It may lag, so last-use times come from `clock`. */
-  expiryClock?: Pick<Clock, 'now'>;
+  expiryClock: Pick<Clock, 'now'>;
   log: Logger;
   /** Whether new anonymous accounts may be created. `mayStay` says whether existing ones may still be used. */
   mayCome: () => boolean;

@@ -50,7 +50,8 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
        */
       isOwn: (account: string) => boolean;
       /** Whether the account was erased. An erased account has no lease and is never granted one. */
-      isErased?: (account: string) => boolean;
+      /** Programs written against 0.2.0 omit this. */
+      isErased: (account: string) => boolean;
     },
   ) {}
 

@@ -12,8 +12,8 @@ export class DiskQuotaChecker {
     private readonly deps: {
       accountLog: Pick<AccountLog, 'view'>;
       quotas: Pick<Quotas, 'limitOf'>;
-      institutions?: Pick<InstitutionRoleGroupQuotaLogs, 'refresh'>;
-      hostedQuota?: (account: string) => number | null;
+      institutions: Pick<InstitutionRoleGroupQuotaLogs, 'refresh'> | undefined;
+      hostedQuota: (account: string) => number | null;
     },
   ) {}
 

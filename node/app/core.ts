@@ -57,6 +57,7 @@ import { isOwnInstitutionUser } from '../accounts/own-users.js';
 import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
+import { DrainIncomingDataGate } from '../network/drain/gate.js';
 import { HomeAndTemporaryHomeLeases } from '../network/failover/failover-leases.js';
 import { AccountOriginNodeCache } from '../network/homes/origins.js';
 import { UnmergedAccountLogEntryTracker } from '../network/homes/unmerged.js';
@@ -145,6 +146,7 @@ export interface NodeCore {
   membership: OwnNetworkJoinState;
   /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
   isOwnUser: (account: string) => boolean;
+  gate: DrainIncomingDataGate;
   /** The health and metrics monitor. Undefined when a command opens the data folder of a stopped node. */
   monitor: HealthAndMetricsService | undefined;
   /** Starts services in order and stops them in reverse. The composition root adds its adapters here too. */
@@ -309,7 +311,8 @@ async function openData(
   const origins = new AccountOriginNodeCache({ leases, coordinator });
   const trust = createLogSegmentAuthenticator({ signer: key, coordinator, origin: (account) => origins.of(account) });
   const unmerged = new UnmergedAccountLogEntryTracker({ store, leases });
-  const lease = new InstitutionLogLeaseSource({ signer: key, clock, membership });
+  const gate = new DrainIncomingDataGate();
+  const lease = new InstitutionLogLeaseSource({ signer: key, clock, membership, isFrozen: () => gate.frozen });
   const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
   const placement = new DataPlacementPolicy({
     self: key.peerId,
@@ -352,7 +355,7 @@ async function openData(
     'institutions',
     new InstitutionRoleGroupQuotaLogs({ self: key.peerId, store, log, lease, membership, originOf, clock, logger }),
   );
-  return { origins, unmerged, log, blobs, institutions, placement, evicted };
+  return { origins, unmerged, log, blobs, institutions, placement, evicted, gate };
 }
 
 function createAccounts(

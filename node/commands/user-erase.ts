@@ -69,8 +69,8 @@ export interface UserEraseDeps {
   /** Fetches the newest log entries of an account whose home is another node. */
   refresh: (account: string) => Promise<void>;
   /** Disables or enables the account at its home. */
-  setDisabled?: (account: string, disabled: boolean) => Promise<unknown>;
-  libraryHost?: MultiAccountLibraryServices;
+  setDisabled: (account: string, disabled: boolean) => Promise<unknown>;
+  libraryHost: MultiAccountLibraryServices;
 }
 
 export function createUserEraseHandler(deps: UserEraseDeps): ControlCommandHandler {
@@ -130,8 +130,8 @@ async function order(deps: UserEraseDeps, account: string, request: z.output<typ
   const newOwner = request.librariesTo === undefined ? undefined : await findAccount(deps, request.librariesTo);
   // The new owner must be in the same institution, because a library's permissions refer to that institution's roles.
   const isColleague = (user: string) =>
-    deps.libraryHost?.institutionOf(user) === deps.libraryHost?.institutionOf(account);
-  const isOrphan = deps.libraryHost?.institutionOf(account) !== deps.libraryHost?.ownInstitution();
+    deps.libraryHost.institutionOf(user) === deps.libraryHost.institutionOf(account);
+  const isOrphan = deps.libraryHost.institutionOf(account) !== deps.libraryHost.ownInstitution();
   const canInherit =
     newOwner !== undefined &&
     newOwner !== account &&
@@ -164,7 +164,7 @@ async function saveLibraries(deps: UserEraseDeps, view: AccountView, newOwner: s
   const { account } = view;
   const deadline = deps.clock.monotonic() + WAIT_MS;
   const wasDisabled = view.get('account', account)?.deleted ?? false;
-  await deps.setDisabled?.(account, true);
+  await deps.setDisabled(account, true);
   // Transfer the libraries twice, to pick up items that were submitted just before the user was disabled and arrived
   // during the first transfer.
   for (let passes = 0; passes < 2; ) {
@@ -175,7 +175,7 @@ async function saveLibraries(deps: UserEraseDeps, view: AccountView, newOwner: s
       passes += 1;
     } catch (error) {
       if (isDomainError(error, 'libraries/not-ready') && deps.clock.monotonic() < deadline) continue;
-      await deps.setDisabled?.(account, wasDisabled);
+      await deps.setDisabled(account, wasDisabled);
       throw error;
     }
   }

@@ -58,6 +58,7 @@ import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } fro
 import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
 
+/** Programs written against 0.2.0 omit the guards, so each is checked for at run time. */
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'> {
@@ -69,18 +70,18 @@ export interface JobManagerDeps
     Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
-  programs?: ToolProgramResolver;
-  /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
-  capabilities?: ToolAndDataRequirementChecker | undefined;
-  isolation?: JobIsolation;
+  programs: ToolProgramResolver | undefined;
+  /** This node's tools and reference data. Without them, reference data is not identified and missing tools fail jobs. */
+  capabilities: ToolAndDataRequirementChecker | undefined;
+  isolation: JobIsolation | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
-  dataManagers?: DataManagers | undefined;
+  dataManagers: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
   executor: JobExecutor;
   home: HomeNodeJobReportClient;
   /** Throws if the account has no storage quota left for new outputs. */
-  requireRoom?: (account: string) => Promise<void>;
+  requireRoom: (account: string) => Promise<void>;
   /** Fetches a blob to this node. Rejects if no holder is reachable. `from` is a peer known to have the blob. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */

@@ -5,6 +5,7 @@
  * sees new jobs only when a timer of 0.5 or 1 s reads the stored queue, as Galaxy's handlers poll their database.
  * `floor` is the lower bound for a job on the same machine (floor.ts). The `-sandbox` cases run both in bubblewrap.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -30,6 +31,7 @@ import { type KeyValueStore, openStore } from '../../protocol/runtime/store/stor
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
+import { NO_JOB_GUARDS } from '../fixtures/node/no-guards.js';
 import { createDefaultIsolation } from './default-isolation.js';
 import { type MetricTimings, measureDispatchBaseline, timeStoreCommit, WARM_UP_JOBS } from './floor.js';
 import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
@@ -265,6 +267,7 @@ async function withJobs<T>(
   let lastId = 0;
   const jobs = new JobManager(
     {
+      ...NO_JOB_GUARDS,
       log: accountLog,
       store,
       leases,

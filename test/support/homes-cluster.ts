@@ -150,7 +150,12 @@ export class TestNode implements ReplicaHolderList {
   async start(): Promise<void> {
     const { key, world } = this;
     const store = await openStore(join(this.folder, 'store'));
-    this.leases = new HeldAccountLeases({ store, own: { current: () => undefined }, isOwn: () => false });
+    this.leases = new HeldAccountLeases({
+      isErased: () => false,
+      store,
+      own: { current: () => undefined },
+      isOwn: () => false,
+    });
     await this.leases.start();
     const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => world.coordinator.peerId });
     const log = await openAccountLog({ store, clock, random, log: logger, leases: this.leases, trust }, { folder: '' });

@@ -29,9 +29,9 @@ type WithPreferences = Pick<AccountRecord, 'preferences'>;
 export interface SignUpAndSignInGuardDeps {
   accountLog: Pick<AccountLog, 'append'>;
   clock: Clock;
-  audit?: Pick<AuditLog, 'record'> | undefined;
-  /** Whether the user signed up at this institution. If absent, every user did. */
-  isOwnUser?: (account: string) => boolean;
+  audit: Pick<AuditLog, 'record'> | undefined;
+  /** Whether the user signed up at this institution. Programs written against 0.2.0 omit this, and then every user did. */
+  isOwnUser: (account: string) => boolean;
 }
 
 export class SignUpAndSignInGuard {

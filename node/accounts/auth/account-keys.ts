@@ -23,7 +23,8 @@ export interface AccountApiKeysDeps {
   random: Random;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
   mustBeHere: WaitUntilAccountServedHere;
-  isErased?: (account: string) => boolean;
+  /** Programs written against 0.2.0 omit this. */
+  isErased: (account: string) => boolean;
 }
 
 const KNOWN_KEYS_MAX = 10_000;

@@ -38,7 +38,7 @@ export interface ViewerLinksDeps {
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
   accountLog: { view(account: string): Promise<AccountView> };
   mustBeHere: WaitUntilAccountServedHere;
-  isErased?: (account: string) => boolean;
+  isErased: (account: string) => boolean;
 }
 
 export class ViewerLinks {

@@ -18,11 +18,6 @@ export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
    * it joined.
    */
   isStandaloneRetired = false;
-  /**
-   * Whether writes to the institution's log are blocked because the node is draining and has listed the data to hand
-   * over. Set by the composition root.
-   */
-  isFrozen: () => boolean = () => false;
   private lease: AccountLogWriteLease | undefined;
   private named: { name: string; id: string } | undefined;
 
@@ -30,6 +25,8 @@ export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
     private readonly deps: {
       signer: Signer;
       clock: Clock;
+      /** Whether writes are blocked because the node is draining and has listed the data to hand over. */
+      isFrozen: () => boolean;
       membership: SignUpNodeAndInstitutionLookupDeps['membership'];
     },
   ) {
@@ -49,7 +46,7 @@ export class InstitutionLogLeaseSource implements AccountLogWriteLeaseSource {
    */
   current(account: string): AccountLogWriteLease | undefined {
     if (account !== this.id) return undefined;
-    if (this.isFrozen()) throw accountErrors('institution-frozen');
+    if (this.deps.isFrozen()) throw accountErrors('institution-frozen');
     if (this.lease?.account !== account) {
       const { signer, clock, membership } = this.deps;
       const terms = { account, epoch: 0, node: signer.peerId, credential: membership.record?.credential };

@@ -135,7 +135,7 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     const id = entityIdParam(request.params);
     const { slug } = parseRequestInput(linkQuery, request.query);
     const links = new Set([...(request.caller.links ?? []), ...(slug ? [getSharingLinkKey({ id, slug })] : [])]);
-    const reader: UserRequestingDataAccess = { view: request.caller.view, admin: false, links, request: request.id };
+    const reader: UserRequestingDataAccess = { ...request.caller, admin: false, links, request: request.id };
     const { view } = await histories.readableOrNotFound(reader, id);
     const { export: name } = parseRequestInput(exportParams, request.params);
     const wanted = decodeExportId(

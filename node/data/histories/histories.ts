@@ -17,6 +17,7 @@ import { HistoryImports } from '../model-store/history-imports.js';
 import type { UserDataAccessSettings, UserRequestingDataAccess } from '../sharing/access.js';
 import type { LibraryDatasetCopyRestrictor } from '../sharing/copy-restrictions.js';
 import { AccessCheckedItemLookup } from '../sharing/item-access.js';
+import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { type HistoryWithOwner, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { ItemSharingService } from '../sharing/shareables.js';
@@ -34,25 +35,33 @@ export interface IdSource {
   next(): string;
 }
 
-export interface HistoriesDeps {
+export interface HistoriesDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'refreshRights'> {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
   changes?: BulkAccountLogWriter;
   ids: IdSource;
   clock: Clock;
   activity: LiveJobStates;
-  /** Roles and access policy. By default, users have only their private roles and anonymous users are allowed. */
-  community?: UserDataAccessSettings;
+  /** Roles and access policy. */
+  community: UserDataAccessSettings;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => OtherNodeSharedItemAccess;
-  elsewhere?: () => LibraryDatasetCopyRestrictor;
+  otherHomes: (() => OtherNodeSharedItemAccess) | undefined;
+  elsewhere: (() => LibraryDatasetCopyRestrictor) | undefined;
 }
 
 export type { HistoryListQuery };
 export type HistoryChange = Omit<LogEntryPayload<'history.updated'>, 'id'>;
 
 const DEFAULT_NAME = 'Unnamed history';
+const OPEN_ACCESS: UserDataAccessSettings = {
+  rolesOf: () => new Set(),
+  admitsVisitors: true,
+  isUnconfirmed: () => false,
+  isReadById: () => false,
+  isLocalOnly: () => false,
+  isForeign: () => false,
+};
 
 export class Histories {
   /** Reads and changes the sharing settings and permissions of histories and their datasets. */
@@ -64,7 +73,8 @@ export class Histories {
   private readonly community: UserDataAccessSettings;
 
   constructor(private readonly deps: HistoriesDeps) {
-    this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
+    // Programs written against 0.1.0 omit `community`.
+    this.community = deps.community ?? OPEN_ACCESS;
     this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExportJobRecorder(deps);

@@ -24,6 +24,7 @@ import {
   type UserDataAccessSettings,
   type UserRequestingDataAccess,
 } from '../sharing/access.js';
+import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import {
   appendDatasetCopies,
@@ -36,14 +37,14 @@ import { buildLibraryImportDrafts } from './import.js';
 import type { MultiAccountLibraryServices } from './library-finder.js';
 import { buildLibraryContributorLinkDrafts, DataLibraryLogWriter } from './library-writer.js';
 
-export interface DataLibraryServiceDeps {
+export interface DataLibraryServiceDeps extends Pick<SharedItemOwnerLookupDeps, 'refreshRights'> {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor'>;
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
   community: UserDataAccessSettings;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
-  otherHomes?: () => OtherNodeSharedItemAccess;
-  libraryHost?: MultiAccountLibraryServices | undefined;
+  otherHomes: (() => OtherNodeSharedItemAccess) | undefined;
+  libraryHost: MultiAccountLibraryServices | undefined;
 }
 
 /** A library with a view of all its records. The view's account is the library's curator (its owner). */

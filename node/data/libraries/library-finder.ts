@@ -12,9 +12,9 @@ export interface MultiAccountLibraryServices {
   /** Returns the id of the log of this node's institution. */
   ownInstitution(): string;
   institutionOf(account: string): string | undefined;
-  isLocalOnly?(account: string): boolean;
+  isLocalOnly(account: string): boolean;
   /** Whether this node's copy of an institution's log is too old for access decisions. */
-  isUnconfirmed?(institution: string | undefined): boolean;
+  isUnconfirmed(institution: string | undefined): boolean;
   isHome(account: string): boolean;
   /** Whether all member nodes support library edits stored outside the library owner's log. */
   isUpgraded(): boolean;

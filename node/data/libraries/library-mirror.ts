@@ -109,7 +109,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     // Skip mirroring libraries on a standalone node, where it adds no redundancy, and while some members run an older
     // version that would not retain the mirror's files.
     if (this.deps.isStandalone() || !host.isUpgraded()) return;
-    if (view.institution === own && !host.isLocalOnly?.(view.account)) {
+    if (view.institution === own && !host.isLocalOnly(view.account)) {
       await appendInBatches(log, own, this.copies(view, await log.view(own)), signal);
     }
   }
@@ -132,7 +132,7 @@ export class InstitutionLibraryMirror implements LifecycleService {
     }
     const includes: LibraryTransferFilter = (kind, id) => {
       const holder = view.holderOf(kind, id);
-      if (holder === undefined || this.deps.libraryHost.isLocalOnly?.(holder.account)) return false;
+      if (holder === undefined || this.deps.libraryHost.isLocalOnly(holder.account)) return false;
       const dataset = view.get('dataset', id);
       if (dataset !== undefined && getDatasetContent(view, dataset) === undefined) return false;
       return (holder.get(kind, id)?.writtenAt ?? 0) > (copy.get(kind, id)?.writtenAt ?? -1);

@@ -43,7 +43,7 @@ export class DataLibraryLogWriter {
     if (host.isHome(view.account) && !isDisabled(view)) return view.account;
     const isOwn = view.institution === host.ownInstitution();
     // A local-only library must not use the institution's log, which is replicated outside the institution.
-    if (isOwn && host.isUpgraded() && !host.isLocalOnly?.(view.account)) return host.ownInstitution();
+    if (isOwn && host.isUpgraded() && !host.isLocalOnly(view.account)) return host.ownInstitution();
     if (user !== undefined && host.isHome(user)) return user;
     if (host.isHome(view.account)) return view.account;
     throw dataLibraryErrors(isOwn ? 'older-members' : 'other-institution');

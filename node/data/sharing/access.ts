@@ -40,21 +40,24 @@ export interface UserRequestingDataAccess {
   request?: string;
 }
 
-/** The node-level roles and settings that access decisions need in addition to the owner's account log. */
+/**
+ * The node-level roles and settings that access decisions need in addition to the owner's account log. Programs written
+ * against 0.2.0 omit the guards, so each is checked for at run time.
+ */
 export interface UserDataAccessSettings {
   /**
    * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
    */
   rolesOf(account: string, owner?: string): ReadonlySet<string>;
   /** Whether this node's copy of the role's membership is too old to rely on. */
-  isUnconfirmed?(role: string, owner: string): boolean;
+  isUnconfirmed(role: string, owner: string): boolean;
   /** Whether anonymous users may read items that are published or shared by link. */
   admitsVisitors: boolean;
   /** Whether knowing an id is enough to read this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
-  isReadById?(owner: string): boolean;
-  isLocalOnly?(account: string): boolean;
+  isReadById(owner: string): boolean;
+  isLocalOnly(account: string): boolean;
   /** Whether the user belongs to another institution than this node. */
-  isForeign?(account: string): boolean;
+  isForeign(account: string): boolean;
   /** Audits a read of another user's record. Called by the services, never by the access checks in this file. */
   onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
 }

@@ -30,10 +30,10 @@ export interface LibraryDatasetCopyRestrictor {
 
 export interface DatasetCopyAccessPropagatorDeps {
   log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
-  libraryHost?: MultiAccountLibraryServices | undefined;
+  libraryHost: MultiAccountLibraryServices | undefined;
   changes?: BulkAccountLogWriter;
-  otherHomes?: () => OtherNodeSharedItemAccess;
-  elsewhere?: () => LibraryDatasetCopyRestrictor;
+  otherHomes: (() => OtherNodeSharedItemAccess) | undefined;
+  elsewhere: (() => LibraryDatasetCopyRestrictor) | undefined;
 }
 
 export class DatasetCopyAccessPropagator {

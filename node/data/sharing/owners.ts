@@ -34,7 +34,10 @@ export interface ShareableItemWithOwner<K extends ShareableItemKind> {
 }
 export type HistoryWithOwner = ShareableItemWithOwner<'history'>;
 
-/** Access to the items of accounts whose home is another node. */
+/**
+ * Access to the items of accounts whose home is another node. Programs written against 0.2.0 omit `confirm`,
+ * `isForbidden` and `currentAmong`.
+ */
 export interface OtherNodeSharedItemAccess {
   /**
    * Looks up in the network which account owns an entity id.
@@ -49,11 +52,11 @@ export interface OtherNodeSharedItemAccess {
    * Like `refresh`, but fails unless the local copy of the account is up to date afterwards.
    * @throws `sharing/unconfirmed`, `placement/forbidden`
    */
-  confirm?(account: string): Promise<void>;
+  confirm(account: string): Promise<void>;
   /** Whether placement rules forbid storing the account's log on this node. */
-  isForbidden?(account: string): boolean;
+  isForbidden(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. */
-  currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
+  currentAmong(accounts: readonly string[]): Promise<Set<string>>;
   /**
    * Returns the accounts that share items with an account or with `PUBLISHED_RECORDS_INDEX_KEY`. Undefined if no peer
    * responds.
@@ -74,10 +77,10 @@ export interface SharedItemOwnerLookupDeps {
   log: Pick<AccountLog, 'accounts' | 'view' | 'ownerOf' | 'listedFor'>;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
-  libraryHost?: MultiAccountLibraryServices | undefined;
-  otherHomes?: () => OtherNodeSharedItemAccess;
+  libraryHost: MultiAccountLibraryServices | undefined;
+  otherHomes: (() => OtherNodeSharedItemAccess) | undefined;
   /** Updates the log of the owner's institution, whose roles determine who may read the owner's data. */
-  refreshRights?: (owner: string) => Promise<void>;
+  refreshRights: ((owner: string) => Promise<void>) | undefined;
 }
 
 /** Adds a read to the audit log, unless the reader is the owner. */
@@ -108,8 +111,7 @@ export class SharedItemOwnerLookup {
       if (!whole?.contains(id)) continue;
       // The permissions are in the library owner's log, so this node's copy of that log must be up to date too.
       await this.viewOf(whole.account);
-      if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution))
-        throw remoteAccountReadErrors('rights-unconfirmed');
+      if (this.deps.libraryHost?.isUnconfirmed(whole.institution)) throw remoteAccountReadErrors('rights-unconfirmed');
       return isItemUnaffectedByUserPurge(whole, id) ? whole : undefined;
     }
     return isItemUnaffectedByUserPurge(view, id) ? view : undefined;
@@ -128,7 +130,7 @@ export class SharedItemOwnerLookup {
       all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)),
     );
     return all
-      .filter(({ institution }) => !this.deps.libraryHost?.isUnconfirmed?.(institution))
+      .filter(({ institution }) => !this.deps.libraryHost?.isUnconfirmed(institution))
       .filter(({ account }) => isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
   }
 

@@ -38,13 +38,13 @@ export interface UploadsDeps {
    * Clock for deciding which uploads have expired; see `JumpResistantClock`. It may lag, so timestamps come from
    * `clock`.
    */
-  expiryClock?: Pick<Clock, 'now'>;
+  expiryClock: Pick<Clock, 'now'> | undefined;
   random: Random;
   log: Logger;
   /** Returns the free bytes on the folder's disk. Tests override this to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
-  /** Dependencies for moving uploads to a new home node. If absent, uploads do not move. */
-  carrying?: AccountMoveUploadServices;
+  /** Dependencies for moving uploads to a new home node. If undefined, uploads do not move. */
+  carrying: AccountMoveUploadServices | undefined;
 }
 
 export interface UploadsOptions {

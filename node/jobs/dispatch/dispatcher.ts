@@ -67,12 +67,12 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   leases: AccountLogWriteLeaseSource;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
   tables: Pick<DataTables, 'table'>;
-  /** Resolves the environment in which a tool runs. May be omitted if no tool has requirements. */
-  programs?: ToolProgramResolver;
-  capabilities?: ToolAndDataRequirementChecker | undefined;
-  isolation?: JobIsolation;
+  /** Resolves the environment in which a tool runs. Undefined if no tool has requirements. */
+  programs: ToolProgramResolver | undefined;
+  capabilities: ToolAndDataRequirementChecker | undefined;
+  isolation: JobIsolation | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
-  dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
+  dataManagers: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
   links: Pick<LinkedDatasetFileReader, 'path'>;
@@ -103,7 +103,8 @@ export interface JobDispatcherOptions extends JobRunCompletionHandlerOptions {
 export interface JobDispatcherEvents extends DispatchedJobCallbacks {
   /** Whether the job is still ready to run. */
   mayRun(item: TrackedJob, view: AccountView): boolean;
-  verifyInputs?(item: TrackedJob): Promise<boolean>;
+  /** Programs written against 0.2.0 omit this. */
+  verifyInputs(item: TrackedJob): Promise<boolean>;
 }
 
 export const DEFAULT_BATCH_SYSTEM_JOB_SLOTS = 200;

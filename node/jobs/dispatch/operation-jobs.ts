@@ -16,8 +16,9 @@ export interface CollectionOperationJobsDeps extends CollectionOperationRunnerDe
     move(item: TrackedJob, phase: JobPhase, reason: string): void;
     forget(item: TrackedJob): void;
     wake(jobs: Iterable<string>): void;
-    verifyInputs?(item: TrackedJob): Promise<boolean>;
-    mayOperate?(item: TrackedJob): Promise<boolean>;
+    /** Programs written against 0.2.0 omit this and `mayOperate`. */
+    verifyInputs(item: TrackedJob): Promise<boolean>;
+    mayOperate(item: TrackedJob): Promise<boolean>;
   };
   dispatcher: Pick<JobDispatcher, 'isTaking' | 'endWithout'>;
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;

@@ -96,9 +96,9 @@ export async function prepareJobRun(
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
-    isolation?: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
+    isolation: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
     toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
-    dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
+    dataManagers: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
     links: Pick<LinkedDatasetFileReader, 'path'>;
   },

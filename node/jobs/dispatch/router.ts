@@ -21,8 +21,8 @@ import { findJobTool } from '../submit/conversions.js';
 export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
   routing?: JobRoutingRules;
-  /** The names of an account's roles and groups at this node. */
-  belongsTo?: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
+  /** The names of an account's roles and groups at this node. Programs written against 0.2.0 omit this. */
+  belongsTo: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
   executor: { slots(): number };
 }
 

@@ -165,7 +165,9 @@ export async function buildLentJobRecords(
       sharedHome: '/home',
       run: { ...run, attempt: 1, folder: '/job' },
     };
-    return JSON.stringify((await prepareJobRun({ ...deps, tables, links }, request)).spec.work);
+    // Only the command is compared, and nothing runs.
+    const unconfined = { isolation: undefined, dataManagers: undefined, ...deps, tables, links };
+    return JSON.stringify((await prepareJobRun(unconfined, request)).spec.work);
   };
   try {
     const recordsView = createLentJobAccountView(view.account, records);

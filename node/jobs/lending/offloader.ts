@@ -42,9 +42,10 @@ import {
 import { canOffloadJob, type JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
 import { buildToolAndReferenceNeedsKey, JobLendingRejectionCache } from './refusals.js';
 
+/** Programs written against 0.2.0 omit `whyNotPlaced`. */
 export interface JobOffloaderDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
-  whyNotPlaced?(account: string, peer: string): string | undefined;
+  whyNotPlaced(account: string, peer: string): string | undefined;
   side: JobManagerPartsForLending;
   line: JobSlotLenderClient;
   peers: { list(): JobSlotLenderCandidate[]; onChange(listener: () => void): () => void };

@@ -76,11 +76,11 @@ export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<Reference
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
   keeper: AcceptedJobTracker;
-  dataManagers?: Pick<DataManagers, 'admit'> | undefined;
+  dataManagers: Pick<DataManagers, 'admit'> | undefined;
   /** Stores pasted text until its upload runs. */
   spool: PastedTextSpool;
   /** Throws if the account has no storage quota left for new outputs. */
-  requireRoom?: (account: string) => Promise<void>;
+  requireRoom: (account: string) => Promise<void>;
   clock: Pick<Clock, 'now'>;
   logger: Pick<Logger, 'info'>;
   ids: { next(): string };

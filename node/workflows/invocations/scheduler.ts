@@ -47,8 +47,8 @@ export interface InvocationSchedulerDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
   leases: AccountLogWriteLeaseSource;
   steps: WorkflowStepRunner;
-  needs?: PinnedWorkflowRequirements;
-  capabilities?: Pick<ToolAndDataRequirementChecker, 'firstLack' | 'watch'>;
+  needs: PinnedWorkflowRequirements | undefined;
+  capabilities: Pick<ToolAndDataRequirementChecker, 'firstLack' | 'watch'> | undefined;
   jobs: Pick<JobService, 'cancel'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;

@@ -80,8 +80,8 @@ export interface WorkflowStepRunnerDeps {
   /**
    * Pinned tools and reference data. Without this and `capabilities`, a step uses the installed tool version, or fails.
    */
-  needs?: PinnedWorkflowRequirements;
-  capabilities?: ToolAndDataRequirementChecker;
+  needs: PinnedWorkflowRequirements | undefined;
+  capabilities: ToolAndDataRequirementChecker | undefined;
   /**
    * Whether all member nodes support forked steps, to which a later home node gives its own job ids. If absent, steps
    * are never forked.

@@ -9,6 +9,7 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { NO_UPLOAD_GUARDS } from '../../../fixtures/node/no-guards.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
@@ -248,7 +249,7 @@ it('limits the declared upload size per account, and restores reservations after
   // Simulates a restart on the same folder, where 5000 declared bytes are still outstanding.
   const restarted = (free: number) =>
     new Uploads(
-      { clock: systemClock, random: systemRandom, log: silentLogger, freeBytes: async () => free },
+      { ...NO_UPLOAD_GUARDS, clock: systemClock, random: systemRandom, log: silentLogger, freeBytes: async () => free },
       { folder: join(folder, 'uploads'), sizeMaxBytes: 1000, minFreeBytes: 0 },
     );
   const form = async function* () {
@@ -329,6 +330,7 @@ describe('moving uploads with their account to a new home node', () => {
     };
     const next = new Uploads(
       {
+        ...NO_UPLOAD_GUARDS,
         ...{ clock: systemClock, random: systemRandom, log: silentLogger },
         carrying: { log, blobs: emptyBlobStore, bringBlob: async (_account, blob) => void fetchedBlobs.push(blob) },
       },
@@ -400,6 +402,7 @@ describe('moving uploads with their account to a new home node', () => {
     core.log.append = append;
     const again = new Uploads(
       {
+        ...NO_UPLOAD_GUARDS,
         clock: systemClock,
         random: systemRandom,
         log: silentLogger,
@@ -432,6 +435,7 @@ describe('moving uploads with their account to a new home node', () => {
     const bringBlob = () => Promise.reject(new Error('nobody has it'));
     const own = new Uploads(
       {
+        ...NO_UPLOAD_GUARDS,
         clock: systemClock,
         random: systemRandom,
         log: silentLogger,

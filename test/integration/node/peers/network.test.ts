@@ -53,7 +53,12 @@ async function startMember(
   folders.push(folder);
   const key = await NodeKey.generate();
   const store = new MemoryStore();
-  const leases = new HeldAccountLeases({ store, own: { current: () => undefined }, isOwn: () => false });
+  const leases = new HeldAccountLeases({
+    isErased: () => false,
+    store,
+    own: { current: () => undefined },
+    isOwn: () => false,
+  });
   const { peerId: coordinator } = issuer.coordinator;
   const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => coordinator });
   const log = await openAccountLog({ store, clock, random, log: silentLogger, leases, trust }, { folder: '' });

@@ -30,6 +30,7 @@ async function createMember({ state = { now: 0 }, hasLease = false, admitsOthers
     trust: () => ({ issuers: [signer.peerId], coordinator: coordinator.peerId, admits: () => admitsOthers }),
     accountLog: { view: async () => view },
     mustBeHere: async () => {},
+    isErased: () => false,
   });
   return { links, token: links.issue(view, { dataset: 'one', files: {} }) };
 }

@@ -31,7 +31,7 @@ import {
   ACCOUNT_RECORDS_PER_REINDEX_BATCH,
   AccountRecordReindexQueue,
 } from '../../../../../node/data/histories/backlog.js';
-import { Histories } from '../../../../../node/data/histories/histories.js';
+import { Histories, type HistoriesDeps } from '../../../../../node/data/histories/histories.js';
 import { HistoryIndexRowsByHidBlock } from '../../../../../node/data/histories/row-blocks.js';
 import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
 import { logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
@@ -350,7 +350,13 @@ it('history stats do not collect ids until the ids are read', async () => {
   onTestFinished(removeTestLogs);
   const { view, activity, clock, apply } = createFixture();
   apply(datasetCreated(toHexEntityId(0xc0), 1, { content: singleFileContent('a-blob') }), 1);
-  const histories = new Histories({ log: (await openTestLog()).log, ids: { next: () => '' }, clock, activity });
+  // As a program written against 0.1.0 does, this passes no access settings.
+  const histories = new Histories({
+    log: (await openTestLog()).log,
+    ids: { next: () => '' },
+    clock,
+    activity,
+  } as unknown as HistoriesDeps);
   const idRuns = vi.spyOn(HistoryIndexRowsByHidBlock.prototype, 'idRuns');
   onTestFinished(() => idRuns.mockRestore());
   const stats = histories.stats(view, view.get('history', HISTORY) as HistoryRecord);

@@ -104,6 +104,7 @@ export class LendingNodePair {
     const offloader = new JobOffloader(
       {
         side: home.jobs.jobSide,
+        whyNotPlaced: () => undefined,
         line: {
           slot: (_peer, request) => this.callPeer(async () => this.lender.slot(home.node, request)),
           offer: async (_peer, offer) => {

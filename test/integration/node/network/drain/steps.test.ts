@@ -722,7 +722,12 @@ describe('an account sealed for handover', () => {
   async function homes() {
     const clock = new ManualClock();
     const store = new CrashableStore();
-    const leases = new HeldAccountLeases({ store, own: { current: () => undefined }, isOwn: () => false });
+    const leases = new HeldAccountLeases({
+      isErased: () => false,
+      store,
+      own: { current: () => undefined },
+      isOwn: () => false,
+    });
     await leases.grant(ACCOUNT, 1, leaseToken(ACCOUNT, 1, 'node'));
     const log = await openAccountLog(
       { store, clock, random: systemRandom, log: silentLogger, leases, trust: createFakeAuthenticator('node') },

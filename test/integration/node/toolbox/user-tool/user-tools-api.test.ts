@@ -129,7 +129,15 @@ describe('a user-defined tool', () => {
       const limits = { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 1 };
       const folder = '/data/jobs/1';
       return prepareJobRun(
-        { toolbox, blobs: core.blobs, tables, programs: resolver, links: { path: () => Promise.reject(new Error()) } },
+        {
+          isolation: undefined,
+          dataManagers: undefined,
+          toolbox,
+          blobs: core.blobs,
+          tables,
+          programs: resolver,
+          links: { path: () => Promise.reject(new Error()) },
+        },
         { job, view, fetch: undefined, sharedHome: '/x', run: { attempt: 1, folder, limits, cores: 2, memoryMb: 1 } },
       );
     };

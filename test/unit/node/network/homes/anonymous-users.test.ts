@@ -35,6 +35,7 @@ async function startAnonymousUsers(node: TestNode, home: () => string | undefine
       accountLog,
       leases,
       clock,
+      expiryClock: clock,
       log: silentLogger,
       ids: { next: () => ANONYMOUS_ACCOUNT },
     },

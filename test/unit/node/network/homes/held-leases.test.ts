@@ -7,12 +7,19 @@ const ACCOUNT = '00000000000000a1';
 
 async function open(store = new MemoryStore(), isOwn: (account: string) => boolean = () => false) {
   const own = { current: (account: string) => ({ account, epoch: 0, token: 'own' }) };
-  const leases = new HeldAccountLeases({ store, own, isOwn });
+  const leases = new HeldAccountLeases({ isErased: () => false, store, own, isOwn });
   await leases.start();
   return { leases, store };
 }
 
 describe('held leases', () => {
+  it('work without `isErased`, which programs written against 0.2.0 omit', async () => {
+    const deps = { store: new MemoryStore(), own: { current: () => undefined }, isOwn: () => false };
+    const leases: HeldAccountLeases = Reflect.construct(HeldAccountLeases, [deps]);
+    await leases.grant(ACCOUNT, 5, 'five');
+    expect(leases.current(ACCOUNT)).toMatchObject({ epoch: 5 });
+  });
+
   it('survive a restart, as do the records of lost leases', async () => {
     const { leases, store } = await open();
     expect(await leases.grant(ACCOUNT, 5, 'five')).toBe(true);

@@ -61,7 +61,7 @@ async function createFixture() {
   const clock = new ManualClock();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
   const own = { current: () => undefined };
-  const leases = new HeldAccountLeases({ store: mine.store, own, isOwn: () => false });
+  const leases = new HeldAccountLeases({ isErased: () => false, store: mine.store, own, isOwn: () => false });
   await leases.start();
   // Make the log use the real `HeldAccountLeases` instead of the fixture's leases.
   mine.leases.current = (account: string) => leases.current(account) as ReturnType<typeof mine.leases.current>;
