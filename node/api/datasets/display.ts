@@ -9,7 +9,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
-import type { OpenedDatasetContent } from '../../data/datasets/datasets.js';
+import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { readBamAsText } from '../../formats/datatypes/bam-text.js';

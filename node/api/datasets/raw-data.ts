@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createDatasetLineToRowConverter, DATASET_ROW_PROVIDER_NAMES } from '../../data/datasets/data-providers.js';
-import type { OpenedDatasetContent } from '../../data/datasets/datasets.js';
+import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { type DatasetRowReader, datasetRowErrors } from '../../data/datasets/row-reader.js';
 import type { ApiDeps } from '../http/context.js';

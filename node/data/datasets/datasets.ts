@@ -1,22 +1,15 @@
 /**
  * This folder implements datasets: their state, content, listing and changes. This file is the service that the API
- * calls. Every change is an entry in the user's account log. Content is read from the blob store, and is fetched from
- * another holder if this node lacks it.
+ * calls. Every change is an entry in the user's account log. dataset-reader.ts reads the content.
  */
 
-import {
-  type DatasetContentFile,
-  getPrimaryFile,
-  type LogEntryPayload,
-  type RecomputedMetadata,
-} from '../../../protocol/account/entries.js';
+import { getPrimaryFile, type LogEntryPayload, type RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { decompressFile } from '../../formats/archives/decompress.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
@@ -36,17 +29,16 @@ import {
 import { splitLongFileLists } from './content-files.js';
 import type { HistoryContentsPage, HistoryContentsQuery } from './contents.js';
 import { buildDatasetCopyDraft } from './copies.js';
-import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
+import {
+  type DatasetFileToArchive,
+  DatasetReader,
+  type DatasetReaderDeps,
+  type OpenedDatasetContent,
+} from './dataset-reader.js';
 import type { HistoryItemDeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
-import { createArchivePrefetcher } from './fetch-ahead.js';
 import { findDatasetsInUse } from './in-use.js';
-import {
-  buildRecomputedMetadataFields,
-  type DatasetFileOnDisk,
-  findCompressionMismatch,
-  inspectDatasetFile,
-} from './inspection.js';
+import { buildRecomputedMetadataFields, findCompressionMismatch, inspectDatasetFile } from './inspection.js';
 import {
   type ComputedDatasetState,
   type ComputedHistoryItemState,
@@ -56,9 +48,8 @@ import {
 } from './item-info.js';
 import { listHistoryItems } from './listing.js';
 import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryItems } from './long-lists.js';
-import { readDatasetText } from './text.js';
 
-export interface DatasetsDeps extends DatasetContentReaderDeps {
+export interface DatasetsDeps extends DatasetReaderDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   changes?: BulkAccountLogWriter;
   ids: IdSource;
@@ -70,39 +61,16 @@ export interface DatasetsDeps extends DatasetContentReaderDeps {
 
 export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
 
-/** A dataset whose content has been opened for streaming. */
-export interface OpenedDatasetContent {
-  facts: ComputedDatasetState;
-  /** The opened file. For a linked file, `blob` identifies the content but is not in the blob store. */
-  file: DatasetContentFile;
-  size: number;
-  mimetype: string;
-  /** Streams the content, or only bytes `start` to `end` (exclusive). */
-  stream(range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
-}
-
-export interface DatasetFileToArchive {
-  view: AccountView;
-  dataset?: string;
-  /** Path of the dataset's extra file to read instead of its primary file. */
-  file?: string | undefined;
-}
-
 /** Maximum number of items that one request may change. */
 export const BULK_CHANGE_HISTORY_ITEMS_MAX = 10_000;
-/** How long a download waits for content that must be fetched from another holder. */
-const FETCH_DEADLINE_MS = 60_000;
-/** How long a datatype change waits for remote content of limited size. The change also works without the content. */
-const INSPECT_FETCH_DEADLINE_MS = 10_000;
-const INSPECT_FETCH_BYTES_MAX = 64 * 1024 ** 2;
 /** Time budget for inspecting content in a bulk datatype change. Remaining datasets keep their previous metadata. */
 const BULK_INSPECT_MS = 20_000;
 
 export class Datasets {
-  private readonly files: DatasetContentReader;
+  private readonly reader: DatasetReader;
 
   constructor(private readonly deps: DatasetsDeps) {
-    this.files = new DatasetContentReader(deps);
+    this.reader = new DatasetReader(deps, this);
   }
 
   /** Returns a copy of this service that writes to a substitute log, such as a data library's. */
@@ -172,7 +140,7 @@ export class Datasets {
     if (change.extension === undefined) return this.write(account, id, change, undefined);
     this.requireKnownDatatype(change.extension);
     const facts = this.get(await this.deps.log.view(account), id);
-    const file = await this.fetchIfQuick(account, facts);
+    const file = await this.reader.fetchIfQuick(account, facts);
     const inspected = file && (await inspectDatasetFile(this.deps, file, change.extension));
     const wrong = await findCompressionMismatch(this.deps, facts.record.name, facts.content, file, change.extension);
     if (wrong) throw wrong;
@@ -184,7 +152,7 @@ export class Datasets {
    * @throws `datasets/not-ready`, `datasets/no-content`, `datasets/is-purged`, `datasets/elsewhere`
    */
   async detectDatatype(account: string, id: string): Promise<ComputedDatasetState> {
-    const { file } = await this.getWithLocalContent(account, id);
+    const { file } = await this.reader.getWithLocalContent(account, id);
     const extension = await this.deps.datatypes.sniff(file.path);
     return this.write(account, id, { extension }, await inspectDatasetFile(this.deps, file, extension));
   }
@@ -194,7 +162,7 @@ export class Datasets {
    * @throws The same errors as `detectDatatype`
    */
   async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<ComputedDatasetState> {
-    const { file, facts } = await this.getWithLocalContent(account, id);
+    const { file, facts } = await this.reader.getWithLocalContent(account, id);
     return this.write(account, id, {}, await inspectDatasetFile(this.deps, file, facts.extension, validates));
   }
 
@@ -203,7 +171,7 @@ export class Datasets {
    * @throws `datasets/elsewhere`
    */
   async bring(account: string, blob: string, name: string, signal: AbortSignal): Promise<void> {
-    await this.files.bring({ id: blob, size: 0 }, { account, name, ms: FETCH_DEADLINE_MS, signal });
+    await this.reader.bring(account, blob, name, signal);
   }
 
   private async write(
@@ -228,30 +196,6 @@ export class Datasets {
     if (change.deleted && this.deps.activity.isStrictGalaxy)
       this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     return this.get(view, id);
-  }
-
-  /** Returns the dataset's primary file if it is on this node or can be fetched quickly. */
-  private async fetchIfQuick(account: string, facts: ComputedDatasetState): Promise<DatasetFileOnDisk | undefined> {
-    const main = getPrimaryFile(facts.content);
-    const { name } = facts.record;
-    if (main === undefined || facts.purged) return undefined;
-    const local = await this.files.here(main, name);
-    if (local !== undefined || facts.size > INSPECT_FETCH_BYTES_MAX) return local;
-    return this.files.bring(main, { account, name, ms: INSPECT_FETCH_DEADLINE_MS }).catch(() => undefined);
-  }
-
-  /** Returns the dataset and the local path of its content, fetching the content if necessary. */
-  private async getWithLocalContent(
-    account: string,
-    id: string,
-  ): Promise<{ facts: ComputedDatasetState; file: DatasetFileOnDisk }> {
-    const facts = this.get(await this.deps.log.view(account), id);
-    const { name } = facts.record;
-    if (facts.purged) throw datasetErrors('is-purged', { name });
-    if (facts.content === undefined) throw withoutContent(facts);
-    const main = getPrimaryFile(facts.content);
-    if (main === undefined) throw noContent(facts);
-    return { facts, file: await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }) };
   }
 
   /** Deletes or purges a dataset. If `stopsJob` is false, the job that produces the dataset is not cancelled. */
@@ -373,69 +317,23 @@ export class Datasets {
     return { successes: items.length - errors.length, errors };
   }
 
-  /**
-   * Opens a dataset's content or one of its extra files. Remote content is streamed while it is being fetched.
-   * @throws `datasets/purged`, `datasets/not-ready`, `datasets/no-content`, `datasets/no-such-file`,
-   * `datasets/elsewhere`
-   */
-  async open(
+  /** Opens a dataset's content or one of its extra files; see `DatasetReader.open`. */
+  open(
     view: AccountView,
     id: string,
-    options: { file?: string; signal?: AbortSignal } = {},
+    options?: { file?: string; signal?: AbortSignal },
   ): Promise<OpenedDatasetContent> {
-    const facts = this.get(view, id);
-    const name = facts.record.name;
-    if (facts.purged) throw datasetErrors('purged', { name });
-    if (facts.content === undefined) throw withoutContent(facts);
-    const other = options.file === undefined ? undefined : storedFile(facts.content.files, options.file);
-    const main = other ? { id: other.blob, size: other.size } : getPrimaryFile(facts.content);
-    if (options.file !== undefined && other === undefined) {
-      throw datasetErrors('no-such-file', { name, file: options.file });
-    }
-    if (main === undefined) throw noContent(facts);
-    const fetchOptions = { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal };
-    const stream = await this.files.open(main, fetchOptions);
-    const { id: blob, size } = main;
-    return {
-      facts,
-      file: other ?? { role: 'primary', path: '', blob, size },
-      size,
-      mimetype: (other ? undefined : this.deps.datatypes.get(facts.extension)?.mimetype) ?? 'application/octet-stream',
-      stream,
-    };
+    return this.reader.open(view, id, options);
   }
 
-  /**
-   * Prefetches archive members that will be read in order; see `createArchivePrefetcher`. Members without a dataset are
-   * skipped.
-   */
+  /** Prefetches archive members that will be read in order. */
   fetchAhead(members: readonly DatasetFileToArchive[], signal: AbortSignal): (index: number) => void {
-    const { blobs, bringBlob } = this.deps;
-    const missing = ({ view, dataset, file }: DatasetFileToArchive) => {
-      const facts = dataset === undefined ? undefined : this.find(view, dataset);
-      const stored = facts?.content && !facts.purged ? storedFile(facts.content.files, file) : undefined;
-      return stored && !blobs.has(stored.blob) ? stored : undefined;
-    };
-    return createArchivePrefetcher(
-      {
-        missing,
-        fetch: async ({ view }, { blob, size }, stop) => bringBlob?.(view.account, blob, stop, undefined, size),
-      },
-      members,
-      signal,
-    );
+    return this.reader.fetchAhead(members, signal);
   }
 
   /** Returns the start of a dataset's content as text, truncated at a line break if possible. */
-  async text(view: AccountView, id: string, bytesMax: number): Promise<{ text: string; truncated: boolean }> {
-    const { facts, size, stream } = await this.open(view, id);
-    if (size === 0) return { text: '', truncated: false };
-    const gzipped = /(\.gz|bgzip)$/.test(facts.extension) ? getPrimaryFile(facts.content) : undefined;
-    const fetching = { account: view.account, name: facts.record.name, ms: FETCH_DEADLINE_MS };
-    const source = gzipped
-      ? decompressFile((await this.files.bring(gzipped, fetching)).path, 'gzip')
-      : stream({ start: 0, end: Math.min(bytesMax + 1, size) });
-    return readDatasetText(source, bytesMax);
+  text(view: AccountView, id: string, bytesMax: number): Promise<{ text: string; truncated: boolean }> {
+    return this.reader.text(view, id, bytesMax);
   }
 
   /**
@@ -457,7 +355,7 @@ export class Datasets {
       const { id } = record;
       if (record.purged || inspected.has(id)) continue;
       const content = getDatasetContent(view, record);
-      const file = await this.files.here(getPrimaryFile(content), record.name);
+      const file = await this.reader.files.here(getPrimaryFile(content), record.name);
       const wrong = inUse.has(id)
         ? datasetErrors('in-use', { name: record.name })
         : await findCompressionMismatch(this.deps, record.name, content, file, extension);
@@ -485,17 +383,6 @@ function* datasetsAmong(view: AccountView, items: readonly HistoryItemRef[]): It
   }
 }
 
-function withoutContent({ record: { name }, info, state }: ComputedDatasetState) {
-  const hasEnded = state === 'error' || state === 'discarded';
-  if (hasEnded) return datasetErrors('no-content', { name, reason: info || `its state is ${state}` });
-  return datasetErrors('not-ready', { name, state });
-}
-
-function noContent({ record: { name }, info, state, content }: ComputedDatasetState) {
-  if (state === 'deferred') return datasetErrors('deferred', { name, uri: content?.origin?.uri ?? 'its source' });
-  return datasetErrors('no-content', { name, reason: info || 'its job produced no output' });
-}
-
 function requireDataset(view: AccountView, id: string): DatasetRecord {
   const record = view.get('dataset', id);
   if (record === undefined) throw datasetErrors('not-found', { id });
@@ -510,11 +397,4 @@ function requireMutableDataset(view: AccountView, id: string): DatasetRecord {
   const record = requireDataset(view, id);
   requireMutableHistory(view, record.history);
   return record;
-}
-
-/** Finds the extra file with the given path, or the primary file if no path is given. */
-function storedFile(files: readonly DatasetContentFile[], extra: string | undefined): DatasetContentFile | undefined {
-  return files.find(({ role, path }) =>
-    extra === undefined ? role === 'primary' : role !== 'primary' && path === extra,
-  );
 }

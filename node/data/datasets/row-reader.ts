@@ -4,7 +4,7 @@
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
-import type { OpenedDatasetContent } from './datasets.js';
+import type { OpenedDatasetContent } from './dataset-reader.js';
 
 export const datasetRowErrors = defineErrors('rows', {
   'too-many': {

@@ -6,28 +6,23 @@
  * (`JobService.submitFetch`).
  */
 
-import { readdir, rename, rm, stat, statfs, utimes, writeFile } from 'node:fs/promises';
+import { readdir, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { FileStore } from '@tus/file-store';
 import { EVENTS, Server } from '@tus/server';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import type { ContentScan } from '../../formats/datatypes/content-scan.js';
 import { uploadErrors } from '../datasets/errors.js';
-import {
-  exposeRawBody,
-  handleTusRequest,
-  replaceBodyWriter,
-  type TusError,
-  toTusError,
-  uploadNotFound,
-} from './tus-adapter.js';
+import { exposeRawBody, handleTusRequest, replaceBodyWriter, uploadNotFound } from './tus-adapter.js';
+import { UploadAdmission } from './upload-admission.js';
+import { PARTIAL_SUFFIX, removeExpiredUploads, removePartialUploads } from './upload-cleanup.js';
 import { AccountMoveUploadHandover, type AccountMoveUploadServices } from './upload-handover.js';
 import { UploadSpaceReservations } from './upload-reservations.js';
 import { UploadFileWriter } from './upload-writer.js';
@@ -68,8 +63,6 @@ export interface UploadedFile {
 
 /** URL path of the TUS endpoint, served with and without a trailing slash. */
 export const TUS_UPLOAD_URL_PATH = '/api/upload/resumable_upload';
-/** File name suffix of a multipart upload that is still being received. */
-const PART = '.part';
 /** Days after which an unfinished or unused upload is removed. */
 export const UPLOAD_KEEP_DAYS = 7;
 /**
@@ -110,7 +103,7 @@ export class Uploads implements LifecycleService {
   /** Uploads claimed by requests that have not finished yet, by upload id. */
   private readonly claims = new Map<string, { account: string; ended: Promise<void> }>();
   private readonly background: BackgroundTasks;
-  private closedReason: string | undefined;
+  private readonly admission: UploadAdmission;
   /** Paths of the multipart form files being received. */
   private readonly receiving = new Set<string>();
 
@@ -128,6 +121,7 @@ export class Uploads implements LifecycleService {
       },
       uploadsMax: UPLOADS_MAX,
     });
+    this.admission = new UploadAdmission(deps, options, this.reservations);
     this.writer = new UploadFileWriter(deps, options);
     this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: UPLOAD_KEEP_DAYS * DAY_MS });
     this.handover = new AccountMoveUploadHandover(
@@ -136,8 +130,8 @@ export class Uploads implements LifecycleService {
         store: this.store,
         declared: this.reservations,
         hush: (account) => this.stopRequests(account),
-        freeBytes: () => this.freeBytes(),
-        admitBytes: (size, free) => this.admitBytes(size, free),
+        freeBytes: () => this.admission.freeBytes(),
+        admitBytes: (size, free) => this.admission.admitBytes(size, free),
         background: this.background,
         clock: deps.clock,
       },
@@ -167,9 +161,9 @@ export class Uploads implements LifecycleService {
         // Report another account's upload as not found.
         if (upload.metadata?.[ACCOUNT] !== context.account) throw uploadNotFound();
         context.id = id;
-        if (request.method === 'PATCH') await this.resume(id, request.headers.get('upload-length'));
+        if (request.method === 'PATCH') await this.admission.resume(id, request.headers.get('upload-length'));
       },
-      onResponseError: (_request, error) => this.explain(error),
+      onResponseError: (_request, error) => this.admission.explain(error),
     });
     replaceBodyWriter(this.tus, (body, { id, offset }, bytesMax, signal) =>
       this.writer.append(join(this.incoming, id), body, {
@@ -190,7 +184,7 @@ export class Uploads implements LifecycleService {
   async start(): Promise<void> {
     await createFoldersDurably(this.incoming);
     await createFoldersDurably(this.claimed);
-    await this.removePartialFiles();
+    await removePartialUploads(this.claimed);
     await this.restore();
     this.background.repeat('remove abandoned uploads', {
       clock: this.deps.clock,
@@ -204,11 +198,11 @@ export class Uploads implements LifecycleService {
 
   /** Stops accepting new uploads. Uploads in progress continue. */
   close(reason: string): void {
-    this.closedReason = reason;
+    this.admission.closedReason = reason;
   }
 
   reopen(): void {
-    this.closedReason = undefined;
+    this.admission.closedReason = undefined;
     this.handover.stayAll();
   }
 
@@ -277,7 +271,7 @@ export class Uploads implements LifecycleService {
 
   /** Handles one TUS request of `account` on the raw connection. */
   async handle(account: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { ended, end } = createCompletion();
+    const { ended, end } = createDeferred();
     const context: RequestContext = { account, request, ended };
     this.contexts.set(request, context);
     this.current.add(context);
@@ -312,7 +306,7 @@ export class Uploads implements LifecycleService {
     await rename(from, path).catch((cause: unknown) => {
       throw uploadErrors('not-found', { id, days: UPLOAD_KEEP_DAYS }, { cause });
     });
-    const { ended, end } = createCompletion();
+    const { ended, end } = createDeferred();
     this.claims.set(id, { account, ended });
     const settle = () => {
       this.claims.delete(id);
@@ -345,9 +339,9 @@ export class Uploads implements LifecycleService {
    * @throws `uploads/too-large`, `uploads/no-space`, `uploads/space-taken`, `uploads/interrupted`, `uploads/closed`
    */
   async receive(name: string, source: AsyncIterable<Uint8Array>): Promise<UploadedFile> {
-    await this.admit(0);
+    await this.admission.admit(0);
     const path = join(this.claimed, randomHex(this.deps.random, 16));
-    const part = `${path}${PART}`;
+    const part = `${path}${PARTIAL_SUFFIX}`;
     const stream = source instanceof Readable ? source : Readable.from(source, { objectMode: false });
     this.receiving.add(path);
     try {
@@ -363,53 +357,19 @@ export class Uploads implements LifecycleService {
     } catch (cause) {
       stream.destroy();
       await rm(part, { force: true });
-      throw await this.receiveError(cause);
+      throw await this.admission.receiveError(cause);
     } finally {
       this.receiving.delete(path);
     }
   }
 
-  /**
-   * Checks that the node is accepting uploads and has space for `size` bytes.
-   * @throws `uploads/closed`, `uploads/no-space`, `uploads/space-taken`
-   */
-  private async admit(size: number): Promise<void> {
-    if (this.closedReason !== undefined) throw uploadErrors('closed', { reason: this.closedReason });
-    this.admitBytes(size, await this.freeBytes());
-  }
-
-  /**
-   * Throws if `size` more bytes do not fit on disk. Synchronous, so that concurrent uploads see each other's
-   * reservations.
-   */
-  private admitBytes(size: number, free: number): void {
-    const left = free - size - this.options.minFreeBytes;
-    if (left < 0) throw uploadErrors('no-space', { free });
-    const bytesToCome = this.reservations.bytesToCome();
-    if (left < bytesToCome) throw uploadErrors('space-taken', { free, toCome: bytesToCome });
-  }
-
   private async begin(id: string, account: string, size: number | undefined): Promise<void> {
-    if (this.closedReason !== undefined) throw uploadErrors('closed', { reason: this.closedReason });
-    const free = await this.freeBytes();
+    this.admission.requireOpen();
+    const free = await this.admission.freeBytes();
     // An upload that started after the account's uploads were handed over would be left on this node.
     this.handover.assertStays(account);
-    this.admitBytes(size ?? 0, free);
+    this.admission.admitBytes(size ?? 0, free);
     this.reservations.declare(id, account, size);
-  }
-
-  /**
-   * Reserves disk space for a resumed upload. `length` is the `Upload-Length` header, if the client declares the size
-   * late.
-   */
-  private async resume(id: string, length: string | null): Promise<void> {
-    const size = length !== null && Number(length) <= this.options.sizeMaxBytes ? Number(length) : undefined;
-    const free = await this.freeBytes();
-    const more = this.reservations.moreSpaceFor(id, size);
-    // An upload that still has its reservation continues regardless of other reservations.
-    if (more > 0) this.admitBytes(more, free);
-    else if (free < this.options.minFreeBytes) throw uploadErrors('no-space', { free });
-    this.reservations.goesOn(id, size);
   }
 
   /** Updates an upload's reservation after a request, or drops it if the upload was removed or never created. */
@@ -433,68 +393,19 @@ export class Uploads implements LifecycleService {
     }
   }
 
-  private freeBytes(): Promise<number> {
-    return (this.deps.freeBytes ?? freeBytesOf)(this.options.folder);
-  }
-
   private getContext(request: { runtime?: { node?: { req: unknown } } }): RequestContext {
     const context = this.contexts.get(request.runtime?.node?.req as IncomingMessage);
     if (context === undefined) throw new Error('the upload request has no associated account');
     return context;
   }
 
-  private async explain(error: Error | TusError): Promise<TusError | undefined> {
-    if (isDomainError(error)) return toTusError(error);
-    if ('status_code' in error && error.status_code === 413) {
-      return this.explain(uploadErrors('too-large', { max: this.options.sizeMaxBytes }));
-    }
-    if ('status_code' in error && error.status_code < 500) return undefined;
-    const free = await this.freeBytes().catch(() => Number.POSITIVE_INFINITY);
-    if (free < Math.max(this.options.minFreeBytes, 1)) return this.explain(uploadErrors('no-space', { free }));
-    const cause = 'body' in error ? error.body : error.message;
-    this.deps.log.error({ cause }, 'an upload failed');
-    return undefined;
-  }
-
-  private async receiveError(cause: unknown): Promise<unknown> {
-    if (isDomainError(cause)) return cause;
-    const code = (cause as NodeJS.ErrnoException).code;
-    if (code === 'ENOSPC' || code === 'EDQUOT') {
-      return uploadErrors('no-space', { free: await this.freeBytes().catch(() => 0) }, { cause });
-    }
-    if (code === 'ERR_STREAM_PREMATURE_CLOSE' || code === 'ECONNRESET')
-      return uploadErrors('interrupted', {}, { cause });
-    return cause;
-  }
-
-  /** Deletes partial multipart uploads left by an earlier process, which cannot be resumed. */
-  private async removePartialFiles(): Promise<void> {
-    for (const name of await readdir(this.claimed)) {
-      if (name.endsWith(PART)) await rm(join(this.claimed, name), { force: true });
-    }
-  }
-
   /** Removes expired uploads, and returns the number of files removed. */
   async sweep(): Promise<number> {
-    let removed = 0;
-    for (const [folder, days] of [
-      [this.incoming, UPLOAD_KEEP_DAYS],
-      [this.claimed, KEEP_CLAIMED_DAYS],
-    ] as const) {
-      const oldest = (this.deps.expiryClock ?? this.deps.clock).now() - days * DAY_MS;
-      for (const name of await readdir(folder)) {
-        const path = join(folder, name);
-        const info = await stat(path).catch(() => undefined);
-        if (info === undefined || !info.isFile() || info.mtimeMs >= oldest) continue;
-        // An upload's metadata file dates from its creation, so it only expires together with the data file.
-        const file = name.endsWith('.json') ? path.slice(0, -'.json'.length) : undefined;
-        const fresh = file && (await stat(file).catch(() => undefined));
-        if (fresh && fresh.mtimeMs >= oldest) continue;
-        await rm(path, { force: true });
-        if (folder === this.incoming) this.reservations.forget(name);
-        removed += 1;
-      }
-    }
+    const now = (this.deps.expiryClock ?? this.deps.clock).now();
+    const forget = (name: string) => this.reservations.forget(name);
+    const removed =
+      (await removeExpiredUploads(this.incoming, now - UPLOAD_KEEP_DAYS * DAY_MS, forget)) +
+      (await removeExpiredUploads(this.claimed, now - KEEP_CLAIMED_DAYS * DAY_MS));
     if (removed > 0) this.deps.log.info({ removed }, 'removed abandoned uploads');
     return removed;
   }
@@ -508,17 +419,4 @@ export class Uploads implements LifecycleService {
   get inProgress(): number {
     return this.underWay().left;
   }
-}
-
-function createCompletion(): { ended: Promise<void>; end: () => void } {
-  let end = () => {};
-  const ended = new Promise<void>((resolve) => {
-    end = resolve;
-  });
-  return { ended, end };
-}
-
-async function freeBytesOf(folder: string): Promise<number> {
-  const { bavail, bsize } = await statfs(folder);
-  return bavail * bsize;
 }

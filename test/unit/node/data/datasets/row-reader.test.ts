@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { OpenedDatasetContent } from '../../../../../node/data/datasets/datasets.js';
+import type { OpenedDatasetContent } from '../../../../../node/data/datasets/dataset-reader.js';
 import { DatasetRowReader } from '../../../../../node/data/datasets/row-reader.js';
 
 it('empty rows count towards the response size limit', async () => {
