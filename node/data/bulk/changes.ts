@@ -280,18 +280,18 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
   }
 
   private finishLater(change: string, afterMs: number): void {
-    const { clock, logger } = this.deps;
+    const { clock } = this.deps;
     const [account = ''] = change.split('/');
-    this.background.run(FINISHING, async (signal) => {
-      for (let waitMs = afterMs; ; waitMs = RETRY_DELAY_MS) {
-        await sleep(clock, waitMs, signal);
-        try {
-          return await this.finish(account, change, signal).finally(this.begin(account));
-        } catch (error) {
-          signal.throwIfAborted();
-          logger.warn({ account, reason: describeError(error) }, 'failed to finish a bulk change; will retry');
-        }
-      }
+    this.background.repeat(FINISHING, {
+      clock,
+      retryMs: () => RETRY_DELAY_MS,
+      failureMessage: 'failed to finish a bulk change; will retry',
+      details: { account },
+      pass: async (signal, { failures }) => {
+        if (failures === 0) await sleep(clock, afterMs, signal);
+        await this.finish(account, change, signal).finally(this.begin(account));
+        return 'done' as const;
+      },
     });
   }
 
