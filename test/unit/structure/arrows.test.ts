@@ -288,6 +288,7 @@ const REAL_TIME = [
   'coordinator/repository/log-thread-main.ts',
   'node/jobs/dispatch/unwanted.ts',
   'node/jobs/handler/handler-main.ts',
+  'node/network/replication/restored-holders.ts',
   'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',
   'node/toolbox/lint/lint.ts',
