@@ -26,7 +26,7 @@ const geoErrors = defineErrors('geo', {
   'not-fetched': {
     kind: 'unavailable',
     say: 'The location database could not be fetched: {reason}.',
-    mend: 'Check that this machine reaches the npm registry (HTTPS_PROXY, npm_config_registry), or set geo.database.',
+    mend: '{remedy} Alternatively, set geo.database.',
   },
   'too-slow': {
     kind: 'timeout',

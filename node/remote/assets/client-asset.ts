@@ -28,7 +28,7 @@ export const webClientInstallErrors = defineErrors('client', {
   'not-fetched': {
     kind: 'unavailable',
     say: 'The Galaxy web client could not be fetched: {reason}.',
-    mend: 'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry). The API works without the client, and `start` retries the download.',
+    mend: '{remedy} The API works without the client, and `start` retries the download.',
   },
   'too-slow': {
     kind: 'timeout',

@@ -3,9 +3,9 @@
  * scripts and fetches no dependencies. Errors are created by the caller's error factory.
  */
 import { spawn } from 'node:child_process';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { z } from 'zod';
 import type { DomainError, ErrorData } from '../../../protocol/runtime/errors.js';
 import { buildProxyVariables, redactUrlCredentials } from '../../../protocol/runtime/outgoing/child-environment.js';
@@ -25,10 +25,28 @@ export interface NpmPackageSpec {
 }
 
 const NPM_OUTPUT_BYTES_MAX = 2 ** 20;
-/** npm error codes that indicate a local file system problem. All others are treated as download failures. */
+/** npm error codes that indicate a local file system problem. */
 const DISK_CODES = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT', 'ENOENT', 'ENOTDIR', 'EIO']);
 
-const packOutput = z.array(z.object({ filename: z.string().min(1).max(255) }));
+/** The remedy for each kind of npm error code. The first match applies. */
+const REMEDIES: [codes: RegExp, remedy: string][] = [
+  [
+    /^(ENOTFOUND|EAI_\w+|ECONN\w+|E\w*TIMEOUT|ETIMEDOUT|E(HOST|NET)UNREACH|EPIPE|ERR_SOCKET_\w+|FETCH_ERROR)$/,
+    'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry).',
+  ],
+  [
+    /CERT|^UNABLE_TO_VERIFY_/,
+    'npm does not trust the certificate of the registry or proxy. Name its authority in NODE_EXTRA_CA_CERTS.',
+  ],
+  [/^(E40[137]|ENEEDAUTH)$/, 'The registry or proxy denied access. Check the credentials in .npmrc or HTTPS_PROXY.'],
+  [
+    /^(E404|ETARGET|ENOVERSIONS)$/,
+    'The registry does not offer this version. Ask its operator to add it, or set npm_config_registry to another.',
+  ],
+  [/^E(429|5\d\d)$/, 'The registry or proxy is busy or out of order. Try again later.'],
+  [/^EINTEGRITY$/, 'The archive arrived damaged. Check whether a mirror or proxy modifies packages.'],
+  [/^(ENOTCACHED|EALLOW\w+)$/, 'A setting of npm forbids this download. Check `npm config list`.'],
+];
 
 /**
  * Downloads the packages' archives into `folder` with one npm call, and returns their paths in the order of `wanted`.
@@ -48,10 +66,16 @@ export async function downloadNpmPackageArchives(
   const within = process.env.npm_execpath;
   const script = within?.endsWith('.js') ? within : undefined;
   const command = script ? process.execPath : 'npm';
-  const output = await run(command, script ? [script, ...args] : args, folder, signal, errors);
-  const parsed = packOutput.length(wanted.length).safeParse(parseJson(output));
-  if (!parsed.success) throw errors('not-fetched', { reason: 'npm did not report which file it wrote' });
-  return parsed.data.map(({ filename }) => join(folder, basename(filename)));
+  const remedy = `To see npm's full output, run \`npm pack ${names.join(' ')}\`.`;
+  const result = await run(command, script ? [script, ...args] : args, folder, signal, errors);
+  if (result.ending !== undefined) throw npmError(result, { folder, remedy }, errors);
+  // npm's report changes its shape between major versions, but the archives' names do not.
+  const archives = wanted.map(({ name, version }) => `${name.replace(/^@/, '').replace('/', '-')}-${version}.tgz`);
+  const written = await readdir(folder);
+  const missing = archives.find((archive) => !written.includes(archive));
+  if (missing !== undefined)
+    throw errors('not-fetched', { reason: `npm reported success, but did not write ${missing}`, remedy });
+  return archives.map((archive) => join(folder, archive));
 }
 
 /**
@@ -69,13 +93,20 @@ async function cacheFor(folder: string): Promise<string[]> {
   }
 }
 
+interface NpmResult {
+  out: string;
+  err: string;
+  /** How npm ended, unless it succeeded. */
+  ending: string | undefined;
+}
+
 function run(
   command: string,
   args: string[],
   cwd: string,
   signal: AbortSignal,
   errors: NpmPackageErrorFactory,
-): Promise<string> {
+): Promise<NpmResult> {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, ...buildProxyVariables(process.env, { withCredentials: true }) };
     const child = spawn(command, args, { cwd, env, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
@@ -92,32 +123,31 @@ function run(
       if (signal.aborted) reject(signal.reason);
       else reject(errors('no-npm', { reason: cause.message }, { cause }));
     });
-    child.on('close', (code) => {
-      if (code === 0) resolve(out());
-      else reject(npmError(out(), err(), code, cwd, errors));
+    child.on('close', (code, killedBy) => {
+      const ending = killedBy ? `npm was killed by ${killedBy}` : `npm exited with status ${code}`;
+      resolve({ out: out(), err: err(), ending: code === 0 ? undefined : ending });
     });
   });
 }
 
 /** Builds an error from npm's output: JSON on stdout, or else an error line on stderr. */
 function npmError(
-  out: string,
-  err: string,
-  status: number | null,
-  folder: string,
+  { out, err, ending }: NpmResult,
+  { folder, remedy }: { folder: string; remedy: string },
   errors: NpmPackageErrorFactory,
 ): Error {
   const errorSchema = z.object({ error: z.object({ summary: z.string().optional(), code: z.string().optional() }) });
   const parsed = errorSchema.safeParse(parseJson(out));
   const { summary, code } = parsed.success ? parsed.data.error : {};
-  const line = err.split('\n').find((candidate) => /npm (ERR!|error)/.test(candidate));
-  const text =
-    summary?.split('\n')[0] || code || line?.replace(/^npm (ERR!|error)\s*/, '') || `npm exited with status ${status}`;
+  // An npm that cannot start, for example on a Node.js that it does not support, prints a stack trace instead.
+  const line = /^npm (?:ERR!|error)\s*(.+)|^(\w*Error\b.*)/im.exec(err)?.slice(1).join('');
+  const text = summary?.split('\n')[0] || code || (line ? `${ending}: ${line}` : `${ending}`);
   const reason = redactUrlCredentials(text).replace(/\.+$/, '');
   if (code !== undefined && DISK_CODES.has(code)) {
     return errors('unwritable', { folder, reason: `npm reported ${code}: ${reason}` });
   }
-  return errors('not-fetched', { reason, code });
+  const known = REMEDIES.find(([codes]) => codes.test(code ?? ''))?.[1];
+  return errors('not-fetched', { reason, code, remedy: known ?? remedy });
 }
 
 function parseJson(text: string): unknown {

@@ -114,7 +114,7 @@ export async function checkIntegrity(
   errors: NpmPackageErrorFactory,
 ): Promise<void> {
   const { size } = await stat(archive).catch((cause: Error) => {
-    throw errors('not-fetched', { reason: cause.message }, { cause });
+    throw errors('not-fetched', { reason: cause.message, remedy: 'Check what removed the archive.' }, { cause });
   });
   const hash = createHash('sha512');
   if (size <= ARCHIVE_BYTES_MAX) for await (const chunk of createReadStream(archive)) hash.update(chunk as Buffer);

@@ -25,7 +25,7 @@ export const visualizationDownloadErrors = defineErrors('visualizations', {
   'not-fetched': {
     kind: 'unavailable',
     say: 'The visualisations could not be fetched: {reason}.',
-    mend: 'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry). Other features are unaffected, and `start` retries the download.',
+    mend: '{remedy} Other features are unaffected, and `start` retries the download.',
   },
   'too-slow': {
     kind: 'timeout',

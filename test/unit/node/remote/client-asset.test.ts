@@ -174,19 +174,51 @@ describe('npm', () => {
     }
   });
 
-  it.each([
-    ['EROFS', 'client/unwritable', 'read-only file system'],
-    ['ENOTFOUND', 'client/not-fetched', 'getaddrinfo'],
-  ])('failures with %s are mapped to the matching error code', async (code, expected, summary) => {
-    const output = JSON.stringify({ error: { code, summary, detail: '' } });
-    await writeFile(join(parent, 'npm'), `#!/bin/sh\necho '${output}'\nexit 1\n`);
+  async function useFakeNpm(script: string): Promise<void> {
+    await writeFile(join(parent, 'npm'), `#!/bin/sh\n${script}\n`);
     await chmod(join(parent, 'npm'), 0o755);
     delete process.env.npm_execpath;
     process.env.PATH = `${parent}:${before.PATH}`;
-    const { pin } = pinned(COMPLETE_PACKAGE);
-    await expect(fetchWebClient({ folder, pin })).rejects.toMatchObject({
+  }
+
+  it.each([
+    ['10 and 11', [{ name: '@scope/client', filename: 'scope-client-25.1.2.tgz' }]],
+    ['12', { '@scope/client': { name: '@scope/client', filename: 'scope-client-25.1.2.tgz' } }],
+  ])('fetches the client with the report of npm %s', async (_, report) => {
+    const bytes = gzipSync(buildTarArchive(COMPLETE_PACKAGE));
+    const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
+    await writeFile(join(parent, 'archive'), bytes);
+    await useFakeNpm(`cp '${parent}/archive' scope-client-25.1.2.tgz; echo '${JSON.stringify(report)}'`);
+    await fetchWebClient({ folder, pin: { name: '@scope/client', version: '25.1.2', integrity } });
+    expect(await hasWebClient(folder)).toBe(true);
+  });
+
+  it.each([
+    ['EROFS', 'client/unwritable', 'read-only file system', 'permissions'],
+    ['ENOTFOUND', 'client/not-fetched', 'getaddrinfo', 'can reach the npm registry'],
+    ['SELF_SIGNED_CERT_IN_CHAIN', 'client/not-fetched', 'self-signed certificate', 'NODE_EXTRA_CA_CERTS'],
+    ['E401', 'client/not-fetched', 'Unable to authenticate', 'credentials'],
+    ['ETARGET', 'client/not-fetched', 'No matching version', 'does not offer this version'],
+    ['E503', 'client/not-fetched', 'Service Unavailable', 'Try again later'],
+    ['EUSAGE', 'client/not-fetched', 'Unknown flag', 'run `npm pack '],
+  ])('failures with %s name their cause and its remedy', async (code, expected, summary, remedy) => {
+    await useFakeNpm(`echo '${JSON.stringify({ error: { code, summary, detail: '' } })}'; exit 1`);
+    await expect(fetchWebClient({ folder, pin: pinned(COMPLETE_PACKAGE).pin })).rejects.toMatchObject({
       code: expected,
       message: expect.stringContaining(summary),
+      mend: expect.stringContaining(remedy),
+    });
+  });
+
+  it.each([
+    ['echo {}', 'npm reported success, but did not write'],
+    ['echo "TypeError: x is not a function" >&2; exit 7', 'status 7: TypeError: x is not a function'],
+    ['kill -9 $$', 'npm was killed by SIGKILL'],
+  ])('does not blame the network when npm itself fails (%s)', async (script, reason) => {
+    await useFakeNpm(script);
+    await expect(fetchWebClient({ folder, pin: pinned(COMPLETE_PACKAGE).pin })).rejects.toMatchObject({
+      message: expect.stringContaining(reason),
+      mend: expect.not.stringContaining('registry'),
     });
   });
 });
