@@ -26,7 +26,7 @@ const SETTINGS: Record<TestTier, TestProjectInlineConfiguration['test']> = {
 
 export default defineConfig({
   test: {
-    setupFiles: ['./protocol/runtime/polyfill.ts'],
+    setupFiles: ['./protocol/runtime/polyfill.ts', './test/support/loopback-block.ts'],
     reporters: ['default'],
     sequence: { sequencer: ForkingTestsFirstSequencer },
     // All tiers transform the same sources, so the results are cached on disk.

@@ -211,7 +211,9 @@ function addControl(stage: string, info: Flags & { architecture: string; version
     if (entry.isFile()) sums.push(`${createHash('md5').update(readFileSync(file)).digest('hex')}  ${path}\n`);
   }
   // The official builds of Node.js need libatomic from version 25 on, and minimal systems lack it.
-  const runtime = info.systemNode ? `nodejs (>= ${/[\d.]+/.exec(manifest.engines.node)?.[0]})` : 'libc6 (>= 2.28), libatomic1';
+  const runtime = info.systemNode
+    ? `nodejs (>= ${/[\d.]+/.exec(manifest.engines.node)?.[0]})`
+    : 'libc6 (>= 2.28), libatomic1';
   const control = `Package: ${manifest.name}
 Version: ${info.version}
 Architecture: ${info.architecture}

@@ -1,7 +1,9 @@
 /** Runs a coordinator and nodes as separate processes for the demo, each with its own folder and loopback address. */
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { getLoopbackAddress } from './loopback.js';
 import {
   runProgramToExit,
   type SpawnedProgram,
@@ -19,23 +21,27 @@ export interface DemoInstitution {
 }
 
 export const DEMO_INSTITUTIONS = {
-  uppsala: { name: 'Uppsala University', at: '59.86,17.64', address: '127.0.1.11' },
-  freiburg: { name: 'University of Freiburg', at: '47.99,7.85', address: '127.0.1.12' },
-  melbourne: { name: 'University of Melbourne', at: '-37.81,144.96', address: '127.0.1.13' },
+  uppsala: { name: 'Uppsala University', at: '59.86,17.64', address: getLoopbackAddress(1, 11) },
+  freiburg: { name: 'University of Freiburg', at: '47.99,7.85', address: getLoopbackAddress(1, 12) },
+  melbourne: { name: 'University of Melbourne', at: '-37.81,144.96', address: getLoopbackAddress(1, 13) },
 } as const satisfies Record<string, DemoInstitution>;
 
 /** A fourth institution, which is a member of the demo network for one chapter only. */
 export const BASEL_INSTITUTION: DemoInstitution = {
   name: 'University of Basel',
   at: '47.56,7.58',
-  address: '127.0.1.15',
+  address: getLoopbackAddress(1, 15),
 };
 
 const LOGS = 'logs';
 
-export const DEMO_COORDINATOR_ADDRESS = '127.0.1.1';
+export const DEMO_COORDINATOR_ADDRESS = getLoopbackAddress(1, 1);
 /** Client addresses that the coordinator's location table maps to Stockholm. */
-export const DEMO_STOCKHOLM_CLIENT_SUBNET = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
+export const DEMO_STOCKHOLM_CLIENT_SUBNET = {
+  network: `${getLoopbackAddress(2, 0)}/24`,
+  address: getLoopbackAddress(2, 1),
+  at: '59.33,18.07',
+};
 
 export interface DemoOptions {
   folder: string;

@@ -1,8 +1,10 @@
 /** Checks the demo's requirements before any process starts, and reports a missing one as a one-line error. */
+
 import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { defineErrors } from '../../protocol/runtime/errors.js';
+import { getLoopbackAddress } from './loopback.js';
 import { BASEL_INSTITUTION, DEMO_COORDINATOR_ADDRESS, DEMO_INSTITUTIONS } from './network.js';
 
 export const demoErrors = defineErrors('demo', {
@@ -30,7 +32,14 @@ export const demoErrors = defineErrors('demo', {
 
 const PROGRAMS = ['sh', 'cat', 'head', 'wc', 'awk', 'sleep'];
 /** Other loopback addresses that the demo uses, for short-lived nodes, uninvited peers and the simulated user. */
-const MORE_ADDRESSES = ['127.0.1.14', '127.0.1.21', '127.0.1.22', '127.0.1.23', '127.0.1.31', '127.0.2.1'];
+const MORE_ADDRESSES = [
+  getLoopbackAddress(1, 14),
+  getLoopbackAddress(1, 21),
+  getLoopbackAddress(1, 22),
+  getLoopbackAddress(1, 23),
+  getLoopbackAddress(1, 31),
+  getLoopbackAddress(2, 1),
+];
 
 /**
  * Verifies that the folder is empty and that the required programs, addresses and ports are available.

@@ -2,12 +2,14 @@
  * A user creates many kinds of objects, the home node drains, and each object is then read and changed on another node.
  * The nodes have no public URLs, so every request goes through the gateway.
  */
+
 import { createHash } from 'node:crypto';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { type GalaxyApiResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -19,10 +21,10 @@ interface Named {
   name: string;
 }
 
-const SITE = '127.0.1.70';
+const SITE = getLoopbackAddress(1, 70);
 const PLACES = {
-  north: { name: 'North', at: '59,17', address: '127.0.1.71' },
-  south: { name: 'South', at: '48,7', address: '127.0.1.72' },
+  north: { name: 'North', at: '59,17', address: getLoopbackAddress(1, 71) },
+  south: { name: 'South', at: '48,7', address: getLoopbackAddress(1, 72) },
 } as const;
 const TABLE = 'chr1\t10\t20\tgene\nchr2\t30\t40\tother\n';
 

@@ -1,10 +1,12 @@
 /** Administrator commands on a real member node: `user`, `doctor`, exit codes, and error messages. */
+
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { DoctorFinding } from '../../bin/doctor/findings.js';
@@ -22,7 +24,7 @@ const command = (...args: string[]) => runProgramToExit('galaxy-node', [...args,
 const json = async (...args: string[]) => JSON.parse((await command(...args, '--json')).stdout);
 const byCheck = (findings: DoctorFinding[]) => Object.fromEntries(findings.map((finding) => [finding.check, finding]));
 let selfSigned: Server;
-const listen = '127.0.31.1:18431';
+const listen = `${getLoopbackAddress(31, 1)}:18431`;
 const url = `http://${listen}`;
 
 function start() {

@@ -1,6 +1,8 @@
 /** Type-checks a node's responses against Galaxy's API types, for every served endpoint that those types describe. */
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import {
   type AllRoutesFixture,
   type ApiFixtureUser,
@@ -157,7 +159,7 @@ let ada: ApiFixtureUser;
 beforeAll(async () => {
   fixture = await startAllRoutesFixture({
     folder: join(scratch.path, 'node'),
-    listen: '127.0.3.21',
+    listen: getLoopbackAddress(3, 21),
     more: ['--set', 'tools.userTools=everyone'],
   });
   ada = await fixture.newPerson('ada', { admin: true });

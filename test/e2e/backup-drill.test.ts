@@ -1,10 +1,12 @@
 /**
  * Restore drill: real processes are backed up under load, lose their data folders, and are restored using only the CLI.
  */
+
 import { createHash } from 'node:crypto';
 import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
@@ -168,7 +170,7 @@ const getStatus = async <T>(folder: string) => (await sendControlCommand(folder,
 describe('a standalone node', () => {
   const folder = at('alone');
   const target = `${folder}.backups`;
-  const start = () => startStandaloneTestNode({ folder, listen: '127.0.1.81' });
+  const start = () => startStandaloneTestNode({ folder, listen: getLoopbackAddress(1, 81) });
 
   it('restores everything that it accepted before the backup, including jobs and uploads in progress', async () => {
     const node = await start();

@@ -1,8 +1,10 @@
 /** Invalid input changes nothing and gets a one-line error with exit code 1, or a response in Galaxy's error format. */
+
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { hashFilesInFolder } from '../support/folder-hash.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
@@ -13,7 +15,7 @@ import {
   startStandaloneTestNode,
 } from '../support/stand-alone.js';
 
-const ADDRESS = '127.0.3.3';
+const ADDRESS = getLoopbackAddress(3, 3);
 
 const scratch = scratchFolder();
 /** Data folder of a cleanly stopped node with one user and some datasets. Tests damage copies of this folder. */

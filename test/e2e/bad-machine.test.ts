@@ -1,10 +1,12 @@
 /** How a node handles a full disk, a wrong clock, and messages that exceed their size limit. */
+
 import { spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoCommandFailedError, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
@@ -27,7 +29,7 @@ import {
 } from '../support/stand-alone.js';
 import { createDatasetFromUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
-const ADDRESS = '127.0.3.4';
+const ADDRESS = getLoopbackAddress(3, 4);
 const MiB = 2 ** 20;
 
 const scratch = scratchFolder();
@@ -149,7 +151,7 @@ describe('an oversized message', () => {
     const { coordinator } = parseInvitation(await network.invite('Anybody', undefined));
     const host = await createLibp2pHost(
       { key: await NodeKey.generate(), gate: allowAllPeersGate, log, clock },
-      { listen: ['/ip4/127.0.1.23/tcp/0'], announce: [], gossip: false, dht: false },
+      { listen: [`/ip4/${getLoopbackAddress(1, 23)}/tcp/0`], announce: [], gossip: false, dht: false },
     );
     await host.start();
     try {
@@ -193,7 +195,7 @@ describe('a clock that is off by more than 60 s', () => {
     await network.startCoordinator();
     const folder = network.folderOf('late');
     const start = async (seconds: number) => {
-      const more = ['--set', 'network.listen=["/ip4/127.0.3.4/tcp/0"]', '--name', 'Late Institute'];
+      const more = ['--set', `network.listen=["/ip4/${getLoopbackAddress(3, 4)}/tcp/0"]`, '--name', 'Late Institute'];
       const args = buildNodeStartArguments({ folder, listen: ADDRESS, more });
       const program = spawnProgram('galaxy-node', args, { nodeFlags: seconds === 0 ? [] : clockOffsetFlags(seconds) });
       await program.ready;

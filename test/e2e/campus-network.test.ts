@@ -7,6 +7,7 @@ import { connect } from 'node:net';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { CondaEnvironmentCreator } from '../../node/toolbox/requirements/conda-create.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
@@ -38,7 +39,7 @@ const CONTAINER_WRAPPER = `<tool id="look" name="look" version="1" profile="22.0
 
 async function startNode(folder: string, environment: Record<string, string>) {
   onTestFinished(killAllPrograms);
-  const { url } = await startStandaloneTestNode({ folder, listen: '127.0.3.177', environment });
+  const { url } = await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 177), environment });
   const { visitor, history } = await signUpTestUser(url, 'ada');
   const post = (path: string, json: object) => visitor.fetch(path, { method: 'POST', json, headers: { origin: url } });
   /** Runs a job, and returns its output or the reason for its failure. */

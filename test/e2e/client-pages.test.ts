@@ -1,7 +1,9 @@
 /** Opens every page in the Galaxy client's menus as an admin, and checks that none shows an error or loads forever. */
+
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
@@ -34,7 +36,7 @@ let browser: TestBrowser;
 
 beforeAll(async () => {
   const folder = join(scratch.path, 'node');
-  ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.9' }));
+  ({ url } = await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 9) }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   await signUpTestUser(url, 'ada');
   const admin = ['user', 'create', '--email', 'ada@example.org', '--admin', '--password-stdin', '--data', folder];

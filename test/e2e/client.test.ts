@@ -1,11 +1,13 @@
 /**
  * Galaxy's web client in Chromium on a standalone node: a new user's first session, from sign-up to signing in again.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Locator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
@@ -64,7 +66,7 @@ function it(name: string, work: () => unknown): void {
 }
 
 beforeAll(async () => {
-  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.1' }));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: getLoopbackAddress(3, 1) }));
   // In a fresh checkout, the node first has to download the web client.
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   browser = await TestBrowser.open('client');

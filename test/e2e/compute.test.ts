@@ -1,10 +1,12 @@
 /**
  * Jobs on a real node as users and administrators see them: routing rules, queue positions, live logs and a full disk.
  */
+
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
@@ -38,7 +40,7 @@ beforeAll(async () => {
   const options = { 'tools.folders': [at('tools')], 'jobs.tpv': [at('tpv.yml')], 'storage.minFreeBytes': 2 ** 20 };
   const more = Object.entries(options).flatMap(([name, value]) => ['--set', `${name}=${JSON.stringify(value)}`]);
   ({ visitor, history } = await signUpTestUser(
-    (await startStandaloneTestNode({ folder, listen: '127.0.3.61', more })).url,
+    (await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 61), more })).url,
     'ada',
   ));
 });

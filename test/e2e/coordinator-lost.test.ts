@@ -2,9 +2,11 @@
  * Recovery from the surviving nodes after losing the repository's files, and then the coordinator's disk together with
  * a node.
  */
+
 import { copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
@@ -129,7 +131,7 @@ describe('a coordinator rebuilt from its key alone, in a network that also lost 
   });
 
   it('admits new nodes with unused node numbers, and issues drain receipts', async () => {
-    await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
+    await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: getLoopbackAddress(1, 14) });
     const joined = await network.join('guest');
     expect(joined.nodeNumber).toBeGreaterThan(IDS.length);
     const { receipt } = await network.node('uppsala').command('drain');

@@ -1,15 +1,17 @@
 /** Importing data in Galaxy's client from a folder on the server and from an external data source. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
-const SITE = '127.0.3.21';
+const SITE = getLoopbackAddress(3, 21);
 const it = itWithPrograms('chromium');
 const scratch = scratchFolder();
 let site: Server;
@@ -67,7 +69,7 @@ beforeAll(async () => {
   const more = [`uploads.fileSources=${sources}`, `uploads.privateHosts=["${SITE}"]`, `tools.folders=["${tools}"]`];
   ({ url } = await startStandaloneTestNode({
     folder: join(scratch.path, 'node'),
-    listen: '127.0.3.20',
+    listen: getLoopbackAddress(3, 20),
     more: more.flatMap((one) => ['--set', one]),
   }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);

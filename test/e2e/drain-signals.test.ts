@@ -1,8 +1,10 @@
 /** A drain that is stopped, killed and restarted while it replicates data still completes and loses nothing. */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -11,8 +13,8 @@ import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } fr
 
 const FILES = 8;
 const FILE_BYTES = 2 ** 20;
-const LEAVER = { name: 'Leaver', at: '59,17', address: '127.0.1.41' };
-const HEIR = { name: 'Heir', at: '48,7', address: '127.0.1.42' };
+const LEAVER = { name: 'Leaver', at: '59,17', address: getLoopbackAddress(1, 41) };
+const HEIR = { name: 'Heir', at: '48,7', address: getLoopbackAddress(1, 42) };
 /** Capacity for only some of the files, so that the drain stalls in its data step until the limit is lifted. */
 const LOW_CAPACITY = ['--set', `storage.capacityBytes=${3 * FILE_BYTES}`];
 

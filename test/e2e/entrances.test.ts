@@ -2,6 +2,7 @@
  * The network's host name is served round-robin by the coordinator and two entrances. Uses real processes, BioBlend,
  * curl and Chromium.
  */
+
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
@@ -92,7 +94,7 @@ async function signIn({ page }: TestBrowser): Promise<void> {
 
 beforeAll(async () => {
   writeFileSync(file, READS);
-  await name.start('127.0.1.2');
+  await name.start(getLoopbackAddress(1, 2));
   const { url } = await network.startCoordinator(['--set', `publicUrl=${name.url}`]);
   // Melbourne has no public URL, so its users' pages stay under the network's name.
   await Promise.all([

@@ -3,6 +3,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -82,7 +83,7 @@ describe('in a network of four nodes, one of which is offline', () => {
   const network = networkIn('network');
   const places = {
     ...DEMO_INSTITUTIONS,
-    lyon: { name: 'University of Lyon', at: '45.76,4.84', address: '127.0.1.14' },
+    lyon: { name: 'University of Lyon', at: '45.76,4.84', address: getLoopbackAddress(1, 14) },
   };
   const ids = Object.keys(places) as (keyof typeof places)[];
   const uppsala = network.folderOf('uppsala');

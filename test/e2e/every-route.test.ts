@@ -2,8 +2,10 @@
  * Checks two properties of every route: a user cannot access another user's objects by id, and a malformed request
  * never causes a server error. Routes come from the endpoint list, so new ones are covered automatically.
  */
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { BenchRandom } from '../bench/tools/seeded.js';
 import {
   type AllRoutesFixture,
@@ -29,7 +31,7 @@ const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
 let fixture: AllRoutesFixture;
 
 beforeAll(async () => {
-  fixture = await startAllRoutesFixture({ folder: join(scratch.path, 'node'), listen: '127.0.3.22' });
+  fixture = await startAllRoutesFixture({ folder: join(scratch.path, 'node'), listen: getLoopbackAddress(3, 22) });
 });
 afterAll(async () => {
   await killAllPrograms();

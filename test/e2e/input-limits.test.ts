@@ -2,9 +2,11 @@
  * A real node with a 1 GB heap rejects inputs that would block it or exhaust its memory, and keeps serving another
  * user.
  */
+
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import {
   buildColumnDoublingRules,
   buildEmptyObjectsJson,
@@ -28,7 +30,11 @@ let list: string;
 
 beforeAll(async () => {
   const environment = { NODE_OPTIONS: '--max-old-space-size=1024' };
-  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.60', environment }));
+  ({ url } = await startStandaloneTestNode({
+    folder: join(scratch.path, 'node'),
+    listen: getLoopbackAddress(3, 60),
+    environment,
+  }));
   const ada = await signUpTestUser(url, 'ada');
   await signUpTestUser(url, 'ben');
   [sender, bystander] = await Promise.all([keyOf('ada'), keyOf('ben')]);

@@ -2,9 +2,11 @@
  * Failover among three real nodes of one institution that share a storage folder, while another institution's node is
  * nearer.
  */
+
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -49,7 +51,7 @@ it('when a node is killed, another node of its institution transparently serves 
     network.startCoordinator(['--set', 'liveness.startGraceMs=1000', '--set', 'repository.capacityBytes=1']),
     network.startNode('other', DEMO_INSTITUTIONS.freiburg, ['--set', 'storage.capacityBytes=1']),
     ...INSTITUTION_NODES.map((id, at) =>
-      network.startNode(id, { ...DEMO_INSTITUTIONS.uppsala, address: `127.0.1.${21 + at}` }, options),
+      network.startNode(id, { ...DEMO_INSTITUTIONS.uppsala, address: getLoopbackAddress(1, 21 + at) }, options),
     ),
   ]);
   await Promise.all(INSTITUTION_NODES.map((id) => network.join(id)));

@@ -1,6 +1,8 @@
 /** Runs the example interactive tool on a real node with podman. */
+
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { openPodman, type TestPodman } from '../support/podman.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
@@ -42,7 +44,7 @@ itWithPrograms(
       more: settings.flatMap((setting) => ['--set', setting]),
       environment: podman.environment,
     };
-    const { url, program } = await startStandaloneTestNode({ ...node, listen: '127.0.3.61' });
+    const { url, program } = await startStandaloneTestNode({ ...node, listen: getLoopbackAddress(3, 61) });
     const { visitor: ada, history } = await signUpTestUser(url, 'ada');
     const { visitor: bob } = await signUpTestUser(url, 'bob');
     const headersOf = async (user: typeof ada) => {

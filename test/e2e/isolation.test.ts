@@ -1,9 +1,11 @@
 /** Tests what a job that runs a user-supplied script can access, on a real node with default isolation. */
+
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findDataFoldersOfPeer } from '../../node/jobs/isolation/machine-paths.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
@@ -20,7 +22,7 @@ import {
 } from '../support/stand-alone.js';
 import { buildTarArchive } from '../support/tar.js';
 
-const HOST = '127.0.0.161';
+const HOST = getLoopbackAddress(1, 161);
 const SECRET = 'private-marker';
 const MASTER_KEY = `${SECRET}-master-key`;
 const AS_ADMIN = { headers: { 'x-api-key': MASTER_KEY } };

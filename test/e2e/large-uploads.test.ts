@@ -1,7 +1,9 @@
 /** Counts the disk work of large uploads on a running node, and checks what happens when their scans are lost. */
+
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { computeBlobId } from '../../protocol/blobs/manifest.js';
 import { hashFile } from '../../protocol/blobs/recover.js';
 import { writeIngestFile } from '../bench/ingest/files.js';
@@ -20,7 +22,11 @@ const scratch = scratchFolder('galaxy-large-uploads-');
 const folder = join(scratch.path, 'node');
 const path = join(scratch.path, 'sample');
 const start = () =>
-  startStandaloneTestNode({ folder, listen: '127.0.3.91', more: ['--set', 'uploads.privateHosts=["127.0.0.1"]'] });
+  startStandaloneTestNode({
+    folder,
+    listen: getLoopbackAddress(3, 91),
+    more: ['--set', 'uploads.privateHosts=["127.0.0.1"]'],
+  });
 let node: StandaloneTestNode;
 let user: Awaited<ReturnType<typeof signUpTestUser>>;
 

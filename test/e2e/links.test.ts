@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { buildSimpleZip } from '../fixtures/node/commands/tool-test/archives.js';
 import { fakeTrsRegistry, TRS_ID, WORKFLOW_FILE } from '../fixtures/node/remote/registry.js';
 import {
@@ -55,7 +56,11 @@ beforeAll(async () => {
   trs = `http://127.0.0.1:${(registryServer.address() as AddressInfo).port}/api`;
   const registries = JSON.stringify([{ id: 'shelf', label: 'Shelf', api: trs, link: trs }]);
   const more = ['--set', 'uploads.privateHosts=["127.0.0.1"]', '--set', `workflows.registries=${registries}`];
-  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.170', more }));
+  ({ url } = await startStandaloneTestNode({
+    folder: join(scratch.path, 'node'),
+    listen: getLoopbackAddress(3, 170),
+    more,
+  }));
   await signUpTestUser(url, 'ada');
   const authorization = `Basic ${btoa(`ada:${getTestPassword('ada')}`)}`;
   key = JSON.parse(

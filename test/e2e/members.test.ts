@@ -1,7 +1,9 @@
 /** Membership with a real coordinator and up to three nodes: joining, listing, reconnecting, and rejected nodes. */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import {
   DEMO_INSTITUTIONS,
   DemoCommandFailedError,
@@ -147,7 +149,7 @@ describe('the network rejects', () => {
   let stranger: RunningDemoNode;
 
   beforeAll(async () => {
-    stranger = await network.startNode('stranger', { name: 'Nobody', at: '0,0', address: '127.0.1.21' });
+    stranger = await network.startNode('stranger', { name: 'Nobody', at: '0,0', address: getLoopbackAddress(1, 21) });
   });
 
   const count = async () => (await listing()).length;
@@ -155,7 +157,7 @@ describe('the network rejects', () => {
   it('an invitation that was used by another node', async () => {
     const before = await count();
     const line = await network.invite('Guest Institute', '50,10');
-    await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
+    await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: getLoopbackAddress(1, 14) });
     await network.node('guest').command('join', line);
     expect((await expectCommandFailure(stranger.command('join', line))).code).toBe('join/used-invitation');
     // The node that used the invitation may repeat the request, in case the response was lost.
@@ -216,7 +218,7 @@ describe('the network rejects', () => {
     const key = await NodeKey.generate();
     const host = await createLibp2pHost(
       { key, gate: allowAllPeersGate, log, clock },
-      { listen: ['/ip4/127.0.1.22/tcp/0'], announce: [], gossip: false, dht: false },
+      { listen: [`/ip4/${getLoopbackAddress(1, 22)}/tcp/0`], announce: [], gossip: false, dht: false },
     );
     await host.start();
     try {
@@ -265,7 +267,7 @@ describe('the network rejects', () => {
       return !peers.some(({ name, connected }) => name === 'Guest Institute' && connected);
     });
     await guest.program.stop();
-    await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
+    await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: getLoopbackAddress(1, 14) });
     // No member accepts the node's connections any more, but the node has stored its revocation.
     await cutOff(/was revoked from the network: key was stolen/);
     await waitUntilServing(
@@ -276,7 +278,7 @@ describe('the network rejects', () => {
   });
 
   it('a node that was revoked while offline, and gives it the reason when it starts', async () => {
-    const place = { name: 'Sleeping Institute', at: '50,10', address: '127.0.1.15' };
+    const place = { name: 'Sleeping Institute', at: '50,10', address: getLoopbackAddress(1, 15) };
     const sleeper = await network.startNode('sleeper', place);
     await network.join('sleeper');
     await sleeper.program.stop();

@@ -1,68 +1,31 @@
 /**
  * New Chromium visitors are routed by latency to the nearest of three real nodes without a configured location. The
- * middle node runs 0.2.0 if the Git clone has that release.
+ * middle node runs 0.2.0 if the Git clone has that release. The browser's requests are real, but their latency is
+ * simulated.
  */
 
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { BrowserContextOptions, Page } from 'playwright-core';
+import type { BrowserContext, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import type { OperatorNodeListEntry } from '../../coordinator/members/peer.js';
 import { getLatencyCookieKey } from '../../protocol/runtime/http/timing-page.js';
 import { PAGE_WAIT_MS, TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
+import { type SimulatedLink, simulateLatency } from '../support/simulated-latency.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 
 const it = itWithPrograms('chromium');
 const DEEP_LINK = '/login/start?redirect=%2Fa%3Fb&c=d+e&c=%22#part';
 
-/**
- * A TCP relay that adds latency in front of a node's HTTP port. It listens on the same port of another loopback
- * address.
- */
-class LatencyRelay {
-  url = '';
-  port = 0;
-  rttMs = 0;
-  /** An extra delay at the start of each connection, as for DNS and TLS. */
-  setUpMs = 0;
-  hangs = false;
-  readonly server = createServer({ noDelay: true }, (client) => {
-    const node = connect({ host: this.address, port: this.port, noDelay: true });
-    for (const socket of [client, node]) socket.on('error', () => {});
-    setTimeout(() => this.pass(client, node), this.setUpMs);
-    this.pass(node, client);
-  });
-
-  constructor(readonly address: string) {}
-
-  async open(): Promise<void> {
-    const front = this.address.replace('.83.', '.84.');
-    await once(this.server.listen(0, front), 'listening');
-    this.port = (this.server.address() as AddressInfo).port;
-    this.url = `http://${front}:${this.port}`;
-  }
-
-  private pass(from: Socket, to: Socket): void {
-    from.on('data', (bytes) => {
-      // Drop only browser traffic. The coordinator's URL check still succeeds, so only the browser can notice the hang.
-      if (!(this.hangs && bytes.includes('Mozilla'))) setTimeout(() => to.write(bytes), this.rttMs / 2);
-    });
-    from.on('close', () => setTimeout(() => to.end(), this.rttMs / 2));
-  }
-}
-
 const scratch = scratchFolder('galaxy-nearest-');
-const relays = {
-  a: new LatencyRelay('127.0.83.1'),
-  b: new LatencyRelay('127.0.83.2'),
-  middle: new LatencyRelay('127.0.83.3'),
-};
-type Id = keyof typeof relays;
+const addresses = { a: getLoopbackAddress(83, 1), b: getLoopbackAddress(83, 2), middle: getLoopbackAddress(83, 3) };
+type Id = keyof typeof addresses;
+const links: Record<Id, SimulatedLink> = { a: { rttMs: 0 }, b: { rttMs: 0 }, middle: { rttMs: 0 } };
 const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
@@ -76,8 +39,11 @@ let browser: TestBrowser;
 let near: Id;
 let far: Id;
 
-const startNode = (id: Id, more: string[]) =>
-  network.startNode(id, { name: id, at: '', address: relays[id].address }, more);
+const startNode = (id: Id, more: string[]) => network.startNode(id, { name: id, at: '', address: addresses[id] }, more);
+const urlOf = (id: Id) => network.node(id).ready.url;
+const keyOf = (id: Id) => getLatencyCookieKey(network.node(id).ready.peerId);
+const addLatency = (context: BrowserContext) =>
+  simulateLatency(context, (key) => Object.entries(links).find(([id]) => keyOf(id as Id) === key)?.[1]);
 const listed = (id: Id, expected: Partial<OperatorNodeListEntry & { accounts: number }>) =>
   expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
 const coordinator = (...command: string[]) =>
@@ -102,6 +68,7 @@ async function newVisitor(options: BrowserContextOptions = {}) {
   if (context === undefined) throw new Error('the browser cannot open another context');
   context.setDefaultTimeout(PAGE_WAIT_MS);
   try {
+    await addLatency(context);
     const page = await context.newPage();
     // Loading the whole client for each visitor would only cost time.
     const session = await context.newCDPSession(page);
@@ -113,56 +80,50 @@ async function newVisitor(options: BrowserContextOptions = {}) {
   }
 }
 
-/** Expects `count` new visitors to reach `node`. Tolerates one miss, because a busy machine distorts timings. */
-async function expectVisitorsAt(node: Id, count = 4, origin = relays[node].url): Promise<void> {
+/** Expects `count` new visitors to reach `node`. */
+async function expectVisitorsAt(node: Id, count = 4, origin = urlOf(node)): Promise<void> {
   const arrivals = [];
   for (let visitor = 0; visitor < count; visitor++) arrivals.push(await newVisitor());
   const strays = arrivals.filter((one) => one.node !== node || one.url !== origin + DEEP_LINK);
-  expect(strays.length, JSON.stringify(strays)).toBeLessThanOrEqual(1);
+  expect(strays).toEqual([]);
 }
 
 beforeAll(async () => {
   await network.startCoordinator();
   await Promise.all(
     (['a', 'b', 'middle'] as const).map(async (id) => {
-      await relays[id].open();
-      const node = await startNode(id, [
-        '--public-url',
-        relays[id].url,
-        '--listen',
-        `${relays[id].address}:${relays[id].port}`,
-      ]);
+      const node = await startNode(id, ['--public-url', 'listen']);
       await node.command('join', await network.invite(id, undefined));
     }),
   );
   // Without timings the smallest PeerId wins, so that node must not be the nearest.
   [near, far] = network.node('a').ready.peerId > network.node('b').ready.peerId ? ['a', 'b'] : ['b', 'a'];
-  relays[near].rttMs = 10;
-  relays.middle.rttMs = 80;
-  relays[far].rttMs = 200;
+  links[near].rttMs = 10;
+  links.middle.rttMs = 80;
+  links[far].rttMs = 200;
   browser = await TestBrowser.open('nearest');
+  await addLatency(browser.context);
 });
 
 afterAll(async () => {
   await browser?.close();
   await killAllPrograms();
-  for (const { server } of Object.values(relays)) server.close();
   scratch.remove();
 });
 
-it('19 of 20 new visitors land on the nearest of three nodes, with path, query and fragment', async () => {
+it('20 of 20 new visitors land on the nearest of three nodes, with path, query and fragment', async () => {
   for (const id of [near, 'middle', far] as const)
     await listed(id, { state: 'serving', urlVerified: true, location: null });
   await expectVisitorsAt(near, 20);
 });
 
 it('slow connection set-up does not hide the nearest node, and a node that hangs is skipped', async () => {
-  relays[near].setUpMs = 250;
+  links[near].setUpMs = 250;
   await expectVisitorsAt(near);
-  relays[near].setUpMs = 0;
-  relays[near].hangs = true;
+  links[near].setUpMs = 0;
+  links[near].hangs = true;
   await expectVisitorsAt('middle');
-  relays[near].hangs = false;
+  links[near].hangs = false;
 });
 
 it('a browser without JavaScript is redirected like a non-browser client', async () => {
@@ -179,12 +140,12 @@ it("an entrance routes a first visit to the network's name in the same way", asy
     'sec-fetch-mode': 'navigate',
   };
   const getHeaders = async (path: string) => {
-    const [response] = await once(get(relays[far].url + path, { headers, agent: false }), 'response');
+    const [response] = await once(get(urlOf(far) + path, { headers, agent: false }), 'response');
     return (response as IncomingMessage).resume().headers;
   };
-  await expect.poll(async () => (await getHeaders('/a'))['content-security-policy']).toContain(relays[near].url);
-  const report = await getHeaders(`/a?galaxy_rtt=${getLatencyCookieKey(network.node(near).ready.peerId)}.10`);
-  expect(report.location).toBe(`${relays[near].url}/a`);
+  await expect.poll(async () => (await getHeaders('/a'))['content-security-policy']).toContain(urlOf(near));
+  const report = await getHeaders(`/a?galaxy_rtt=${keyOf(near)}.10`);
+  expect(report.location).toBe(`${urlOf(near)}/a`);
 });
 
 it('a visitor who signs up gets the nearest node as home node', async () => {

@@ -3,11 +3,13 @@
  * first through the API, comparing the results with running the programs directly, and then in Galaxy's client in
  * Chromium.
  */
+
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Locator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
@@ -49,7 +51,7 @@ let history: string;
 let browser: TestBrowser | undefined;
 
 beforeAll(async () => {
-  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.9' }));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: getLoopbackAddress(3, 9) }));
   ({ visitor, history } = await signUpTestUser(url, 'ada'));
   writeFileSync(join(scratch.path, 'lambda.fa'), GENOME);
 });

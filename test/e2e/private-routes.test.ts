@@ -2,7 +2,9 @@
  * Walks the route table of a running node with the ids of a user who kept the default permissions. A route with a path
  * parameter fails until `fill` has an id for it, or it is listed below with a reason.
  */
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { BenchRandom } from '../bench/tools/seeded.js';
@@ -61,7 +63,7 @@ const ownerId = (thing: string) => ada.things.get(thing) as string;
 beforeAll(async () => {
   await network.startCoordinator();
   for (const [index, name] of ['north', 'south'].entries()) {
-    await network.startNode(name, { name, at: '59,17', address: `127.0.1.${161 + index}` });
+    await network.startNode(name, { name, at: '59,17', address: getLoopbackAddress(1, 161 + index) });
     await network.join(name);
   }
   // Make Ada an administrator, so that the account can own every kind of record.

@@ -2,11 +2,13 @@
  * A node as an operating system process: stopping, killing and restarting it, and running CLI commands on its data
  * folder.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
 import { killAllPrograms, runProgramToExit, type SpawnedProgram, scratchFolder } from '../support/processes.js';
@@ -20,7 +22,7 @@ import {
 } from '../support/stand-alone.js';
 import { createDatasetFromUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
-const ADDRESS = '127.0.3.2';
+const ADDRESS = getLoopbackAddress(3, 2);
 const MiB = 2 ** 20;
 
 const scratch = scratchFolder();

@@ -1,6 +1,8 @@
 /** An analysis keeps its jobs through copies, imports by a user of another node, and archives. */
+
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
@@ -146,8 +148,8 @@ const CONNECTIONS = [
 beforeAll(async () => {
   await network.startCoordinator();
   for (const [id, address] of [
-    ['north', '127.0.1.171'],
-    ['south', '127.0.1.172'],
+    ['north', getLoopbackAddress(1, 171)],
+    ['south', getLoopbackAddress(1, 172)],
   ] as const) {
     await network.startNode(id, { name: id, at: '59,17', address });
     await network.join(id);

@@ -1,6 +1,8 @@
 /** A user's most recent changes reach the next home node, after a clean stop and after a drain. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -8,8 +10,8 @@ import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
 import { createDatasetFromUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
-const FIRST = { name: 'First', at: '59,17', address: '127.0.1.51' };
-const SECOND = { name: 'Second', at: '48,7', address: '127.0.1.52' };
+const FIRST = { name: 'First', at: '59,17', address: getLoopbackAddress(1, 51) };
+const SECOND = { name: 'Second', at: '48,7', address: getLoopbackAddress(1, 52) };
 
 const scratch = scratchFolder('galaxy-last-things-');
 const network = new DemoNetwork({

@@ -2,12 +2,14 @@
  * A real network at log level debug: configuration reloads, request ids from gateway to job handler, and no secrets in
  * logs.
  */
+
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -23,7 +25,7 @@ import {
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
 import { CHEAP_HASHING_SETTING, eventually, isAlive } from '../support/stand-alone.js';
 
-const [COORDINATOR, NODE] = ['127.0.43.1', '127.0.43.2'];
+const [COORDINATOR, NODE] = [getLoopbackAddress(43, 1), getLoopbackAddress(43, 2)];
 const SECRETS = {
   password: 'sesame-of-ada',
   wrongPassword: 'sesame-mistyped',

@@ -1,7 +1,9 @@
 /** Histories, libraries and pages shared on one node are accessible on another: by link, by id and anonymously. */
+
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -26,8 +28,8 @@ interface History {
 beforeAll(async () => {
   await network.startCoordinator();
   for (const [id, place] of [
-    ['north', { name: 'North', at: '59,17', address: '127.0.1.61' }],
-    ['south', { name: 'South', at: '48,7', address: '127.0.1.62' }],
+    ['north', { name: 'North', at: '59,17', address: getLoopbackAddress(1, 61) }],
+    ['south', { name: 'South', at: '48,7', address: getLoopbackAddress(1, 62) }],
   ] as const) {
     // The only copy goes to the repository, so South must fetch North's files on demand.
     await network.startNode(id, place, id === 'north' ? ['--set', 'replication.copies=1'] : []);

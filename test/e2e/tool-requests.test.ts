@@ -1,7 +1,9 @@
 /** The forms in which scripts ask a real node to run a tool, and what it reports about the job. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
@@ -66,7 +68,7 @@ beforeAll(async () => {
   writeFileSync(join(tools, 'label.xml'), LABEL);
   writeFileSync(join(tools, 'greet.yml'), GREET);
   const environment = { GALAXY_NODE_MASTER_API_KEY: keys.master, GALAXY_NODE_TOOLS_FOLDERS: JSON.stringify([tools]) };
-  ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.187', environment }));
+  ({ url } = await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 187), environment }));
   for (const username of ['admin', 'user'] as const) {
     const user = { email: `${username}@example.org`, username, admin: username === 'admin', password: 'a password' };
     const { id } = (await sendControlCommand(folder, 'user-create', user)) as { id: string };

@@ -1,9 +1,11 @@
 /** Installing tools from a fake Tool Shed on a real node, with the CLI and with BioBlend as Ephemeris uses it. */
+
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
@@ -46,7 +48,7 @@ const workflowOf = (id: string, version: string) => ({
 beforeAll(async () => {
   shed = await FakeToolShed.start();
   const environment = { GALAXY_NODE_MASTER_API_KEY: MASTER_KEY, GALAXY_NODE_TOOLS_SHEDS: `["${shed.url}"]` };
-  node = await startStandaloneTestNode({ folder, listen: '127.0.3.81', environment });
+  node = await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 81), environment });
   for (const username of ['admin', 'user'] as const) {
     const user = { email: `${username}@example.org`, username, admin: username === 'admin', password: 'a password' };
     const { id } = (await sendControlCommand(folder, 'user-create', user)) as { id: string };

@@ -1,9 +1,11 @@
 /** Composite uploads, converters and the BAM viewer on a running node. */
+
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { readZipFiles } from '../../node/formats/archives/zip.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -22,7 +24,11 @@ beforeAll(async () => {
   mkdirSync(join(bag, 'data'), { recursive: true });
   const more = ['--set', `uploads.fileSources=${JSON.stringify([{ id: 'bag', label: 'Bag', folder: bag }])}`];
   more.push('--set', 'api.strictGalaxy=true');
-  const { url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.77', more });
+  const { url } = await startStandaloneTestNode({
+    folder: join(scratch.path, 'node'),
+    listen: getLoopbackAddress(3, 77),
+    more,
+  });
   ({ visitor: user, history: history_id } = await signUpTestUser(url, 'ada'));
 });
 
@@ -177,7 +183,10 @@ it('responds as version 0.2.0 did without api.strictGalaxy', async () => {
   onTestFinished(() => {
     ({ user, history_id } = strict);
   });
-  const { url } = await startStandaloneTestNode({ folder: join(scratch.path, 'default'), listen: '127.0.3.211' });
+  const { url } = await startStandaloneTestNode({
+    folder: join(scratch.path, 'default'),
+    listen: getLoopbackAddress(3, 211),
+  });
   ({ visitor: user, history: history_id } = await signUpTestUser(url, 'ada'));
   const id = await upload(
     [

@@ -2,8 +2,10 @@
  * `query` and `report` on real processes: a standalone node, then a network in which a user moves and processes are
  * killed.
  */
+
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -16,8 +18,8 @@ const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0 },
   nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', 'jobs.handlers=1'],
 });
-const UPPSALA = { ...DEMO_INSTITUTIONS.uppsala, address: '127.0.45.11' };
-const FREIBURG = { ...DEMO_INSTITUTIONS.freiburg, address: '127.0.45.12' };
+const UPPSALA = { ...DEMO_INSTITUTIONS.uppsala, address: getLoopbackAddress(45, 11) };
+const FREIBURG = { ...DEMO_INSTITUTIONS.freiburg, address: getLoopbackAddress(45, 12) };
 const coordinator = network.folderOf('coordinator');
 const JOBS = 'SELECT tool, node, state, bytes_in, bytes_out, in_workflow FROM jobs ORDER BY submitted_at';
 const STANDALONE_ROWS = [

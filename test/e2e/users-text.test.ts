@@ -1,9 +1,11 @@
 /**
  * Users' text does not run as script in Chromium. Each layer of the protection is tested with the others switched off.
  */
+
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { unescapeActiveMarkup } from '../../node/formats/markup/inert-text.js';
 import { TestBrowser } from '../support/chromium.js';
@@ -32,7 +34,7 @@ beforeAll(async () => {
   const folder = join(scratch.path, 'node');
   ({ url } = await startStandaloneTestNode({
     folder,
-    listen: '127.0.3.59',
+    listen: getLoopbackAddress(3, 59),
     more: ['--set', 'tools.userTools=everyone'],
   }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);

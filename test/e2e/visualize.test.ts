@@ -1,8 +1,10 @@
 /** "Visualize" in Galaxy's client renders a table, alignments, a tree, a structure and an image. */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { FrameLocator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
@@ -49,7 +51,7 @@ async function visualize(hid: number, title: string): Promise<FrameLocator> {
 }
 
 beforeAll(async () => {
-  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.7' }));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: getLoopbackAddress(3, 7) }));
   const { visitor, history } = await signUpTestUser(url, 'ada');
   const isOffered = async () => (await visitor.api<unknown[]>('/api/plugins')).length > 0;
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);

@@ -1,8 +1,10 @@
 /**
  * Builds a workflow in Galaxy's editor, runs it on a list, follows its progress, and reruns it with another parameter.
  */
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
@@ -49,7 +51,7 @@ async function runWith(lines: string): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.32' }));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: getLoopbackAddress(3, 32) }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   const { visitor, history } = await signUpTestUser(url, 'ada');
   ada = visitor;

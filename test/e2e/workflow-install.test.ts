@@ -9,6 +9,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
@@ -107,7 +108,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     const environment = { HOME: '/dev/null', GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
     const node = await startStandaloneTestNode({
       folder: at('node'),
-      listen: '127.0.3.132',
+      listen: getLoopbackAddress(3, 132),
       more: settings(),
       environment,
     });
@@ -268,7 +269,9 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
 
   it("installs the recorded revisions for an administrator's import_tools, and names them in exports", async () => {
     const changeset_revision = shed.publish('ada/echo', { files: { 'echo.xml': buildEchoToolWrapper('echo', '1') } });
-    const [listed, unlisted] = [shed.host, '127.0.3.132:1'].map((host) => `${host}/repos/ada/echo/echo/1`);
+    const [listed, unlisted] = [shed.host, `${getLoopbackAddress(3, 132)}:1`].map(
+      (host) => `${host}/repos/ada/echo/echo/1`,
+    );
     const steps = [unlisted, listed].map((tool_id) => ({ tool_id, tool_shed_repository: { changeset_revision } }));
     const request = { method: 'POST', json: { workflow: { steps }, import_tools: true } };
     await expect(anna.api('/api/workflows', request)).rejects.toThrow('403');

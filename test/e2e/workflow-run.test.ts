@@ -2,10 +2,12 @@
  * `galaxy-node workflow`: runs workflows like those in Galaxy's training material on the phage data and compares every
  * output byte. Also tests the command's error handling.
  */
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { planWorkflowInputs } from '../../bin/node-commands/workflow/inputs.js';
 import {
@@ -24,7 +26,7 @@ import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/
 
 const WORKFLOWS = join(packageRoot(), 'test/data/workflows');
 const DATA = join(packageRoot(), 'node/toolbox/tools/test-data');
-const PUBLIC_URL = 'http://127.0.3.31:1';
+const PUBLIC_URL = `http://${getLoopbackAddress(3, 31)}:1`;
 const data = (name: string) => join(DATA, name);
 const genome = `genome=${data('lambda.fa')}`;
 const pair = [`forward reads=${data('reads_1.fastq.gz')}`, `reverse reads=${data('reads_2.fastq.gz')}`];
@@ -50,7 +52,7 @@ let visitor: SimulatedUser;
 
 beforeAll(async () => {
   // The node reports only its public URL, so choose the port here.
-  const listen = `127.0.3.31:${await freePort()}`;
+  const listen = `${getLoopbackAddress(3, 31)}:${await freePort()}`;
   url = `http://${listen}`;
   await startStandaloneTestNode({ folder, listen, more: ['--set', `publicUrl=${PUBLIC_URL}`] });
   ({ visitor } = await signUpTestUser(url, 'ada'));

@@ -1,8 +1,10 @@
 /** Workflows on a real node. The expected results follow from Galaxy's rules for mapping, skipping and actions. */
+
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { GalaxyApiRequestError, SimulatedUser } from '../../bin/demo/simulated-user.js';
 import {
   eventually,
@@ -76,7 +78,7 @@ beforeAll(async () => {
   }
   node = await startStandaloneTestNode({
     folder: join(folder, 'node'),
-    listen: '127.0.3.131',
+    listen: getLoopbackAddress(3, 131),
     more: ['--set', `tools.folders=["${tools}"]`],
   });
   ({ visitor: anna, history } = await signUpTestUser(node.url, 'anna'));

@@ -1,8 +1,10 @@
 /** A workflow run on a real node that is killed midway. */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import {
   eventually,
@@ -20,7 +22,7 @@ let history: string;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'galaxy-workflows-'));
-  node = await startStandaloneTestNode({ folder, listen: '127.0.3.30' });
+  node = await startStandaloneTestNode({ folder, listen: getLoopbackAddress(3, 30) });
   ({ visitor: anna, history } = await signUpTestUser(node.url, 'anna'));
 });
 

@@ -1,12 +1,14 @@
 /** Runs a real single-member etcd cluster on loopback. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { eventually } from '../../bin/demo/waits.js';
 
 /** Loopback address reserved for etcd, so that no other test can take a port found free. */
-const ADDRESS = '127.0.6.1';
+const ADDRESS = getLoopbackAddress(6, 1);
 
 export interface RunningEtcd {
   url: string;

@@ -1,12 +1,14 @@
 /** Adds a standby to a network of real processes, using the commands in docs/operate/standby.md. */
+
 import { join } from 'node:path';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { type DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { runProgramToExit, type SpawnedProgram, spawnProgram } from '../../bin/demo/processes.js';
 import { eventually } from '../../bin/demo/waits.js';
 import type { CoordinatorStatus } from '../../coordinator/app/status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 
-const ADDRESS = '127.0.1.2';
+const ADDRESS = getLoopbackAddress(1, 2);
 
 export async function fetchCoordinatorStatus(folder: string): Promise<CoordinatorStatus> {
   return (await sendControlCommand(folder, 'status', {})) as CoordinatorStatus;

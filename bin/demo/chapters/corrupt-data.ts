@@ -1,12 +1,14 @@
 /** Chapter 10: a member serves corrupt content for a blob. */
+
 import { join } from 'node:path';
 import type { DemoChapter, DemoContext } from '../context.js';
 import { CorruptDataDemoPeer } from '../corrupting-peer.js';
 import { hashBlobFiles, listBlobFiles, simulateBlobFileLoss } from '../hashes.js';
+import { getLoopbackAddress } from '../loopback.js';
 import { runJsonCommand } from '../network.js';
 import { assertEqual, eventually } from '../waits.js';
 
-const CORRUPTING_MEMBER = { name: 'Liar Institute', address: '127.0.1.31' };
+const CORRUPTING_MEMBER = { name: 'Liar Institute', address: getLoopbackAddress(1, 31) };
 
 export const corruptBlobFromPeerDemoChapter: DemoChapter = {
   step: '10 lies',

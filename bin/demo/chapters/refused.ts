@@ -1,4 +1,5 @@
 /** Chapter 9: unauthorised peers are rejected, each for the right reason, and nothing from them is stored. */
+
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
@@ -6,15 +7,16 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import type { DemoChapter, DemoContext } from '../context.js';
 import { diffFileFingerprints, fingerprintFolderFiles, waitForStableFileFingerprints } from '../disk-snapshot.js';
+import { getLoopbackAddress } from '../loopback.js';
 import { DemoCommandFailedError, type DemoInstitution, runJsonCommand } from '../network.js';
 import { DemoNonMemberPeer } from '../non-member-peer.js';
 import { runProgramToExit } from '../processes.js';
 import { assertEqual, eventually, pause } from '../waits.js';
 
-const GUEST: DemoInstitution = { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' };
-const STRANGER: DemoInstitution = { name: 'Nobody University', at: '0,0', address: '127.0.1.21' };
-const CLONE_ADDRESS = '127.0.1.22';
-const PEER_ADDRESS = '127.0.1.23';
+const GUEST: DemoInstitution = { name: 'Guest Institute', at: '50,10', address: getLoopbackAddress(1, 14) };
+const STRANGER: DemoInstitution = { name: 'Nobody University', at: '0,0', address: getLoopbackAddress(1, 21) };
+const CLONE_ADDRESS = getLoopbackAddress(1, 22);
+const PEER_ADDRESS = getLoopbackAddress(1, 23);
 const QUIET_MS = 90_000;
 /** Time allowed for writes that follow a response to reach the disk. */
 const WRITE_SETTLE_MS = 400;

@@ -1,4 +1,5 @@
 /** Runs `bench -- server` against a real node, behind a proxy that adds a path prefix and injects faults. */
+
 import { once } from 'node:events';
 import {
   createServer,
@@ -10,6 +11,7 @@ import {
 } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../../bin/demo/loopback.js';
 import { benchServer, type ServerBenchOptions } from '../../bench/bench-server.js';
 import { PROCESS_HANG_MS } from '../../support/deadlines.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -22,7 +24,7 @@ let user: Awaited<ReturnType<typeof signUpTestUser>>;
 let key: string;
 
 beforeAll(async () => {
-  node = await startStandaloneTestNode({ folder: scratch.path, listen: '127.0.1.95' });
+  node = await startStandaloneTestNode({ folder: scratch.path, listen: getLoopbackAddress(1, 95) });
   user = await signUpTestUser(node.url, 'ada');
   const { id } = await user.visitor.whoAmI();
   key = await user.visitor.api(`/api/users/${id}/api_key`, { method: 'POST', headers: { origin: node.url } });

@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { getLoopbackAddress } from '../../../bin/demo/loopback.js';
 import { eventually } from '../../../bin/demo/waits.js';
 import { COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import type { EtcdOptions } from '../../../coordinator/standby/etcd.js';
@@ -32,7 +33,7 @@ itWithPrograms('etcd', 'openssl')(
     const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const [cert, key] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
-    const request = 'req -x509 -newkey rsa:2048 -nodes -subj /O=test -addext subjectAltName=IP:127.0.6.1';
+    const request = `req -x509 -newkey rsa:2048 -nodes -subj /O=test -addext subjectAltName=IP:${getLoopbackAddress(6, 1)}`;
     execFileSync('openssl', [...request.split(' '), '-out', cert, '-keyout', key], { stdio: 'ignore' });
     const [etcd, stopped] = await Promise.all([startEtcd(folder, { cert, key }), startEtcd(folder)]);
     onTestFinished(etcd.stop);
