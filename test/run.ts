@@ -2,18 +2,21 @@
  * `npm test` and the other test commands: runs stages in order, and prints a line for each and a closing count. A stage's own
  * output goes to a log file, and is shown if the stage fails. See docs/develop/testing.md.
  *
- *   node dist/test/run.js [--groups fast,integration,e2e,long|all] [--verbose] [WORD…]
+ *   node dist/test/run.js [--groups GROUP,…|e2e|all] [--verbose] [--slowest] [WORD…]
  */
+import { spawnSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
+import { packageRoot } from '../protocol/runtime/package.js';
 import { formatDuration } from '../protocol/runtime/text/amounts.js';
 import { LEFTOVER_PROCESSES_MESSAGE, runStage } from './support/stages/run-stage.js';
 import { MISSING_PRIVILEGE_PHRASE, type TestStageCounts } from './support/stages/stage-count.js';
-import { listStages, selectStages, TEST_GROUP_COMMANDS, type TestStage } from './support/stages/stages.js';
+import { listStages, selectStages, TEST_STAGE_GROUPS, type TestStage } from './support/stages/stages.js';
 
 const LAST_LINES = 200;
+const SLOWEST_FILES = 20;
 const PROGRESS_MS = process.stdout.isTTY ? 1000 : 60_000;
 const CLEAR_LINE = process.stdout.isTTY ? '\r\u001b[K' : '';
 /** The line that vitest prints when a file has finished. */
@@ -31,16 +34,22 @@ const interrupt = new AbortController();
 const results = new Map<TestStage, TestStageCounts>();
 
 const print = (line: string) => process.stdout.write(`${CLEAR_LINE}${line}\n`);
-const getLogFile = ({ name }: TestStage) => join(logs, `${name.toLowerCase().replaceAll(' ', '-')}.log`);
+const getLogFile = ({ name }: TestStage) => join(logs, `${name.toLowerCase().replace(/\W+/g, '-')}.log`);
 const formatCount = ({ passed, failed, skipped }: TestStageCounts) =>
   `${passed} passed, ${failed} failed, ${skipped.length} skipped`;
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
-    options: { groups: { type: 'string', default: 'fast' }, verbose: { type: 'boolean', default: false } },
+    options: {
+      groups: { type: 'string', default: 'fast' },
+      verbose: { type: 'boolean', default: false },
+      slowest: { type: 'boolean', default: false },
+      // The groups that an earlier call has run, which are therefore not listed as left out.
+      after: { type: 'string', default: '' },
+    },
     allowPositionals: true,
   });
-  const stages = listStages(scratch);
+  const stages = listStages(scratch, readCommit());
   const selected = selectStages(stages, values.groups.split(','), positionals);
   mkdirSync(logs, { recursive: true });
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort(signal));
@@ -54,7 +63,8 @@ async function main(): Promise<number> {
   }
   await Promise.all(background);
 
-  printOmitted(stages.filter((stage) => !results.has(stage)));
+  if (values.slowest) printSlowestFiles();
+  printOmitted(stages.filter((stage) => !results.has(stage) && !values.after.split(',').includes(stage.group)));
   printFirstErrors();
   const total = sumResults();
   print(formatCount(total));
@@ -114,13 +124,31 @@ function printFirstErrors(): void {
   }
 }
 
+function printSlowestFiles(): void {
+  for (const [{ name }, { files = [] }] of results) {
+    if (files.length < 2) continue;
+    print(`\nThe slowest files of the ${name}:`);
+    for (const { path, ms } of files.toSorted((a, b) => b.ms - a.ms).slice(0, SLOWEST_FILES))
+      print(`${(ms / 1000).toFixed(0).padStart(6)} s  ${relative(packageRoot(), path)}`);
+  }
+}
+
 function printOmitted(omitted: TestStage[]): void {
-  if (omitted.length > 0) print('\nNot part of this run:');
-  for (const [group, command] of Object.entries(TEST_GROUP_COMMANDS)) {
-    const names = omitted.filter((stage) => stage.group === group).map(({ name }) => name);
-    if (names.length > 0) print(`  ${command.padEnd(26)}${names.join(', ')}`);
+  if (omitted.length > 0) print('\nNot part of this run (npm test -- --groups GROUP):');
+  // Files are named only beside the files that ran, to keep the output of `npm test` short.
+  const namesFiles = [...results.keys()].some(({ files }) => files !== undefined);
+  const describe = ({ name, files }: TestStage) => (files && namesFiles ? `${name} (${files.join(', ')})` : name);
+  for (const group of TEST_STAGE_GROUPS) {
+    const names = omitted.filter((stage) => stage.group === group).map(describe);
+    if (names.length > 0) print(`  ${group.padEnd(13)}${names.join('; ')}`);
   }
   print('');
+}
+
+/** Returns the current commit's hash, or 0 outside a clone. */
+function readCommit(): string {
+  const { status, stdout } = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: packageRoot(), encoding: 'utf8' });
+  return status === 0 ? stdout.trim() : '0';
 }
 
 /**

@@ -11,12 +11,20 @@ export interface TestStageCounts {
   failed: number;
   /** Names of the skipped tests. */
   skipped: string[];
+  /** The duration of each test file, without loading its imports. */
+  files?: { path: string; ms: number }[];
 }
 
 interface VitestReport {
   numPassedTests: number;
   numFailedTests: number;
-  testResults: { status: string; assertionResults: { status: string; fullName: string }[] }[];
+  testResults: {
+    name: string;
+    status: string;
+    startTime: number;
+    endTime: number;
+    assertionResults: { status: string; fullName: string }[];
+  }[];
 }
 
 /** Reads the counts from vitest's JSON report. A missing report, as after a timeout, counts as one failure. */
@@ -32,7 +40,8 @@ export function readVitestCounts(report: string, exitCode: number): TestStageCou
     (file) => file.status === 'failed' && !file.assertionResults.some((test) => test.status === 'failed'),
   ).length;
   const failed = result.numFailedTests + brokenFiles;
-  return { passed: result.numPassedTests, failed: failed === 0 && exitCode !== 0 ? 1 : failed, skipped };
+  const files = result.testResults.map(({ name, startTime, endTime }) => ({ path: name, ms: endTime - startTime }));
+  return { passed: result.numPassedTests, failed: failed === 0 && exitCode !== 0 ? 1 : failed, skipped, files };
 }
 
 /** Reads the counts from a file that the stage wrote. A missing file counts as one failure. */

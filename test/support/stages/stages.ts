@@ -1,17 +1,18 @@
 /** Every check of the project, in the order in which test/run.ts runs them. */
 import { join } from 'node:path';
 import type { TestTier } from '../tiers.js';
+import { CORE_E2E_FILES, NETWORK_E2E_FILES, NODE_E2E_FILES } from './e2e-lists.js';
 import { SUPPORTED_NODE_MAJORS } from './node-majors.js';
 import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
-/** The groups of stages, each with the command that runs it. */
-export const TEST_GROUP_COMMANDS = {
-  fast: 'npm test',
-  integration: 'npm run test:integration',
-  e2e: 'npm run test:e2e',
-  long: 'npm run test:all',
-};
-export type TestStageGroup = keyof typeof TEST_GROUP_COMMANDS;
+/** The groups of stages. `npm test` runs the first, `.ci/run` the first three, and `.ci/run --all` all of them. */
+export const TEST_STAGE_GROUPS = ['fast', 'integration', 'core', 'node', 'network', 'long'] as const;
+export type TestStageGroup = (typeof TEST_STAGE_GROUPS)[number];
+
+/** The groups that `--groups e2e` selects. */
+const E2E_GROUPS: readonly TestStageGroup[] = ['core', 'node', 'network'];
+/** The number of simulator seeds that the full run derives from the commit. */
+const NEW_SEEDS = 6;
 
 export interface TestStage {
   name: string;
@@ -28,19 +29,26 @@ export interface TestStage {
    * summary.
    */
   inBackground?: boolean;
+  /** The names of the test files, if the stage runs only a part of its tier. */
+  files?: readonly string[];
   /** Reads the stage's own count; without it the stage counts as one check. */
   count?: (exitCode: number) => TestStageCounts;
 }
 
-/** Returns all test stages in run order. `scratch` is the folder for their reports. */
-export function listStages(scratch: string): TestStage[] {
-  const vitest = (tier: TestTier) => {
-    const report = join(scratch, `${tier}.json`);
+/**
+ * Returns all test stages in run order. `scratch` is the folder for their reports. Each commit gets simulator seeds of
+ * its own, so that the full runs together cover many.
+ */
+export function listStages(scratch: string, commit: string): TestStage[] {
+  const vitest = (tier: TestTier, name = `${tier} tests`, files?: readonly string[]) => {
+    const report = join(scratch, `${name}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
+    const paths = files?.map((file) => `test/${tier}/${file}.test.ts`) ?? [];
     return {
-      name: `${tier} tests`,
-      args: ['node_modules/vitest/vitest.mjs', 'run', '--project', tier, ...reporters],
+      name,
+      args: ['node_modules/vitest/vitest.mjs', 'run', '--project', tier, ...reporters, ...paths],
       count: (exitCode: number) => readVitestCounts(report, exitCode),
+      ...(files && { files }),
     };
   };
   const counting = (name: string, ...args: string[]) => {
@@ -48,10 +56,13 @@ export function listStages(scratch: string): TestStage[] {
     return { name, args: [...args, `--count=${report}`], count: () => readStageCountFile(report) };
   };
   const check = (name: string, line: string) => ({ name, args: line.split(' ') });
+  const simulate = (name: string, seeds: string, flags = '') =>
+    check(`${name}, seeds ${seeds}`, `dist/test/sim/sim.js --seeds ${seeds} ${flags}`.trim());
+  const firstNewSeed = 1000 + Number.parseInt(commit.slice(0, 5), 16);
   const stage = (
     group: TestStageGroup,
     deadlineMinutes: number,
-    work: Pick<TestStage, 'name' | 'args' | 'count'>,
+    work: Omit<TestStage, 'group' | 'deadlineMinutes'>,
   ): TestStage => ({
     ...work,
     group,
@@ -69,12 +80,16 @@ export function listStages(scratch: string): TestStage[] {
       check('dashboard types', 'node_modules/vue-tsc/bin/vue-tsc.js -p coordinator/dashboard/app'),
     ),
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
-    stage('integration', 30, vitest('integration')),
-    stage('e2e', 15, counting('BioBlend conformance', 'dist/test/conformance/bioblend.js')),
-    stage('e2e', 15, vitest('package')),
-    stage('e2e', 70, vitest('e2e')),
-    { ...stage('long', 30, check('simulator', 'dist/test/sim/sim.js --for 8m')), inBackground: true },
-    stage('long', 15, check('takeovers', 'dist/test/sim/sim.js --standby --seeds 1-10 --workers 1')),
+    stage('integration', 45, vitest('integration')),
+    { ...stage('core', 45, simulate('simulator', '1-2', '--workers 1')), inBackground: true },
+    stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),
+    stage('node', 15, counting('BioBlend conformance', 'dist/test/conformance/bioblend.js')),
+    stage('node', 15, vitest('package')),
+    stage('node', 50, vitest('e2e', 'node e2e tests', NODE_E2E_FILES)),
+    stage('network', 60, vitest('e2e', 'network e2e tests', NETWORK_E2E_FILES)),
+    stage('long', 20, simulate('simulator', '3-10')),
+    stage('long', 20, simulate('simulator', `${firstNewSeed}-${firstNewSeed + NEW_SEEDS - 1}`)),
+    stage('long', 15, simulate('takeovers', '1-10', '--standby')),
     stage('long', 15, check('the story', 'dist/bin/demo.js --story')),
     ...otherMajors.map((major) =>
       stage('long', 20, counting(`Node ${major}`, 'dist/test/support/stages/majors.js', String(major))),
@@ -88,7 +103,9 @@ export function listStages(scratch: string): TestStage[] {
  */
 export function selectStages(stages: TestStage[], groups: string[], words: string[]): TestStage[] {
   const matches = ({ name, group }: TestStage, term: string) =>
-    words.length > 0 ? name.includes(term) : term === 'all' || term === group;
+    words.length > 0
+      ? name.includes(term)
+      : term === 'all' || term === group || (term === 'e2e' && E2E_GROUPS.includes(group));
   const terms = words.length > 0 ? words : groups;
   const unknown = terms.find((term) => !stages.some((stage) => matches(stage, term)));
   if (unknown !== undefined) {
