@@ -1,6 +1,6 @@
 /**
- * Test stage that checks the build on another major version of Node, fetched with npx. It runs the tests that depend on
- * native modules or Node itself, and real nodes that join, serve and restart.
+ * Test stage that checks the build on other major versions of Node and npm, fetched with npx. It runs the tests that
+ * depend on native modules, npm or Node itself, and real nodes that join, serve and restart.
  *
  * node dist/test/support/stages/majors.js 22 --count=FILE
  */
@@ -9,6 +9,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { NPM_MAJOR_BY_NODE } from './node-majors.js';
 import { readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 const FETCH_MS = 300_000;
@@ -42,7 +43,8 @@ function main(): number {
   const scratch = mkdtempSync(join(tmpdir(), 'galaxy-majors-'));
   try {
     const program = fetchNode(major);
-    if (program === undefined) total.failed += 1;
+    const npm = fetchNpm(NPM_MAJOR_BY_NODE[major]);
+    if (program === undefined || npm === undefined) total.failed += 1;
     else
       for (const [project, args] of [
         ['unit', IN_PROCESS],
@@ -59,6 +61,7 @@ function main(): number {
           {
             cwd: packageRoot(),
             stdio: 'inherit',
+            env: { ...process.env, npm_execpath: npm },
             timeout: RUN_MS,
             killSignal: 'SIGTERM',
           },
@@ -95,6 +98,14 @@ function fetchNode(major: number): string | undefined {
     `Node ${major} could not be fetched from npm: ${(result.stderr ?? '').trim().split('\n').at(-1) ?? ''}\n`,
   );
   return undefined;
+}
+
+/** Returns the path of npm's main script for a major version, downloading it if necessary. */
+function fetchNpm(major: number | undefined): string | undefined {
+  const args = ['-y', '-p', `npm@${major}`, '-c', 'realpath "$(command -v npm)"'];
+  const { status, stdout, stderr } = spawnSync('npx', args, { encoding: 'utf8', timeout: FETCH_MS });
+  process.stdout.write(status === 0 ? `npm ${major}\n` : `npm ${major} could not be fetched: ${stderr}\n`);
+  return status === 0 ? stdout.trim() : undefined;
 }
 
 process.exitCode = main();

@@ -80,6 +80,7 @@ export function listStages(scratch: string, commit: string): TestStage[] {
       check('dashboard types', 'node_modules/vue-tsc/bin/vue-tsc.js -p coordinator/dashboard/app'),
     ),
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
+    stage('integration', 15, check('earlier releases', 'dist/test/support/upgrade/build-releases.js')),
     stage('integration', 45, vitest('integration')),
     { ...stage('core', 45, simulate('simulator', '1-2', '--workers 1')), inBackground: true },
     stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),
