@@ -40,6 +40,8 @@ export class JobEmailNotifier implements LifecycleService {
 
   /** Ids of unsent notifications by account, cached when the account is first checked. */
   private readonly open = new Map<string, Set<string>>();
+  /** Notifications that are in the mail queue, but not yet recorded as sent. A retry must not send them again. */
+  private readonly queued = new Set<string>();
 
   constructor(private readonly deps: JobEmailNotifierDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -127,9 +129,11 @@ export class JobEmailNotifier implements LifecycleService {
       const endedAt = jobs.map(({ outcome, cancelled }) => outcome?.endedAt ?? (cancelled ? 0 : undefined));
       if (endedAt.includes(undefined)) continue;
       const until = Math.max(notice.createdAt, ...endedAt.map((time) => time ?? 0)) + NOTIFICATION_TTL_MS;
-      if (!owner.deleted)
+      if (!owner.deleted && !this.queued.has(id))
         await mail.send({ id: notice.id, to: owner.email, until, ...composeEmail(view, jobs, url()) });
+      this.queued.add(id);
       await log.append(account, () => [{ type: 'notice.sent', payload: { id: notice.id } }]);
+      this.queued.delete(id);
       await store.commit([{ ns: NODE_DATABASE_NAMESPACES.jobNotices, key: notice.id, delete: true }]);
       open.delete(id);
     }

@@ -88,6 +88,25 @@ it('sends one e-mail when all jobs of a request have finished', async () => {
   }, HANG_MS);
 });
 
+it('sends a notification once, even if recording it fails at first', async () => {
+  const since = api.letters.length;
+  const history = (await ben.post('/api/histories', { name: 'moving' })).body.id;
+  const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
+  const inputs = { input1: { src: 'hda', id: data }, send_email_notification: true };
+  const { body } = await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs });
+  const { log } = api.core;
+  const append = log.append.bind(log);
+  // The first append is the job's outcome, and the second records the notification.
+  const spy = vi.spyOn(log, 'append').mockImplementationOnce(append).mockRejectedValueOnce(new Error('sealed'));
+  await api.jobs.finish(ben.account, body.jobs[0].id, { out_file1: 'a\n' });
+  await vi.waitFor(() => expect(spy).toHaveResolvedTimes(2), HANG_MS);
+  spy.mockRestore();
+  // The queue sends in order, so a second copy would arrive before this reset link.
+  await api.anonymous.post('/user/reset_password', { email: 'ben@example.org' });
+  await nextEmail(since + 1);
+  expect(api.letters.slice(since).filter(({ subject }) => subject.includes('"moving"'))).toHaveLength(1);
+});
+
 it('does not scan previously sent notices when a job finishes', async () => {
   const since = api.letters.length;
   const history = (await ben.post('/api/histories', { name: 'more phages' })).body.id;
