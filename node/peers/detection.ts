@@ -1,3 +1,8 @@
+/**
+ * Runs failure detection among the members (protocol/membership/detector.ts): probes over open connections, gossip of
+ * changes, and pairwise state exchange. `KnownMemberNodes` uses the result while the coordinator is down; otherwise the
+ * coordinator's view applies.
+ */
 import {
   decodeMembershipGossip,
   encodeMembershipGossip,

@@ -291,8 +291,16 @@ export class JobDispatcher {
       else this.afterRun.leaveInBackground(item, step);
     } catch (error) {
       // No handler has the run. Requeue the job instead of retrying here, which would keep its slot from other jobs.
-      if ((await accepted) !== false && !this.stopped && this.held.holds(item))
-        this.afterRun.leaveInBackground(item, decideNextDispatchStep(item, { is: 'noted', start: 'failed' }));
+      if ((await accepted) !== false && !this.stopped && this.held.holds(item)) {
+        // A declared error, such as a full disk, ends when its cause is removed, and so does not count.
+        if (!isDomainError(error)) item.startFaults = (item.startFaults ?? 0) + 1;
+        const step = decideNextDispatchStep(
+          item,
+          isDomainError(error) ? { is: 'noted', start: 'failed' } : { is: 'faulted', count: item.startFaults ?? 0 },
+        );
+        if (accepted !== undefined && step.do === 'put back') await this.afterRun.forgive(item);
+        this.afterRun.leaveInBackground(item, step);
+      }
       throw error;
     } finally {
       prepared();

@@ -21,6 +21,8 @@ export type JobDispatchEvent =
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** The attempt to record the job's start has completed. */
   | { is: 'noted'; start: JobStartedLogWriteResult }
+  /** An unexpected error prevented the job's start, for the `count`th time. */
+  | { is: 'faulted'; count: number }
   /** The job's start was recorded, but no handler accepted the run. */
   | { is: 'not taken' }
   /** The job must finish without a run result, for the reason in `why`. */
@@ -41,6 +43,11 @@ export type JobDispatchStep = { why: string } & (
 );
 
 export type DispatchedJobState = Pick<TrackedJob, 'unwanted' | 'attempt' | 'crashes' | 'note'>;
+
+/** After this many unexpected errors, a job fails instead of waiting for ever. */
+const START_FAULTS_MAX = 8;
+const NEVER_STARTED =
+  'The job could not be started because of an internal error. Ask an administrator, who finds the cause in the log of this node.';
 
 export const WAITING_FOR_SPACE_MESSAGE = 'the disk of this node is full; the job will resume when there is free space';
 const NOT_RECORDED = 'the start of the job could not be recorded yet';
@@ -78,7 +85,7 @@ function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): Jo
   }
   if (event.is === 'taken' && !event.isKnown) return { do: 'forget', why: 'the job is not in the account log' };
   if (job.unwanted === 'cancelled' || (event.is === 'finished' && event.result.state === 'stopped')) {
-    const when = event.is === 'taken' || event.is === 'noted' ? 'before it started' : 'while it was running';
+    const when = ['taken', 'noted', 'faulted'].includes(event.is) ? 'before it started' : 'while it was running';
     return { do: 'end', as: 'deleted', why: `The job was cancelled ${when}.` };
   }
   switch (event.is) {
@@ -90,6 +97,10 @@ function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): Jo
       return event.start === 'recorded'
         ? { do: 'give', why: 'sent to a job handler' }
         : { do: 'put back', pause: event.start === 'failed', why: NOT_RECORDED };
+    case 'faulted':
+      return event.count < START_FAULTS_MAX
+        ? { do: 'put back', pause: true, why: 'the job could not be started because of an internal error; retrying' }
+        : { do: 'end', as: 'error', why: NEVER_STARTED };
     case 'finished':
       if (event.result.noRoom) return { do: 'wait for room', why: WAITING_FOR_SPACE_MESSAGE };
       if (event.resubmit !== undefined) return { do: 'resubmit', why: event.resubmit };

@@ -31,6 +31,8 @@ export interface TrackedJob extends FairShareQueueEntry {
   crashes: number;
   /** Number of consecutive failures to record the job's start. */
   startFailures: number;
+  /** Number of unexpected errors while the job was being started. */
+  startFaults?: number;
   /** Why the run is being stopped early. */
   unwanted?: JobAbortReason;
   note: JobQueueRecord;

@@ -1,5 +1,6 @@
 /** Tests that an unexpected error between submission and outcome neither loses a job nor runs it twice. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { JobDispatcher } from '../../../../node/jobs/dispatch/dispatcher.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger, withTaskMonitor } from '../../../../protocol/runtime/logging/logger.js';
 import { TaskMonitor } from '../../../../protocol/runtime/logging/task-monitor.js';
@@ -69,6 +70,19 @@ describe('after an unexpected error, every job ends once', () => {
       log.view = (...args) => (failures++ < 3 ? Promise.reject(new Error('unexpected')) : view(...args));
     });
   });
+});
+
+it('fails a job whose start always meets an unexpected error, and says so', async () => {
+  const fixture = await openFixture();
+  const dispatcher = JobDispatcher.prototype as unknown as { prepare(): Promise<unknown> };
+  const prepare = vi.spyOn(dispatcher, 'prepare').mockRejectedValue(new Error('unexpected'));
+  onTestFinished(() => prepare.mockRestore());
+  const { job } = await fixture.submit('true', { outputs: [] });
+  expect(await fixture.ended(job)).toMatchObject({
+    state: 'error',
+    message: expect.stringContaining('internal error'),
+  });
+  expect(fixture.fake.given).toEqual([]);
 });
 
 it('kills a run whose handover to a handler failed, before the next attempt starts', async () => {
