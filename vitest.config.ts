@@ -1,4 +1,5 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { useCompiledSources } from './test/support/compiled-sources.js';
 import { HANG_MS } from './test/support/deadlines.js';
 import { ForkingTestsFirstSequencer } from './test/support/forks-first.js';
 import { TEST_TIERS, type TestTier } from './test/support/tiers.js';
@@ -25,6 +26,8 @@ const SETTINGS: Record<TestTier, TestProjectInlineConfiguration['test']> = {
 };
 
 export default defineConfig({
+  // test/run.ts has just built dist/. A direct call of vitest imports the sources, so that it needs no build.
+  plugins: process.env.GALAXY_TEST_RUN === undefined ? [] : [useCompiledSources(import.meta.dirname)],
   test: {
     setupFiles: ['./protocol/runtime/polyfill.ts', './test/support/loopback-block.ts'],
     reporters: ['default'],
