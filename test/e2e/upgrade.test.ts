@@ -2,9 +2,11 @@
  * Upgrade drill: real processes of version 0.1.0 are upgraded one by one while users work, and then rolled back. The
  * tests of each group build on each other. A clone without that version's commit runs only the last group.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, runJsonCommand } from '../../bin/demo/network.js';
 import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -20,7 +22,7 @@ import { UpgradeTestUser } from '../support/upgrade/user.js';
 const scratch = scratchFolder('galaxy-upgrade-');
 const describeWithHistory = describe.skipIf(!hasRelease('0.1.0') && process.env.CI !== 'true');
 const NOW = packageVersion();
-const ADDRESS = '127.0.1.41';
+const ADDRESS = getLoopbackAddress(1, 41);
 const WORKFLOW = {
   class: 'GalaxyWorkflow',
   label: 'twice',

@@ -2,9 +2,11 @@
  * Replays recorded requests against real processes of one version: a standalone node, and a coordinator with one
  * member.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import { getLoopbackAddress } from '../../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DEMO_STOCKHOLM_CLIENT_SUBNET, DemoNetwork } from '../../../bin/demo/network.js';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
@@ -17,7 +19,7 @@ import type { ReplayStep } from './steps.js';
 
 export const COORDINATOR_CALLERS = ['public', 'operator'];
 const VARIABLE = /\$(\w+)/g;
-const HOST = '127.0.3.71';
+const HOST = getLoopbackAddress(3, 71);
 const USERS = ['owner', 'other', 'admin', 'curator'];
 export const UNFINISHED_JOB_STATES = ['new', 'upload', 'waiting', 'queued', 'running', 'deleting'];
 

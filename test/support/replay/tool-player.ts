@@ -1,5 +1,7 @@
 /** Runs tool cases through the API of a standalone node of one version, and describes their outputs. */
+
 import { realpathSync } from 'node:fs';
+import { getLoopbackAddress } from '../../../bin/demo/loopback.js';
 import type { GalaxyApiClient } from '../../../bin/node-commands/api-client.js';
 import { spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
@@ -11,7 +13,7 @@ import { describeOutputBytes } from './tool-bytes.js';
 import type { ToolCase } from './tool-cases.js';
 import { ToolInputs } from './tool-inputs.js';
 
-const HOST = '127.0.3.171';
+const HOST = getLoopbackAddress(3, 171);
 /** Cases in progress at a time. More than the node has slots, so that no slot waits for a request. */
 const CONCURRENT_CASES = 5;
 /** Parameters of a case that belong beside `inputs` in the request. */

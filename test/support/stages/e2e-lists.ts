@@ -5,7 +5,7 @@
 
 /** The files that run for every change, with the area that each stands for. */
 export const CORE_E2E_FILES = {
-  compatibility: ['replay'],
+  compatibility: ['replay', 'replay-tools'],
   privacy: ['private-routes', 'isolation'],
   results: ['workflow-semantics', 'workflow-run'],
   uploads: ['uploads'],
