@@ -16,7 +16,7 @@ import type { ControlCommandHandler } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { EventLoopCpuTimeProbeFactory } from '../protocol/runtime/event-loop.js';
 import { ServiceLifecycleManager } from '../protocol/runtime/lifecycle.js';
-import type { Logger } from '../protocol/runtime/logging/logger.js';
+import { ensureTaskMonitor, type Logger } from '../protocol/runtime/logging/logger.js';
 import { outgoingFetch } from '../protocol/runtime/outgoing/client.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
@@ -145,7 +145,8 @@ export interface Coordinator {
 
 /** Opens the store and builds a coordinator. Call `start` to run it. */
 export async function createCoordinator(options: CoordinatorOptions, deps: CoordinatorDeps): Promise<Coordinator> {
-  const { folder, key, log, clock = systemClock, random = systemRandom, fetch: fetcher = outgoingFetch } = deps;
+  const log = ensureTaskMonitor(deps.log);
+  const { folder, key, clock = systemClock, random = systemRandom, fetch: fetcher = outgoingFetch } = deps;
   const { createHost = createDefaultLibp2pHost, stores = levelStoreFactory, openBlobs = openBlobStore } = deps;
 
   await upgradeDataFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });

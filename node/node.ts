@@ -20,6 +20,7 @@ import type { ConfigReloadResult } from '../protocol/runtime/config/live-options
 import { type ControlCommandHandler, ControlSocketServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../protocol/runtime/lifecycle.js';
+import { ensureTaskMonitor } from '../protocol/runtime/logging/logger.js';
 import type { ApiServer } from './api/server.js';
 import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './app/core.js';
@@ -90,9 +91,10 @@ const DEFAULT_ADAPTERS: HttpAndControlServerFactories = {
 export async function createNode(
   options: NodeOptions,
   folder: DataFolder,
-  runtime: NodeSystemInterfaces = systemRuntime(options),
+  system: NodeSystemInterfaces = systemRuntime(options),
   adapters: HttpAndControlServerFactories = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
+  const runtime = { ...system, logger: ensureTaskMonitor(system.logger) };
   const { clock, logger: log, eventLoop } = runtime;
   const monitor = await HealthAndMetricsService.create({ program: 'node', clock, log, eventLoop }, options);
   const core = await openNodeCore(options, folder, runtime, monitor);

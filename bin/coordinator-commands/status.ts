@@ -1,10 +1,12 @@
 /** `galaxy-coordinator peers`, `status` and `stop`: show the state of the network, and stop the coordinator. */
+
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { formatBackupStatus } from '../../protocol/ops/backup/record.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
@@ -76,6 +78,7 @@ function statusText({ network, networkUrl, nodes, serving, problems, standby, ..
     ...formatDeletionStatus(more.deletion),
     ...formatBackupStatus({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),
     ...(more.notice === null ? [] : [more.notice]),
+    ...(more.failingTasks ?? []).map(formatFailingTask),
     ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
   ].map(sanitiseForDisplay);
 }

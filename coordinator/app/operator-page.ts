@@ -4,6 +4,7 @@ import { injectFaultCall } from '../../protocol/calls/fault.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
+import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
@@ -152,6 +153,7 @@ function getDashboardSnapshot(
   const notices = [
     notice,
     core.geoStatus().problem,
+    ...(core.log.tasks?.listFailing() ?? []).map(formatFailingTask),
     ...(standby === null ? [] : getStandbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository is not accepting new data: ${repository.problem}`,
     rebuild &&

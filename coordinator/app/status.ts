@@ -3,6 +3,7 @@
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import { type BackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
+import type { FailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { PublicPeersPageData } from '../dashboard/pages.js';
 import { formatCoordinatorRestoreNotice } from '../directory/terms.js';
@@ -39,6 +40,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   standby?: StandbyStatus | null;
   /** Status of the IP location database. Included only for the operator. */
   geo?: GeoDatabaseStatus;
+  /** This machine's background tasks that keep failing. Included only for the operator. */
+  failingTasks?: FailingTask[];
   problems: { name: string; problem: string | null }[];
 }
 
@@ -71,7 +74,12 @@ export function getCoordinatorStatus(
     scrub: scrub.status(),
     deletion: deletion.status(),
     ...(audience === 'operator'
-      ? { ...readBackupStatus(core.folder.path), standby: getStandbyStatusSeenByActive(core), geo: core.geoStatus() }
+      ? {
+          ...readBackupStatus(core.folder.path),
+          standby: getStandbyStatusSeenByActive(core),
+          geo: core.geoStatus(),
+          failingTasks: core.log.tasks?.listFailing() ?? [],
+        }
       : {}),
     notice: getRestoreNotice(core),
     problems: rows

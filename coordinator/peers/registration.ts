@@ -15,7 +15,7 @@ import {
 } from '../../protocol/calls/register.js';
 import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { asError, isDomainError } from '../../protocol/runtime/errors.js';
+import { asError, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -57,6 +57,8 @@ interface Session {
   digests: Listeners;
   /** Wall-clock time minus monotonic time at registration, used to detect a jump of the system clock. */
   dateOffsetMs: number;
+  /** The failing background tasks that the node's last heartbeat named. */
+  failingTasks?: readonly string[] | undefined;
 }
 
 export interface NodeRegistrationServerDeps {
@@ -175,9 +177,16 @@ export class NodeRegistrationServer {
     await this.background.stop();
   }
 
-  /** Describes the commands that a node failed to carry out. Returns null if there are none. */
+  /**
+   * Describes the commands that a node failed to carry out and, for the operator, its failing background tasks. Returns
+   * null if there are none.
+   */
   problemOf(peer: string, audience: StatusAudience): string | null {
-    return describeFailedCommands(this.commands.failures(peer), audience);
+    const commands = describeFailedCommands(this.commands.failures(peer), audience);
+    const names = this.sessions.get(peer)?.failingTasks ?? [];
+    if (audience !== 'operator' || names.length === 0) return commands;
+    const tasks = `background tasks keep failing: ${sanitiseForDisplay(names.map((name) => `"${name}"`).join(', '))}`;
+    return commands === null ? tasks : `${commands}; ${tasks}`;
   }
 
   isRegistered(peer: string): boolean {
@@ -369,6 +378,7 @@ export class NodeRegistrationServer {
         this.deps.registry.heard(session.peer, message, message);
         this.deps.heads.observe(session.peer, message.heads);
         this.deps.reports?.observe(session.peer, message.written);
+        session.failingTasks = message.failingTasks;
         session.digests.tell();
         if (before !== message.publicUrl) this.urls.check(session.peer);
       } else if (message.kind === 'done') this.commands.done(session.peer, message.command, message.code);

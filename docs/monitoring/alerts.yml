@@ -102,6 +102,19 @@ groups:
           action: >-
             Check the SMART values of the disk. If it happens again, drain the node and replace the disk.
 
+      - alert: GalaxyTaskFailing
+        expr: galaxy_task_consecutive_failures > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The background task "{{ $labels.task }}" of {{ $labels.instance }} keeps failing'
+          description: >-
+            Every attempt of a background task fails, so its work is not being done. The program keeps retrying.
+          action: >-
+            Run the program's "status" command for the error, and check the log. Report a bug if the cause is not on
+            the machine or in the network.
+
       - alert: GalaxyRequestsFailing
         expr: |
           sum by (job, instance) (rate(galaxy_http_requests_total{status="5xx", route!="unrouted"}[5m]))

@@ -30,6 +30,7 @@ export function createStatusReports(
     activity: domain.activity,
     deletion: domain.deletion,
     scrub: domain.scrub,
+    tasks: core.runtime.logger.tasks,
     replication,
     secondHolder,
     network: () => neighbours.now.facts(),

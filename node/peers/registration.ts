@@ -11,6 +11,7 @@ import {
   type AccountErasureSyncDigest,
   type CoordinatorAccountCommand,
   type CoordinatorToNodeMessage,
+  HEARTBEAT_FAILING_TASKS_MAX,
   type NodeRegistrationHelloMessage,
   nodeRegistrationChannel,
   type nodeRegistrationWelcomeSchema,
@@ -484,8 +485,10 @@ export class NodeRegistrationClient implements LifecycleService {
     if (channel.closed) return;
     this.sequence += 1;
     const { sequence } = this;
+    const failing = this.deps.log.tasks?.listFailing().slice(0, HEARTBEAT_FAILING_TASKS_MAX) ?? [];
+    const tasks = failing.length > 0 && { failingTasks: failing.map(({ name }) => name) };
     // Build the heartbeat inside a promise, so that an exception aborts this stream instead of crashing the process.
-    const send = async () => channel.send({ kind: 'digest', sequence, ...this.deps.digest() });
+    const send = async () => channel.send({ kind: 'digest', sequence, ...this.deps.digest(), ...tasks });
     send().catch((error: unknown) => {
       if (channel.closed) return;
       this.deps.log.warn({ reason: describeError(error) }, 'failed to send a heartbeat to the coordinator');

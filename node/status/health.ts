@@ -1,6 +1,8 @@
 /** Derives health issues from a node's status report, most severe first, each with a suggested fix. No I/O. */
+
 import type { ServerNotReadyReason } from '../../protocol/ops/monitor/readiness.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import type { JobIsolationProblem } from '../jobs/run-spec.js';
@@ -52,13 +54,15 @@ const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>
 };
 
 export function findNodeHealthIssues(
-  report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers'>,
+  report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers' | 'failingTasks'>,
   inputs: LocalNodeHealthCheckFacts,
 ): NodeHealthIssue[] {
   const { network, copies, scrub, peers } = report;
   const found: NodeHealthIssue[] = [];
   const note = (level: NodeHealthIssue['level'], what: string, hint: string) => found.push({ level, what, mend: hint });
   for (const fault of inputs.unready.map((reason) => FAULTS[reason])) if (fault) note('problem', ...fault);
+  for (const task of report.failingTasks ?? [])
+    note('problem', formatFailingTask(task), 'The node retries. If this lasts, read the log.');
   if (inputs.roomBytes > 0 && inputs.roomBytes < 3 * inputs.minFreeBytes) {
     note('notice', `The disk has room for only ${formatBytes(inputs.roomBytes)} more.`, 'Free some space soon.');
   }

@@ -15,6 +15,7 @@ import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { HistoryContentsQuery } from '../data/datasets/contents.js';
 import { type LiveJobStates, NO_LIVE_JOB_STATES } from '../data/datasets/item-info.js';
@@ -40,6 +41,7 @@ export interface NodeStatusReporterDeps {
   activity?: LiveJobStates;
   deletion?: { status(): BlobGarbageCollectionStatus };
   scrub?: { status(): BlobScrubStatus };
+  tasks?: Pick<TaskMonitor, 'listFailing'> | undefined;
   replication: {
     status(): ReplicationStatus;
     durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability>;
@@ -131,6 +133,8 @@ export interface NodeStatusReport {
   repair: ReplicaRepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
   waitingElsewhere: UserChangesWaitingOnOtherNode[];
+  /** The background tasks that keep failing. Included only for administrators. */
+  failingTasks?: FailingTask[];
 }
 
 export interface DatasetReplicationInfo {
@@ -210,6 +214,7 @@ export class NodeStatusReporter {
       repair: network?.repair ?? null,
       drain: drain === undefined || drain.state === 'serving' ? null : withoutReceipt(drain),
       waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
+      ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
     };
   }
 

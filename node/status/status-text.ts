@@ -4,6 +4,7 @@ import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
+import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import type { NodeStatusReport } from './node-status.js';
@@ -74,6 +75,7 @@ export function formatNodeStatus(
   if (report.scrub) lines.push(...scrubText(report.scrub));
   if (report.deletion !== null) lines.push(...formatDeletionStatus(report.deletion));
   if (drain !== null) lines.push(...drain.text);
+  lines.push(...(report.failingTasks ?? []).map(formatFailingTask));
   for (const { file, message } of problems.slice(0, 20)) lines.push(`Tool not loaded: ${file}: ${message}`);
   return lines;
 }

@@ -107,6 +107,8 @@ export const accountLogHeadSchema = z.object({
 });
 export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
+export const HEARTBEAT_FAILING_TASKS_MAX = 5;
+
 export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: httpBaseUrlSchema.nullable(),
@@ -123,6 +125,11 @@ export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
    * did not reference at that time. Absent at first, and in older versions.
    */
   written: z.object({ until: unixMillisSchema, storeId }).optional(),
+  /**
+   * The names of the background tasks that keep failing, worst first. The errors stay on the node, because they may
+   * name its files and users. Absent if there are none, and in older versions.
+   */
+  failingTasks: z.array(shortTextSchema).max(HEARTBEAT_FAILING_TASKS_MAX).optional(),
 });
 
 /** Reports that a command has finished. `code` is the error code if it failed. */

@@ -85,3 +85,14 @@ tests:
           - { labels: '{alertname="GalaxyJobsFailing",instance="broken"}', value: 1 }
           - { labels: '{alertname="GalaxyQueueNearlyFull",instance="crowded"}', value: 1 }
           - { labels: '{alertname="GalaxyDiskFillingUp",instance="filling"}', value: 1 }
+
+  - name: a background task that keeps failing is reported, but not one that recovers
+    interval: 1m
+    input_series:
+      - { series: 'galaxy_task_consecutive_failures{instance="stuck",task="erase accounts"}', values: 3+2x12 }
+      - { series: 'galaxy_task_consecutive_failures{instance="recovered",task="erase accounts"}', values: 3+2x8 stale }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="GalaxyTaskFailing",instance="stuck"}', value: 1 }

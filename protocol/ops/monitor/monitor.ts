@@ -99,6 +99,7 @@ export class HealthAndMetricsService implements LifecycleService {
     this.port =
       listen === null ? undefined : new MetricsHttpServer((...request) => this.answer(...request, 'own'), listen);
     if (metrics !== undefined) this.declareReadiness(metrics);
+    if (metrics !== undefined) this.declareTasks(metrics);
     this.timeLoop = metrics && registerProcessMetrics(metrics, program, clock);
     this.loop = new EventLoopBlockerReporter({ clock, log, open: deps.eventLoop, metrics }, options);
     this.countRequest = metrics && registerHttpMetrics(metrics, clock);
@@ -175,6 +176,19 @@ export class HealthAndMetricsService implements LifecycleService {
     if (why !== undefined || this.metrics === undefined) return errorResponse(404, why ?? 'off');
     const { contentType, text: body } = await this.metrics.scrape();
     return { status: 200, headers: { ...HEADERS, 'content-type': contentType }, body };
+  }
+
+  private declareTasks(metrics: Metrics): void {
+    const { tasks } = this.deps.log;
+    metrics.gauges(
+      'galaxy_task_consecutive_failures',
+      'Failed attempts in a row of each background task that keeps failing. Other tasks have no series.',
+      ['task'],
+      () => (tasks?.listFailing() ?? []).map(({ name, failures }) => [[name], failures]),
+    );
+    metrics.totals('galaxy_task_failures_total', 'Failed attempts of each background task.', ['task'], () =>
+      [...(tasks?.failureTotals ?? [])].map(([name, failures]) => [[name], failures]),
+    );
   }
 
   private declareReadiness(metrics: Metrics): void {

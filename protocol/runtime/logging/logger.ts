@@ -7,7 +7,7 @@ import { pino } from 'pino';
 import { describeError, isDomainError } from '../errors.js';
 import { LoggerMessageDeduplicator, type LogLineLevel, type LogLineWriter } from './log-deduplicator.js';
 import { sanitiseLoggerFields } from './log-fields.js';
-import type { TaskMonitor } from './task-monitor.js';
+import { TaskMonitor } from './task-monitor.js';
 
 export interface Logger {
   debug(data: object, message: string): void;
@@ -118,6 +118,11 @@ export function withTaskMonitor(logger: Logger, tasks: TaskMonitor): Logger & { 
     child: (bindings) => withTaskMonitor(logger.child(bindings), tasks),
     tasks,
   };
+}
+
+/** Returns `logger` if it has a task monitor, and otherwise attaches a new one. Each composition root calls this first. */
+export function ensureTaskMonitor(logger: Logger): Logger {
+  return logger.tasks ? logger : withTaskMonitor(logger, new TaskMonitor());
 }
 
 export const silentLogger: Logger = {

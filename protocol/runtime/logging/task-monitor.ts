@@ -2,6 +2,7 @@
  * Counts the failures of a program's background tasks, for `status`, the dashboard and the metrics. The monitor is
  * attached to the logger, which every service already has, so no wiring can leave a task unreported.
  */
+import { formatUtcDateTime } from '../text/amounts.js';
 
 /** A single error is usually gone at the next attempt, and is only logged. */
 const REPORTED_FAILURES_MIN = 3;
@@ -12,7 +13,7 @@ export interface FailingTask {
   failures: number;
   /** When the first of them failed, in milliseconds since 1970. */
   since: number;
-  /** The latest error. */
+  /** The latest error, without secrets. It may name files and accounts, so it is only for operators and administrators. */
   reason: string;
 }
 
@@ -60,4 +61,8 @@ export class TaskMonitor {
       if (task.failures >= REPORTED_FAILURES_MIN && !worst.has(task.name)) worst.set(task.name, task);
     return [...worst.values()];
   }
+}
+
+export function formatFailingTask({ name, failures, since, reason }: FailingTask): string {
+  return `The background task "${name}" has failed ${failures} times in a row since ${formatUtcDateTime(since)}: ${reason}`;
 }

@@ -1,7 +1,8 @@
 /** The one loop in which background work repeats. Services start it with `BackgroundTasks.repeat` or `retry`. */
 import { type Clock, sleep } from '../clock.js';
-import { describeError, isDomainError } from '../errors.js';
+import { describeError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../errors.js';
 import type { Logger } from '../logging/logger.js';
+import { redactSecrets } from '../logging/redaction.js';
 import { getExponentialDelayMs } from './backoff.js';
 import { WakeupSignal } from './wakeup.js';
 
@@ -71,7 +72,7 @@ export async function runSupervisedLoop(
       } catch (error) {
         if (signal.aborted) return;
         const failures = ++progress.failures;
-        task?.recordFailure({ reason: describeError(error), at: clock.now() });
+        task?.recordFailure({ reason: describeFailure(error), at: clock.now() });
         const fields = { work: name, ...loop.details, err: error, failures };
         const message = loop.failureMessage ?? 'background task failed; will retry';
         logger[isDomainError(error) ? 'warn' : 'error'](fields, message);
@@ -83,6 +84,11 @@ export async function runSupervisedLoop(
     task?.end();
     loop.onEnd?.();
   }
+}
+
+function describeFailure(error: unknown): string {
+  // Redact before shortening, because a secret that is cut in two is no longer recognised.
+  return sanitiseForDisplay(redactSecrets(isDomainError(error) ? describeError(error) : getErrorMessage(error)));
 }
 
 function getRetryDelayMs(failures: number, retryMs: SupervisedLoop['retryMs'] = FIRST_RETRY_MS): number {
