@@ -171,8 +171,7 @@ function createCleaners(
     // The erased account's rows are deleted when the standby replicates the directory. Fail until then, because the
     // store must be compacted after that deletion.
     forget: async (account) => {
-      if (await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account))
-        throw new Error('the account has not been removed from the directory yet');
+      if (await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account)) throw standbyErrors('erasure-pending');
     },
     unsharedFiles: async (account, after, signal) => {
       // Report the erased account's files to the active coordinator first. If this standby was once active, its copy of

@@ -7,7 +7,7 @@
  * After a bucket failure, new blobs are rejected for a back-off period, and senders retry.
  */
 import { open, rm } from 'node:fs/promises';
-import { type Clock, sleep } from '../runtime/clock.js';
+import type { Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -71,7 +71,7 @@ export class BucketBlobStorage {
   /** Starts reconciling the index with the bucket. `cachedIds` are the recorded blobs that have local files. */
   start(cachedIds: Iterable<BlobId>): void {
     for (const id of cachedIds) this.trackCached(id);
-    this.background.run('reconcile with the bucket', (signal) => this.compareUntilDone(signal));
+    this.reconcile();
   }
 
   stop(): Promise<void> {
@@ -179,7 +179,7 @@ export class BucketBlobStorage {
     if (!this.cached.has(blob)) this.noteMissing(ref);
     if (this.isCompared) {
       this.isCompared = false;
-      this.background.run('reconcile with the bucket', (signal) => this.compareUntilDone(signal));
+      this.reconcile();
     }
     throw blobErrors('damaged', { blob, reason: MISSING });
   }
@@ -224,18 +224,17 @@ export class BucketBlobStorage {
     }
   }
 
-  private async compareUntilDone(signal: AbortSignal): Promise<void> {
-    while (!this.isCompared) {
-      try {
-        await this.compare(signal);
+  private reconcile(): void {
+    this.background.retry('reconcile with the bucket', {
+      clock: this.deps.clock,
+      retryMs: () => COMPARE_AGAIN_MS,
+      failureMessage: 'failed to reconcile the bucket with the blob index',
+      attempt: async (signal) => {
+        if (!this.isCompared) await this.compare(signal);
         this.isCompared = true;
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.log.warn({ reason: describeError(error) }, 'failed to reconcile the bucket with the blob index');
-        await sleep(this.deps.clock, COMPARE_AGAIN_MS, signal).catch(() => {});
-      }
-    }
-    await this.evict();
+        await this.evict();
+      },
+    });
   }
 
   /** Reconciles the bucket with the index. Both listings are sorted, so they are merged as streams. */

@@ -13,6 +13,7 @@ import { describeError, isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
+import type { LoopProgress, NextPass } from '../runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobRefWithLastKeptTime, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
@@ -111,8 +112,16 @@ export class BlobScrubber implements LifecycleService {
     const known = roundSchema.safeParse(parseStoredJson(await this.deps.store.get(NAMESPACE, 'round')));
     if (known.success) this.round = known.data;
     this.unreadable = new Set(this.round.unreadable);
-    this.background.run('scrub blob files', (signal) => this.repeat(signal, (limit) => this.checkBatch(limit)));
-    this.background.run('fetch damaged files', (signal) => this.repeat(signal, (limit) => this.healAll(limit)));
+    const loop = { clock: this.deps.clock, retryMs: () => RETRY_MS, failureMessage: 'scrub failed; will retry' };
+    this.background.repeat('scrub blob files', {
+      ...loop,
+      pass: (signal, progress) => this.checkBatch(signal, progress),
+    });
+    this.background.repeat('fetch damaged files', {
+      ...loop,
+      wakeup: this.wakeup,
+      pass: (signal) => this.healAll(signal),
+    });
   }
 
   stop(): Promise<void> {
@@ -130,19 +139,7 @@ export class BlobScrubber implements LifecycleService {
     };
   }
 
-  private async repeat(signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    while (!signal.aborted) {
-      try {
-        await work(signal);
-      } catch (error) {
-        if (signal.aborted) return;
-        this.deps.log.warn({ reason: describeError(error) }, 'scrub failed; will retry');
-        await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
-      }
-    }
-  }
-
-  private async checkBatch(signal: AbortSignal): Promise<void> {
+  private async checkBatch(signal: AbortSignal, progress: LoopProgress): Promise<NextPass> {
     const { blobs, clock } = this.deps;
     const batch: BlobRefWithLastKeptTime[] = [];
     for await (const blob of blobs.list(this.round.after)) if (batch.push(blob) >= BATCH_SIZE) break;
@@ -150,8 +147,7 @@ export class BlobScrubber implements LifecycleService {
       const now = clock.now();
       const isEmpty = this.round.after === undefined;
       await this.save({ begunAt: now, done: 0, checkedAt: now });
-      if (isEmpty) await sleep(clock, IDLE_MS, signal);
-      return;
+      return isEmpty ? IDLE_MS : 'again';
     }
     for (const { blob } of batch) {
       await this.throttle(FILE_BYTES, signal);
@@ -166,8 +162,12 @@ export class BlobScrubber implements LifecycleService {
         this.unreadable.add(blob);
       }
       this.round.after = blob;
-      if (clock.monotonic() - this.savedAt >= SAVED_MS) await this.save(this.round);
+      if (clock.monotonic() - this.savedAt < SAVED_MS) continue;
+      await this.save(this.round);
+      // A throttled batch can take hours.
+      progress.markRecovered();
     }
+    return 'again';
   }
 
   /** Verifies a blob and quarantines it if it is corrupt. Rejects if the file cannot be read. */
@@ -239,7 +239,7 @@ export class BlobScrubber implements LifecycleService {
     return found === 'whole';
   }
 
-  private async healAll(signal: AbortSignal): Promise<void> {
+  private async healAll(signal: AbortSignal): Promise<NextPass> {
     const { blobs, heal, log } = this.deps;
     for (const blob of [...this.unreadable]) await this.readAgain(blob, signal);
     for (const blob of this.confirmedCorrupt) if (blobs.has(blob)) this.confirmedCorrupt.delete(blob);
@@ -260,6 +260,6 @@ export class BlobScrubber implements LifecycleService {
       }
     }
     if (left > 0) log.warn({ files: left, reason }, 'failed to replace damaged blobs; will retry');
-    await this.wakeup.wait(signal, HEAL_MS);
+    return HEAL_MS;
   }
 }

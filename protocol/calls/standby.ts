@@ -34,6 +34,11 @@ export const standbyErrors = defineErrors('standby', {
     say: "This machine is not the network's standby: it was removed, or another machine has used its enrolment file.",
     mend: 'Run `galaxy-coordinator standby add` at the active coordinator, and set the standby up in an empty folder.',
   },
+  'erasure-pending': {
+    kind: 'unavailable',
+    say: "The erased account is still in the standby's copy of the directory.",
+    mend: 'Wait until the standby has caught up with the active coordinator.',
+  },
   exists: {
     kind: 'conflict',
     say: 'The network already has a standby.',

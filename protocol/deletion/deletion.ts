@@ -8,13 +8,14 @@
  */
 import type { BlobRefWithLastKeptTime, BlobStore } from '../blobs/blob.js';
 import { DELETION_CHECK_BLOBS_MAX } from '../calls/deletion.js';
-import { type Clock, sleep, yieldToEventLoop } from '../runtime/clock.js';
-import { describeError } from '../runtime/errors.js';
+import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
+import { describeError, isExpectedFailure } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import type { BlobDeletionDecision } from './decision.js';
 
+const SCAN_FAILED = 'failed to scan for unreferenced blobs; will retry';
 const FIRST_MS = 60_000;
 const INTERVAL_MS_MIN = 10 * 60_000;
 const INTERVAL_MS_MAX = 24 * 3_600_000;
@@ -77,16 +78,20 @@ export class BlobGarbageCollector implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    this.background.run('delete unreferenced blobs', async (signal) => {
-      const intervalMs = Math.min(INTERVAL_MS_MAX, Math.max(INTERVAL_MS_MIN, this.options.graceMs / 4));
-      let retries = 0;
-      for (let waitMs = FIRST_MS; !signal.aborted; ) {
-        await sleep(this.deps.clock, waitMs, signal);
-        const isDone = (await this.look(signal)) && this.found.heldUp.objects === 0;
+    const intervalMs = Math.min(INTERVAL_MS_MAX, Math.max(INTERVAL_MS_MIN, this.options.graceMs / 4));
+    const getRetryMs = (count: number) => getExponentialDelayMs(count, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
+    let retries = 0;
+    this.background.repeat('delete unreferenced blobs', {
+      clock: this.deps.clock,
+      firstDelayMs: FIRST_MS,
+      retryMs: getRetryMs,
+      failureMessage: SCAN_FAILED,
+      pass: async (signal) => {
+        const isDone = (await this.scan(signal, isExpectedFailure)) && this.found.heldUp.objects === 0;
         // Retry soon, since nodes that have just started will report shortly, but back off for nodes that stay offline.
         retries = isDone ? 0 : retries + 1;
-        waitMs = isDone ? intervalMs : getExponentialDelayMs(retries, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
-      }
+        return isDone ? intervalMs : getRetryMs(retries);
+      },
     });
   }
 
@@ -102,7 +107,11 @@ export class BlobGarbageCollector implements LifecycleService {
    * Runs one garbage collection over all blobs. Returns false, and retains the previous statistics, if it could not
    * finish.
    */
-  async look(signal: AbortSignal = this.background.signal): Promise<boolean> {
+  look(signal: AbortSignal = this.background.signal): Promise<boolean> {
+    return this.scan(signal, () => true);
+  }
+
+  private async scan(signal: AbortSignal, isTolerated: (error: unknown) => boolean): Promise<boolean> {
     const { blobs, judges, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
     const found = createEmptyCounts();
@@ -135,7 +144,8 @@ export class BlobGarbageCollector implements LifecycleService {
     } catch (error) {
       if (signal.aborted) return false;
       this.problem = describeError(error);
-      log.warn({ reason: this.problem }, 'failed to scan for unreferenced blobs; will retry');
+      if (!isTolerated(error)) throw error;
+      log.warn({ reason: this.problem }, SCAN_FAILED);
       return false;
     } finally {
       const objects = this.deleted.objects - before.objects;

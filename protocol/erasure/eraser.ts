@@ -3,6 +3,7 @@
  * coordinator. Records are deleted immediately, and files once no other account is known to reference them. Each stage
  * is idempotent, and is marked as done only after the store has been compacted.
  */
+
 import type { BlobRefWithLastKeptTime, BlobStore } from '../blobs/blob.js';
 import type { BackupsSurvivingErasure } from '../calls/erasure.js';
 import { decideErasedBlobDeletion } from '../deletion/decision.js';
@@ -11,19 +12,21 @@ import { readBackupStatus } from '../ops/backup/record.js';
 import { USAGE_CHECKPOINT_NAMESPACE } from '../ops/usage/checkpoints.js';
 import type { Clock } from '../runtime/clock.js';
 import type { DataFolder } from '../runtime/data-folder.js';
-import { describeError } from '../runtime/errors.js';
+import { describeError, isExpectedFailure } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { deleteRows, keyRangeForId } from '../runtime/store/delete-rows.js';
 import { listRollbackCopies } from '../runtime/store/migrations/rollback-copy.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
+import type { NextPass } from '../runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { ErasedAccountBlobList } from './erased-files.js';
 import { deleteAccountLog, listBlobIdsInAccountLog } from './log-rows.js';
 import type { AccountErasureState, AccountTombstoneStore } from './tombstones.js';
 
 export const ERASURE_RETRY_BACKOFF = { firstMs: 1000, mostMs: 60_000 };
+const INCOMPLETE = 'account erasure is incomplete; will retry';
 
 /** The erasure operations that nodes and the coordinator implement differently. */
 export interface AccountErasureHooks {
@@ -56,7 +59,6 @@ export class AccountEraser implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private rounds = 0;
-  private unsubscribe: (() => void) | undefined;
 
   constructor(private readonly deps: AccountEraserDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -64,24 +66,18 @@ export class AccountEraser implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { tombstones } = this.deps;
-    this.unsubscribe = tombstones.onChange(() => this.wake());
-    this.background.run('erase accounts', async (signal) => {
-      while (!signal.aborted) {
-        await this.advance('ordered', 'records-erased', (account) => this.eraseRecords(account, signal));
-        await this.advance('records-erased', 'erased', (account) => this.eraseFiles(account, signal));
-        const isDone = tombstones.at('erased').length === tombstones.size;
-        await this.wakeup.wait(
-          signal,
-          isDone ? undefined : getExponentialDelayMs(this.rounds++, ERASURE_RETRY_BACKOFF),
-        );
-      }
+    const { tombstones, clock } = this.deps;
+    this.background.repeat('erase accounts', {
+      clock,
+      wakeup: this.wakeup,
+      wakeOn: [() => tombstones.onChange(() => this.wake())],
+      failureMessage: INCOMPLETE,
+      pass: (signal) => this.eraseDue(signal),
     });
   }
 
-  async stop(): Promise<void> {
-    this.unsubscribe?.();
-    await this.background.stop();
+  stop(): Promise<void> {
+    return this.background.stop();
   }
 
   /** Retries pending erasures immediately and resets the back-off. */
@@ -90,33 +86,47 @@ export class AccountEraser implements LifecycleService {
     this.wakeup.wake();
   }
 
+  private async eraseDue(signal: AbortSignal): Promise<NextPass> {
+    const { tombstones } = this.deps;
+    const unexpected = [
+      ...(await this.advance('ordered', 'records-erased', (account) => this.eraseRecords(account, signal))),
+      ...(await this.advance('records-erased', 'erased', (account) => this.eraseFiles(account, signal))),
+    ];
+    if (unexpected.length > 0) throw unexpected[0];
+    if (tombstones.at('erased').length === tombstones.size) return 'idle';
+    return getExponentialDelayMs(this.rounds++, ERASURE_RETRY_BACKOFF);
+  }
+
   /**
    * Runs one erasure stage for all accounts that are due. They share one store compaction, and one account's failure
-   * does not block the others.
+   * does not block the others. Returns the unexpected errors.
    */
   private async advance(
     from: AccountErasureState['stage'],
     to: AccountErasureState['stage'],
     step: (account: string) => Promise<boolean>,
-  ) {
+  ): Promise<unknown[]> {
     const { tombstones, store, holder, logger } = this.deps;
     const { signal } = this.background;
-    const warn = (error: unknown) => {
-      if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'account erasure is incomplete; will retry');
+    const unexpected: unknown[] = [];
+    const noteFailure = (error: unknown) => {
+      if (!isExpectedFailure(error)) unexpected.push(error);
+      else if (!signal.aborted) logger.warn({ reason: describeError(error) }, INCOMPLETE);
       return false;
     };
     const finished: AccountErasureState[] = [];
     for (const erasure of tombstones.at(from)) {
-      if (!signal.aborted && (await step(erasure.account).catch(warn))) finished.push(erasure);
+      if (!signal.aborted && (await step(erasure.account).catch(noteFailure))) finished.push(erasure);
     }
-    if (finished.length === 0 || signal.aborted) return;
+    if (finished.length === 0 || signal.aborted) return unexpected;
     try {
       await store.compact?.(holder.personalKeys);
       await tombstones.transition(finished, to);
       logger.info({ accounts: finished.map(({ account }) => account), stage: to }, 'account erasure stage completed');
     } catch (error) {
-      warn(error);
+      noteFailure(error);
     }
+    return unexpected;
   }
 
   private async eraseRecords(account: string, signal: AbortSignal): Promise<boolean> {

@@ -3,8 +3,8 @@
  * peers. A restored coordinator thus recovers them from any member. If there are no rules, nothing is sent.
  */
 import { DATA_PLACEMENT_RULES_PAGE_MAX, dataPlacementCalls } from '../calls/placement.js';
-import { type Clock, sleep } from '../runtime/clock.js';
-import { describeError, isDomainError } from '../runtime/errors.js';
+import type { Clock } from '../runtime/clock.js';
+import { describeError, isDomainError, isExpectedFailure } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
@@ -90,14 +90,24 @@ export class DataPlacementRuleExchange implements LifecycleService {
     const { host, clock, log } = this.deps;
     if (this.isCurrent(peer) || this.updating.has(peer)) return;
     this.updating.add(peer);
-    this.background.run('send placement rules', async (signal) => {
-      for (let failures = 0; !signal.aborted && host.isConnected(peer) && !this.isCurrent(peer); ) {
-        await this.tell(peer, signal).catch((error: unknown) => {
+    let attempts = 0;
+    this.background.repeat('send placement rules', {
+      clock,
+      details: { peer },
+      pass: async (signal) => {
+        if (!host.isConnected(peer) || this.isCurrent(peer)) {
+          this.updating.delete(peer);
+          return 'done';
+        }
+        try {
+          await this.tell(peer, signal);
+          return 'again';
+        } catch (error) {
+          if (!isExpectedFailure(error)) throw error;
           log.debug({ peer, reason: describeError(error) }, 'failed to send placement rules; will retry');
-          return sleep(clock, getExponentialDelayMs(failures++, RETRY), signal).catch(() => {});
-        });
-      }
-      this.updating.delete(peer);
+          return getExponentialDelayMs(attempts++, RETRY);
+        }
+      },
     });
   }
 

@@ -107,6 +107,15 @@ export function isDomainError(error: unknown, code?: string): error is DomainErr
   return error instanceof DomainError && (code === undefined || error.code === code);
 }
 
+/**
+ * Whether a call to another machine failed in a way that its caller must expect, such as a rejection or a timeout, and
+ * not because of a bug or damaged data.
+ */
+export function isExpectedFailure(error: unknown): boolean {
+  if (error instanceof DomainError) return error.kind !== 'internal' && error.kind !== 'corrupt';
+  return error instanceof DOMException && error.name === 'TimeoutError';
+}
+
 /** Formats an error as one line for users: its message followed by its hint. */
 export function describeError(error: unknown): string {
   if (error instanceof DomainError) return `${error.message} ${error.mend}`.trim();

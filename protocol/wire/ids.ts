@@ -7,13 +7,16 @@
  * when idle, so that ids carry the current time. Bursts borrow future milliseconds, from a reserve that lasts through
  * slow disk writes.
  */
+
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
+import type { Clock } from '../runtime/clock.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
+import type { NextPass } from '../runtime/waiting/supervised-loop.js';
+import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import { wireErrors } from './errors.js';
 
 export type EntityId = string;
@@ -61,8 +64,7 @@ export class EntityIdGenerator {
   private number: number;
   /** The first 14 digits of the last id, which all ids of its millisecond share. */
   private prefix: string | undefined;
-  private renewing = false;
-  private cancelTick: Cancel | undefined;
+  private readonly wakeup: WakeupSignal;
   private background: BackgroundTasks;
 
   constructor(
@@ -71,6 +73,7 @@ export class EntityIdGenerator {
   ) {
     this.number = options.nodeNumber ?? -1;
     this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -82,12 +85,17 @@ export class EntityIdGenerator {
     this.lastMs = Math.max(before?.horizonMs ?? 0, this.nowMs() - 1, 0);
     this.sequence = SEQUENCES - 1;
     await this.persist(this.wantedHorizon());
-    this.cancelTick = this.deps.clock.every(HORIZON_MS / 4, () => this.renewInTime(this.lastMs));
+    this.background.repeat('reserve the next id range', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to save the reserved id range',
+      pass: () => this.renew(),
+    });
   }
 
   /** Releases the unused id range, so that quick restarts do not run ahead of the clock. */
   async stop(): Promise<void> {
-    this.cancelTick?.();
     await this.background.stop();
     if (this.horizonMs < 0) return;
     const last = this.lastMs;
@@ -128,13 +136,13 @@ export class EntityIdGenerator {
       sequence = 0;
     }
     if (ms > this.horizonMs) {
-      this.renew();
+      this.wakeup.wake();
       throw wireErrors('ids-exhausted');
     }
     if (ms !== this.lastMs || this.prefix === undefined) this.prefix = getIdPrefix(ms, this.number);
     this.lastMs = ms;
     this.sequence = sequence;
-    this.renewInTime(ms, now);
+    if (this.isRenewalDue(now)) this.wakeup.wake();
     return this.prefix + LAST_DIGITS[(this.number % 8) * SEQUENCES + sequence];
   }
 
@@ -146,25 +154,15 @@ export class EntityIdGenerator {
     return Math.max(this.nowMs(), this.lastMs) + HORIZON_MS + RESERVE_MS;
   }
 
-  private renewInTime(ms: number, now = this.nowMs()): void {
-    if (Math.max(ms, now) > this.horizonMs - RESERVE_MS - HORIZON_MS / 2) this.renew();
+  private isRenewalDue(now: number): boolean {
+    return Math.max(this.lastMs, now) > this.horizonMs - RESERVE_MS - HORIZON_MS / 2;
   }
 
-  private renew(): void {
-    if (this.renewing) return;
-    this.renewing = true;
-    this.background.run('reserving the next id range', async (signal) => {
-      try {
-        await this.persist(this.wantedHorizon());
-      } catch (error) {
-        this.deps.log.warn({ err: error }, 'failed to save the reserved id range');
-        await sleep(this.deps.clock, RETRY_MS, signal);
-      } finally {
-        this.renewing = false;
-      }
-      // After a slow write or a suspend, the newly reserved id range may already need renewal.
-      this.renewInTime(this.lastMs);
-    });
+  private async renew(): Promise<NextPass> {
+    if (!this.isRenewalDue(this.nowMs())) return HORIZON_MS / 4;
+    await this.persist(this.wantedHorizon());
+    // After a slow write or a suspend, the newly reserved id range may already need renewal.
+    return 'again';
   }
 
   private async persist(horizonMs: number): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, sleep } from '../../runtime/clock.js';
+import type { Clock } from '../../runtime/clock.js';
 import { isDomainError } from '../../runtime/errors.js';
 import type { BackgroundTasks } from '../../runtime/lifecycle.js';
 import type { KeyValueStore } from '../../runtime/store/store.js';
@@ -62,11 +62,12 @@ export class DatabaseWriteHealthMonitor {
     });
     if (metrics === undefined) return;
     // Measure the size in the background, not per scrape, because the number of files grows with the data.
-    background.run('measuring the store', async (signal) => {
-      for (;;) {
+    background.repeat('measure the store', {
+      clock,
+      pass: async (signal) => {
         this.sizeBytes = await sizeOf(folder, signal).catch(() => undefined);
-        await sleep(clock, SIZE_EVERY_MS, signal);
-      }
+        return SIZE_EVERY_MS;
+      },
     });
   }
 

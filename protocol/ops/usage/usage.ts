@@ -4,6 +4,7 @@
  * seconds after a change, before each query and at shutdown. DuckDB starts only for a query or a merge, which is due
  * every few minutes. An embedded program (a test, the simulator) does no work until the first query.
  */
+
 import { join } from 'node:path';
 import type { AccountLog } from '../../log/account-log.js';
 import { type Cancel, sleep } from '../../runtime/clock.js';
@@ -14,6 +15,7 @@ import type { KeyValueStore } from '../../runtime/store/store.js';
 import { getExponentialDelayMs } from '../../runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../runtime/waiting/deadline.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
+import type { NextPass } from '../../runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../runtime/waiting/wakeup.js';
 import { UsageStatisticsCollector, type UsageStatisticsCollectorDeps } from './collector.js';
 import {
@@ -180,24 +182,38 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
       this.collector.touch(account);
       this.changes.wake();
     });
-    this.changes.wake();
-    this.repeat('failed to update the usage tables', (signal) => this.collectWhenChanged(signal));
-    this.repeat('failed to merge usage records', (signal) => this.mergeWhenDue(signal));
+    const loop = { clock: this.deps.clock, retryMs: (failures: number) => getExponentialDelayMs(failures - 1, RETRY) };
+    this.background.repeat('update the usage tables', {
+      ...loop,
+      wakeup: this.changes,
+      failureMessage: 'failed to update the usage tables',
+      pass: (signal) => this.collectWhenChanged(signal),
+    });
+    this.background.repeat('merge usage records', {
+      ...loop,
+      wakeup: this.merges,
+      failureMessage: 'failed to merge usage records',
+      pass: (signal) => this.mergeWhenDue(signal),
+    });
   }
 
-  private async collectWhenChanged(signal: AbortSignal): Promise<void> {
-    if (this.collector.isIdle) await this.changes.wait(signal);
+  private async collectWhenChanged(signal: AbortSignal): Promise<NextPass> {
+    if (this.collector.isIdle) return 'idle';
     await sleep(this.deps.clock, USAGE_STATS_COLLECT_DELAY_MS, signal);
     if (!this.collector.isIdle) await this.collect(signal);
+    return 'again';
   }
 
-  private async mergeWhenDue(signal: AbortSignal): Promise<void> {
+  private async mergeWhenDue(signal: AbortSignal): Promise<NextPass> {
     const { files, isFilling } = this;
     const inMs = getUsageMergeDelayMs(files.batches, { ms: this.deps.clock.now(), isFilling });
-    if (inMs === 0) return files.merge(this.horizon, signal);
-    if (this.options.keepDays === null) return this.merges.wait(signal, inMs);
+    if (inMs === 0) {
+      await files.merge(this.horizon, signal);
+      return 'again';
+    }
+    if (this.options.keepDays === null) return inMs ?? 'idle';
     await files.expire(this.horizon.from);
-    await this.merges.wait(signal, inMs ?? EXPIRE_EVERY_MS);
+    return inMs ?? EXPIRE_EVERY_MS;
   }
 
   /**
@@ -220,21 +236,6 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
       }
     }
     return false;
-  }
-
-  private repeat(failureMessage: string, round: (signal: AbortSignal) => Promise<void>): void {
-    this.background.run(failureMessage, async (signal) => {
-      for (let failures = 0; !signal.aborted; ) {
-        try {
-          await round(signal);
-          failures = 0;
-        } catch (error) {
-          signal.throwIfAborted();
-          this.deps.logger.warn({ err: error }, failureMessage);
-          await sleep(this.deps.clock, getExponentialDelayMs(failures++, RETRY), signal);
-        }
-      }
-    });
   }
 
   /** Runs work as a background task, so that `stop` aborts and awaits it. */

@@ -26,6 +26,8 @@ export interface SupervisedLoop {
   clock: Clock;
   /** Does one round of work. After an error it runs again, so it must not forget work that it has not finished. */
   pass(signal: AbortSignal, progress: LoopProgress): NextPass | Promise<NextPass>;
+  /** The delay before the first pass, unless the loop is woken earlier. */
+  firstDelayMs?: number;
   /** Lets the service wake the loop itself. */
   wakeup?: WakeupSignal;
   /** Subscriptions that wake the loop. Each returns its unsubscribe function, which is called when the loop ends. */
@@ -62,6 +64,7 @@ export async function runSupervisedLoop(
     },
   };
   try {
+    if (loop.firstDelayMs !== undefined) await wakeup.wait(signal, loop.firstDelayMs);
     while (!signal.aborted) {
       try {
         task?.beginPass();

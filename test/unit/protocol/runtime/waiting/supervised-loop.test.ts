@@ -42,6 +42,19 @@ function startLoop(outcomes: (NextPass | Error)[], settings: Partial<SupervisedL
 const errors = (count: number) => Array.from({ length: count }, (_, index) => new Error(`error ${index + 1}`));
 
 describe('a supervised loop', () => {
+  it('can wait before its first pass', async () => {
+    const { passTimes, passSeconds } = startLoop([2000], { firstDelayMs: 3000 });
+    await passSeconds(10);
+    expect(passTimes).toEqual([3000, 5000]);
+  });
+
+  it('reports no part of a secret that the length limit would cut', async () => {
+    const error = new Error(`${'x'.repeat(270)} ${'ab'.repeat(24)}`);
+    const { tasks, passSeconds } = startLoop([error, error, error]);
+    await passSeconds(3);
+    expect(tasks.listFailing()).toMatchObject([{ reason: `${'x'.repeat(270)} [redacted]` }]);
+  });
+
   it('starts each pass when the previous one asks for it', async () => {
     const { passTimes, passSeconds, changes } = startLoop([2000, 'again', 'idle', 5000, 'done']);
     await passSeconds(10);
