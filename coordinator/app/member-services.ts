@@ -198,6 +198,7 @@ export function createSignInAndInvitationServices(
         store,
         clock,
         random,
+        log: base.log,
         signer: key,
         counters,
         members,

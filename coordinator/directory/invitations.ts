@@ -5,10 +5,12 @@
  * response may have been lost.
  * Used and expired invitations are retained for 30 days, so that a rejection can state the reason.
  */
+
 import { z } from 'zod';
 import { networkJoinErrors } from '../../protocol/calls/join-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
@@ -67,6 +69,7 @@ export interface NodeInvitationServiceDeps {
   store: KeyValueStore;
   clock: Clock;
   random: Random;
+  log: Logger;
   signer: Signer;
   counters: CoordinatorSerialNumberCounters;
   members: Pick<NodeMembershipList, 'merge' | 'get' | 'revocationOf'>;
@@ -79,23 +82,27 @@ export interface NodeInvitationServiceDeps {
 export class NodeInvitationService implements LifecycleService {
   private readonly locks = new KeyedMutex();
   private readonly listeners = new Listeners<InvitationIssuedOrWithdrawnEvent>();
-  private cancel: Cancel | undefined;
+  private readonly background: BackgroundTasks;
 
   constructor(
     private readonly deps: NodeInvitationServiceDeps,
     private readonly options: { network: string },
-  ) {}
+  ) {
+    // Programs written against 0.2.0 pass no logger.
+    this.background = new BackgroundTasks({ log: deps.log ?? silentLogger });
+  }
 
   async start(): Promise<void> {
     await this.prune();
-    this.cancel = this.deps.clock.every(PRUNE_EVERY_MS, () => {
-      // A failed prune is retried the next day.
-      this.prune().catch(() => {});
+    this.background.repeat('delete expired invitations', {
+      clock: this.deps.clock,
+      firstDelayMs: PRUNE_EVERY_MS,
+      pass: () => this.prune().then(() => PRUNE_EVERY_MS),
     });
   }
 
   async stop(): Promise<void> {
-    this.cancel?.();
+    await this.background.stop();
     await this.locks.take('prune', async () => {});
   }
 

@@ -378,11 +378,14 @@ export class CoordinatorDrainManager implements LifecycleService {
     if (drain === undefined) return;
     drain.comparison.stop();
     this.drains.delete(peer);
-    this.background.run('delete an inventory', () =>
-      this.withLock(peer, async () => {
-        if (!this.drains.has(peer)) await this.inventories.forget(peer);
-      }),
-    );
+    this.background.retry('delete an inventory', {
+      clock: this.deps.clock,
+      details: { peer },
+      attempt: () =>
+        this.withLock(peer, async () => {
+          if (!this.drains.has(peer)) await this.inventories.forget(peer);
+        }),
+    });
   }
 
   private async settled(signal: AbortSignal): Promise<void> {

@@ -4,7 +4,6 @@
  * keep their preferred node for failback.
  */
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
@@ -76,17 +75,12 @@ export class LostNodeFailover implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { clock, log } = this.deps;
-    this.background.run('find homes for the accounts of lost nodes', async (signal) => {
-      while (!signal.aborted) {
-        try {
-          await sleep(clock, POLL_INTERVAL_MS, signal);
-          await this.poll(signal);
-        } catch (error) {
-          if (!signal.aborted)
-            log.warn({ reason: describeError(error) }, 'failed to move accounts off lost nodes; will retry');
-        }
-      }
+    this.background.repeat('find homes for the accounts of lost nodes', {
+      clock: this.deps.clock,
+      firstDelayMs: POLL_INTERVAL_MS,
+      retryMs: POLL_INTERVAL_MS,
+      failureMessage: 'failed to move accounts off lost nodes; will retry',
+      pass: (signal) => this.poll(signal).then(() => POLL_INTERVAL_MS),
     });
   }
 

@@ -4,10 +4,8 @@
  */
 import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { MemberNodeRegistry } from '../members/registry.js';
 import type { HomeNodeAssigner } from './homes.js';
@@ -27,31 +25,24 @@ export interface MisplacedAccountMoverDeps {
 
 export class MisplacedAccountMover implements LifecycleService {
   private readonly background: BackgroundTasks;
-  private release: (() => void) | undefined;
 
   constructor(private readonly deps: MisplacedAccountMoverDeps) {
     this.background = new BackgroundTasks(deps);
   }
 
   async start(): Promise<void> {
-    const { placement, clock, log } = this.deps;
-    const wakeup = new WakeupSignal(clock);
-    this.release = placement.rules.onChange(() => wakeup.wake());
-    this.background.run('move accounts to allowed homes', async (signal) => {
-      while (!signal.aborted) {
-        const isDone = await this.moveAll(signal).catch((error: unknown) => {
-          if (!signal.aborted)
-            log.warn({ reason: describeError(error) }, 'failed to move accounts off forbidden home nodes; will retry');
-          return false;
-        });
-        await wakeup.wait(signal, isDone ? undefined : RETRY_MS);
-      }
+    const { placement, clock } = this.deps;
+    this.background.repeat('move accounts to allowed homes', {
+      clock,
+      wakeOn: [(wake) => placement.rules.onChange(wake)],
+      retryMs: RETRY_MS,
+      failureMessage: 'failed to move accounts off forbidden home nodes; will retry',
+      pass: async (signal) => ((await this.moveAll(signal)) ? 'idle' : RETRY_MS),
     });
   }
 
-  async stop(): Promise<void> {
-    this.release?.();
-    await this.background.stop();
+  stop(): Promise<void> {
+    return this.background.stop();
   }
 
   private async moveAll(signal: AbortSignal): Promise<boolean> {

@@ -7,7 +7,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { isPublicAddress, parseIpAddress } from '../../protocol/runtime/addresses.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -57,7 +57,7 @@ export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
     if (!isPublicAddress(address)) return undefined;
     if (this.status.state === 'absent') {
       this.transition({ state: 'fetching' });
-      this.background.run('fetching the location database', (signal) => this.fetch(signal));
+      this.fetch();
     }
     const file = this.files?.[parseIpAddress(address)?.bits === 32 ? 'ipv4' : 'ipv6'];
     if (file === undefined) return undefined;
@@ -73,18 +73,24 @@ export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
     }
   }
 
-  private async fetch(signal: AbortSignal): Promise<void> {
-    for (let failures = 0; ; failures++) {
-      try {
-        this.files = await this.deps.source.fetch(signal);
-        return this.transition({ state: 'ready' });
-      } catch (error) {
-        signal.throwIfAborted();
-        this.transition({ state: 'failed', problem: describeError(error) });
-        await sleep(this.deps.clock, getExponentialDelayMs(failures, RETRY), signal);
-        this.transition({ state: 'fetching' });
-      }
-    }
+  /** A failed download is expected on a machine without internet access, and is reported in `status`. */
+  private fetch(): void {
+    let failures = 0;
+    this.background.repeat('fetch the location database', {
+      clock: this.deps.clock,
+      pass: async (signal) => {
+        if (failures > 0) this.transition({ state: 'fetching' });
+        try {
+          this.files = await this.deps.source.fetch(signal);
+          this.transition({ state: 'ready' });
+          return 'done';
+        } catch (error) {
+          signal.throwIfAborted();
+          this.transition({ state: 'failed', problem: describeError(error) });
+          return getExponentialDelayMs(failures++, RETRY);
+        }
+      },
+    });
   }
 
   private transition(status: GeoDatabaseStatus): void {

@@ -74,10 +74,15 @@ export class IndirectNodeProber implements LifecycleService {
   async start(): Promise<void> {
     const { registry, clock } = this.deps;
     for (const peer of registry.list()) this.changed(peer);
-    this.releases.push(
-      registry.onChange((peer) => this.changed(peer)),
-      clock.every(POLL_INTERVAL_MS, () => this.keepFresh()),
-    );
+    this.releases.push(registry.onChange((peer) => this.changed(peer)));
+    this.background.repeat('repeat the probes of lost nodes', {
+      clock,
+      firstDelayMs: POLL_INTERVAL_MS,
+      pass: () => {
+        this.keepFresh();
+        return POLL_INTERVAL_MS;
+      },
+    });
   }
 
   async stop(): Promise<void> {
@@ -128,9 +133,13 @@ export class IndirectNodeProber implements LifecycleService {
     if (before !== undefined && (before.isUnderWay || now - before.askedAtMs < REPEAT_MS)) return before;
     const round: ProbeRound = { lostAtMs, askedAtMs: now, isUnderWay: true, said: before?.said };
     this.rounds.set(record.peerId, round);
-    this.background.run('probe a lost node through other nodes', async (signal) => {
-      round.said = await this.runProbes(record.peerId, this.witnessesFor(peer, round), signal);
-      round.isUnderWay = false;
+    this.background.retry('probe a lost node through other nodes', {
+      clock: this.deps.clock,
+      details: { peer: record.peerId },
+      attempt: async (signal) => {
+        round.said = await this.runProbes(record.peerId, this.witnessesFor(peer, round), signal);
+        round.isUnderWay = false;
+      },
     });
     return round;
   }

@@ -5,7 +5,6 @@
  */
 
 import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
-import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
@@ -40,13 +39,16 @@ export class UnregisteredNodeDialer implements LifecycleService {
 
   async start(): Promise<void> {
     const { seat, feeds, clock } = this.deps;
-    this.background.run('dial missing members', async (signal) => {
-      for (let round = 0; seat.isActive; round++) {
-        await Promise.all(this.missing().map((member) => this.dialLimit.run(() => this.dial(member, signal))));
-        await sleep(clock, getExponentialDelayMs(round, PAUSES), signal);
-        if (seat.partner !== undefined && !feeds.directory.isFollowed)
+    let round = 0;
+    this.background.repeat('dial missing members', {
+      clock,
+      pass: async (signal) => {
+        if (round > 0 && seat.partner !== undefined && !feeds.directory.isFollowed)
           await pollCoordinatorLists(this.deps, this.missing(), signal);
-      }
+        if (!seat.isActive) return 'done';
+        await Promise.all(this.missing().map((member) => this.dialLimit.run(() => this.dial(member, signal))));
+        return getExponentialDelayMs(round++, PAUSES);
+      },
     });
   }
 

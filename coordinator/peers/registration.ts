@@ -23,6 +23,7 @@ import { packageVersion } from '../../protocol/runtime/package.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { issueMemberCredential, MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
@@ -151,11 +152,15 @@ export class NodeRegistrationServer {
       deps.registry.onChange((peer) => this.broadcaster.changed(peer)),
       deps.directory.onRehomed(({ account, from, to, epoch }) => {
         if (from !== to) this.commands.give(from, { what: 'seal', account, to, epoch });
-        this.background.run('notify the new home node', async () => {
-          const moved = await deps.directory.byId(account);
-          if (moved?.home !== to) return;
-          const adopt = { what: 'adopt', account, from, lease: deps.directory.lease(moved) } as const;
-          this.commands.give(to, { ...adopt, ...getFailbackTarget(moved) });
+        this.background.retry('notify the new home node', {
+          clock: deps.clock,
+          details: { account },
+          attempt: async () => {
+            const moved = await deps.directory.byId(account);
+            if (moved?.home !== to) return;
+            const adopt = { what: 'adopt', account, from, lease: deps.directory.lease(moved) } as const;
+            this.commands.give(to, { ...adopt, ...getFailbackTarget(moved) });
+          },
         });
       }),
       deps.host.onPeer(({ peer, connected }) => {
@@ -163,8 +168,11 @@ export class NodeRegistrationServer {
         const wasRefused = deps.clock.monotonic() < (this.noRedialUntil.get(peer) ?? 0);
         if (!connected && !this.sessions.has(peer) && !wasRefused && deps.registry.get(peer)) this.redial(peer);
       }),
-      deps.clock.every(TICK_MS, () => this.tick()),
     );
+    const loop = { clock: deps.clock, firstDelayMs: TICK_MS };
+    // Nodes give up a silent coordinator within seconds, so the heartbeat does not back off.
+    this.background.repeat('send heartbeats to nodes', { ...loop, retryMs: () => TICK_MS, pass: () => this.tick() });
+    this.background.repeat('renew credentials', { ...loop, pass: () => this.renewNext().then(() => TICK_MS) });
     await serveChannel(deps, nodeRegistrationChannel, (channel) => this.handleStream(channel));
   }
 
@@ -437,7 +445,11 @@ export class NodeRegistrationServer {
     if (presence !== 'dead') return void this.disconnected.delete(peerId);
     if (this.disconnected.has(peerId)) return;
     this.disconnected.add(peerId);
-    this.background.run('disconnecting a dead node', () => this.deps.host.disconnect(peerId));
+    this.background.retry('disconnect a dead node', {
+      clock: this.deps.clock,
+      details: { peer: peerId },
+      attempt: async () => this.disconnected.has(peerId) && this.deps.host.disconnect(peerId),
+    });
   }
 
   private welcomed(): Session[] {
@@ -451,7 +463,7 @@ export class NodeRegistrationServer {
     }
   }
 
-  private tick(): void {
+  private tick(): NextPass {
     const { clock } = this.deps;
     const [time, monotonic] = [clock.now(), clock.monotonic()];
     const witness = this.deps.terms.news();
@@ -466,14 +478,19 @@ export class NodeRegistrationServer {
       });
       this.urls.checkIfDue(session.peer, monotonic);
     }
-    // A stream can outlive a credential. Renew only one per second, because each renewal is sent to every member.
+    return TICK_MS;
+  }
+
+  /** A stream can outlive a credential. Renews only one, because each renewal is sent to every member. */
+  private async renewNext(): Promise<void> {
+    const { clock } = this.deps;
     const due = this.welcomed().find(({ peer }) => this.isDue(peer));
     if (due === undefined) return;
     // A credential dated in the future would lock the node out. After a clock jump, force a new registration, which
     // compares the clocks.
-    if (time - monotonic - due.dateOffsetMs > DATE_JUMP_MS)
+    if (clock.now() - clock.monotonic() - due.dateOffsetMs > DATE_JUMP_MS)
       due.channel.abort(new Error('the system clock jumped forward'));
-    else this.background.run('renewing a credential', async () => void (await this.renewIfDue(due.peer)));
+    else await this.renewIfDue(due.peer);
   }
 
   private takeRosterUpdate(session: Session): string | undefined {

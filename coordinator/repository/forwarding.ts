@@ -6,7 +6,7 @@
  * entries; unmarked accounts cost nothing. See docs/design/decisions/030.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import { describeError, isExpectedFailure } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
@@ -124,15 +124,24 @@ export class AccountLogToHomeForwarder implements LifecycleService {
     const { clock } = this.deps;
     mark.cancel?.();
     if (mark.isUnderWay || mark.dueAt === undefined || this.background.signal.aborted) return;
-    mark.cancel = clock.after(Math.max(0, mark.dueAt - clock.monotonic()), () =>
-      this.background.run('forward entries to a home', (signal) => this.attempt(account, mark, signal)),
-    );
+    mark.cancel = clock.after(Math.max(0, mark.dueAt - clock.monotonic()), () => {
+      mark.isUnderWay = true;
+      this.background.retry('forward entries to a home', {
+        clock,
+        details: { account },
+        retryMs: (failures) => getExponentialDelayMs(failures - 1, RETRY),
+        attempt: async (signal) => {
+          await this.attempt(account, mark, signal);
+          mark.isUnderWay = false;
+          this.setTimer(account, mark);
+        },
+      });
+    });
   }
 
   private async attempt(account: string, mark: Mark, signal: AbortSignal): Promise<void> {
     const { store, homeOf, log } = this.deps;
     mark.dueAt = undefined;
-    mark.isUnderWay = true;
     try {
       // Write barrier: batches are saved in order, so the change that marked the account for forwarding is readable
       // after this commit.
@@ -146,16 +155,13 @@ export class AccountLogToHomeForwarder implements LifecycleService {
       await store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.forwarding, key: account, delete: true }]);
       if (mark.dueAt === undefined) this.marks.delete(account);
     } catch (error) {
-      if (signal.aborted) return;
+      if (signal.aborted || !isExpectedFailure(error)) throw error;
       const level = mark.failures === 0 ? 'info' : 'debug';
       log[level](
         { account, reason: describeError(error) },
         'failed to forward log entries to the home node; will retry',
       );
       this.schedule(account, getExponentialDelayMs(mark.failures++, RETRY));
-    } finally {
-      mark.isUnderWay = false;
-      this.setTimer(account, mark);
     }
   }
 

@@ -131,8 +131,15 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     await this.save({ ...state, damaged });
     await this.losses.start();
     await this.noticeNewStore();
-    this.background.run('rebuild the repository', (signal) => this.repeat(signal, () => this.step(signal)));
-    this.background.run('look for lost files', (signal) => this.repeat(signal, () => this.losses.look()));
+    const loop = { clock, retryMs: () => RETRY_MS, failureMessage: 'repository rebuild step failed; will retry' };
+    this.background.repeat('rebuild the repository', {
+      ...loop,
+      pass: (signal) => this.step(signal).then(() => POLL_INTERVAL_MS),
+    });
+    this.background.repeat('look for lost files', {
+      ...loop,
+      pass: () => this.losses.look().then(() => POLL_INTERVAL_MS),
+    });
   }
 
   stop(): Promise<void> {
@@ -167,21 +174,6 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   /** Whether any connected member reports having the blob. */
   async isElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
     return (await this.holdersOf([blob], signal)).holders.has(blob);
-  }
-
-  private async repeat(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
-    const { clock, log } = this.deps;
-    while (!signal.aborted) {
-      let pauseMs = POLL_INTERVAL_MS;
-      try {
-        await work();
-      } catch (error) {
-        if (signal.aborted) return;
-        log.warn({ reason: describeError(error) }, 'repository rebuild step failed; will retry');
-        pauseMs = RETRY_MS;
-      }
-      await sleep(clock, pauseMs, signal).catch(() => {});
-    }
   }
 
   private async step(signal: AbortSignal): Promise<void> {

@@ -2,8 +2,7 @@
 
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { sleep } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import { describeError, isExpectedFailure } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -43,6 +42,7 @@ export interface CoordinatorElectionDeps {
 }
 
 const ROUND_MS = 1000;
+const UNAVAILABLE = 'automatic failover is not available';
 /** How much earlier the lease expires locally than in etcd, whose clock may run faster. */
 const MARGIN_MS = 1000;
 /**
@@ -68,20 +68,26 @@ export class CoordinatorElection implements LifecycleService {
 
   async start(): Promise<void> {
     const { seat, clock, log } = this.deps;
-    this.background.run('take part in the election', async (signal) => {
-      while (!signal.aborted) {
+    this.background.repeat('take part in the election', {
+      clock,
+      // A longer delay would let the lease expire.
+      retryMs: () => ROUND_MS,
+      failureMessage: UNAVAILABLE,
+      pass: async (signal) => {
         try {
           // Keep holding the etcd leader key after a standby is removed, because that standby may not know of its
           // removal.
           if (!seat.isSole) await this.round(signal);
           this.problem = null;
         } catch (error) {
-          if (signal.aborted) return;
-          if (this.problem === null) log.warn({ reason: describeError(error) }, 'automatic failover is not available');
+          signal.throwIfAborted();
+          const isNew = this.problem === null;
           this.problem = describeError(error);
+          if (!isExpectedFailure(error)) throw error;
+          if (isNew) log.warn({ reason: this.problem }, UNAVAILABLE);
         }
-        await sleep(clock, ROUND_MS, signal);
-      }
+        return ROUND_MS;
+      },
     });
   }
 

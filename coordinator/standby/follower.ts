@@ -12,8 +12,7 @@ import {
 import { standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
-import { sleep } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import { describeError, isExpectedFailure } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -22,6 +21,7 @@ import type { BackoffLimits } from '../../protocol/runtime/waiting/backoff.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import type { SupervisedLoop } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { StandbyAccountDirectoryReplica } from './directory-copy.js';
@@ -67,12 +67,18 @@ export class StandbyReplicationClient implements LifecycleService {
     this.release = this.deps.tombstones.onChange(() => {
       this.hasErasureUpdates = true;
     });
-    this.repeat('directory', RETRY, (signal, failures) => this.followDirectory(signal, failures));
-    this.repeat('repository', REPOSITORY_RETRY, async (signal) => {
-      // Tombstones and placement rules must be current before any data moves.
-      if (!this.isAttached) await this.caughtUp.next(signal);
-      await this.deps.repository.advance(signal);
-    });
+    this.background.repeat(
+      'follow the directory',
+      this.createLoop('directory', RETRY, (signal, failures) => this.followDirectory(signal, failures)),
+    );
+    this.background.repeat(
+      'follow the repository',
+      this.createLoop('repository', REPOSITORY_RETRY, async (signal) => {
+        // Tombstones and placement rules must be current before any data moves.
+        if (!this.isAttached) await this.caughtUp.next(signal);
+        await this.deps.repository.advance(signal);
+      }),
+    );
   }
 
   async stop(): Promise<void> {
@@ -80,27 +86,35 @@ export class StandbyReplicationClient implements LifecycleService {
     await this.background.stop();
   }
 
-  private repeat(
+  /** An unreachable active coordinator is expected, and is reported as the standby's `problem` instead. */
+  private createLoop(
     copy: 'directory' | 'repository',
     retry: BackoffLimits,
     step: (signal: AbortSignal, failures: number) => Promise<void>,
-  ): void {
+  ): SupervisedLoop {
     const { clock, log } = this.deps;
-    this.background.run(`follow the ${copy}`, async (signal) => {
-      for (let failures = 0; !signal.aborted; ) {
+    let failures = 0;
+    return {
+      clock,
+      retryMs: (count) => getExponentialDelayMs(count - 1, retry),
+      pass: async (signal) => {
         try {
           await step(signal, failures);
           failures = 0;
           this.problems[copy] = undefined;
+          return 'again';
         } catch (error) {
-          if (signal.aborted) return;
+          signal.throwIfAborted();
           const reason = describeError(error);
-          if (reason !== this.problems[copy]) log.warn({ copy, reason }, 'standby replication failed');
+          const isNew = reason !== this.problems[copy];
           this.problems[copy] = reason;
-          await sleep(clock, getExponentialDelayMs(failures++, retry), signal);
+          const delayMs = getExponentialDelayMs(failures++, retry);
+          if (!isExpectedFailure(error)) throw error;
+          if (isNew) log.warn({ copy, reason }, 'standby replication failed');
+          return delayMs;
         }
-      }
-    });
+      },
+    };
   }
 
   private async followDirectory(signal: AbortSignal, failures: number): Promise<void> {

@@ -8,7 +8,6 @@
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks, type ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
@@ -174,17 +173,15 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
   }
 
   private followSeat(): void {
-    const { clock, log } = this.deps;
     if (this.isInRole) return;
-    this.background.run('change the role', async (signal) => {
-      while (!signal.aborted && !this.isInRole) {
-        try {
-          await this.mutex.run(async () => (this.isInRole || signal.aborted ? undefined : this.restart()));
-        } catch (error) {
-          log.error({ reason: describeError(error) }, 'failed to start the coordinator in its new role; will retry');
-          await sleep(clock, RETRY_MS, signal);
-        }
-      }
+    this.background.repeat('change the role', {
+      clock: this.deps.clock,
+      retryMs: () => RETRY_MS,
+      failureMessage: 'failed to start the coordinator in its new role; will retry',
+      pass: async (signal) => {
+        await this.mutex.run(async () => (this.isInRole || signal.aborted ? undefined : this.restart()));
+        return this.isInRole ? 'done' : 'again';
+      },
     });
   }
 

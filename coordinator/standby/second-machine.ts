@@ -10,7 +10,7 @@ import {
   standbyErrors,
 } from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import { describeError, isExpectedFailure } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -73,11 +73,13 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
 
   async start(): Promise<void> {
     this.unsubscribe = this.watchVoters();
-    this.background.run('release deposits', async (signal) => {
-      while (!signal.aborted) {
-        await this.wakeup.wait(signal, this.holders.size > 0 ? RELEASE_MS : undefined);
+    this.background.repeat('release deposits', {
+      clock: this.deps.clock,
+      wakeup: this.wakeup,
+      pass: async (signal) => {
         await this.release(signal);
-      }
+        return this.holders.size > 0 ? RELEASE_MS : 'idle';
+      },
     });
   }
 
@@ -149,16 +151,20 @@ export class AccountDirectoryChangeReplicator implements LifecycleService {
         { ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeCredentialDbKey(peerId) },
         { ns: COORDINATOR_STORE_NAMESPACES.peers, key: peerId },
       ];
-      this.background.run('replicate a membership change', () =>
-        hasLeft
-          ? this.checkAcceptance()
-          : this.secure(rows, 'mergeable').catch((error: unknown) => {
-              this.deps.log.warn(
-                { peer: peerId, reason: describeError(error) },
-                'failed to replicate a new member to a second machine',
-              );
-            }),
-      );
+      this.background.retry('replicate a membership change', {
+        clock: this.deps.clock,
+        details: { peer: peerId },
+        attempt: () =>
+          hasLeft
+            ? this.checkAcceptance()
+            : this.secure(rows, 'mergeable').catch((error: unknown) => {
+                if (!isExpectedFailure(error)) throw error;
+                this.deps.log.warn(
+                  { peer: peerId, reason: describeError(error) },
+                  'failed to replicate a new member to a second machine',
+                );
+              }),
+      });
     });
   }
 

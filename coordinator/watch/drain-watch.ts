@@ -3,8 +3,7 @@
  * time estimate is the remaining work divided by the rate over the last minute.
  */
 
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { formatDuration } from '../../protocol/runtime/text/amounts.js';
@@ -78,14 +77,11 @@ export class DrainProgressMonitor implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { clock, log } = this.deps;
-    this.background.run('watch drains', async (signal) => {
-      for (;;) {
-        await sleep(clock, SAMPLE_INTERVAL_MS, signal);
-        await this.sample().catch((error) =>
-          log.debug({ reason: describeError(error) }, 'failed to sample drain progress'),
-        );
-      }
+    this.background.repeat('watch drains', {
+      clock: this.deps.clock,
+      firstDelayMs: SAMPLE_INTERVAL_MS,
+      failureMessage: 'failed to sample drain progress',
+      pass: () => this.sample().then(() => SAMPLE_INTERVAL_MS),
     });
   }
 

@@ -5,8 +5,8 @@
  */
 
 import { FAULT_INJECTION_DELAY_MS, type InjectedFault } from '../../protocol/calls/fault.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -158,13 +158,16 @@ export class GameDayDrillRunner implements LifecycleService {
   }
 
   private repeat(game: Game, pauseMs: () => number, step: (signal: AbortSignal) => Promise<void>): void {
-    const { clock, log } = this.deps;
-    this.background.run('watch a game day', async (signal) => {
-      for (;;) {
-        await sleep(clock, pauseMs(), signal);
-        if (game.seen.isOver) return;
-        await step(signal).catch((error) => log.warn({ reason: describeError(error) }, 'game day check failed'));
-      }
+    this.background.repeat('watch a game day', {
+      clock: this.deps.clock,
+      firstDelayMs: pauseMs(),
+      retryMs: pauseMs,
+      failureMessage: 'game day check failed',
+      pass: async (signal) => {
+        if (game.seen.isOver) return 'done';
+        await step(signal);
+        return pauseMs();
+      },
     });
   }
 

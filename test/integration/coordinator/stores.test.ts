@@ -429,6 +429,7 @@ describe('invitations', () => {
       {
         store: on,
         clock,
+        log: silentLogger,
         random: systemRandom,
         signer: key,
         counters,

@@ -39,7 +39,7 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, 
     { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
   );
   const deps = { store, clock, signer: key, counters, members, random: systemRandom, memberOps: () => [] };
-  const invitations = new NodeInvitationService(deps, { network: 'testnet' });
+  const invitations = new NodeInvitationService({ ...deps, log: silentLogger }, { network: 'testnet' });
   const networkKey = new SharedNetworkEncryptionKey({ signer: key, random: systemRandom }, knownKey);
   const terms = new CoordinatorRestoreDetector(
     { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },
