@@ -58,7 +58,11 @@ export class CorruptDataDemoPeer {
       handle: (protocol, limits, handler) =>
         host.handle(protocol, limits, (stream, ended) => handler(member.corruptStream(stream), ended)),
     };
-    const access = { mayServe: () => ({ allowed: true as const }), mayHold: () => ({ allowed: true as const }) };
+    const access = {
+      mayServe: () => ({ allowed: true as const }),
+      mayHold: () => ({ allowed: true as const }),
+      whyNotGiven: async () => undefined,
+    };
     await serveBlobs({ host: corruptingHost, blobs, access, clock, log }, { storeId: '0'.repeat(32) });
     await host.start();
     await host.connect(record.coordinator, record.addresses, createTimeoutSignal(WAIT_MS));

@@ -90,7 +90,13 @@ export async function openCoordinatorSharedResources(options: CoordinatorOptions
 
   const tombstones = await AccountTombstoneStore.open(store);
   const rules = await SignedDataPlacementRules.open(store);
-  const placement = new DataPlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
+  const placement = new DataPlacementPolicy({
+    self: key.peerId,
+    rules,
+    store,
+    isErased: tombstones.has,
+    originOf: undefined,
+  });
   return {
     ...deps,
     seat:
@@ -103,7 +109,7 @@ export async function openCoordinatorSharedResources(options: CoordinatorOptions
     store,
     tombstones,
     placement,
-    blobRules: new BlobPlacementRules({ policy: placement, store }),
+    blobRules: new BlobPlacementRules({ policy: placement, store, askOwners: undefined, producersOf: undefined }),
     evicted: await EvictedLocalOnlyAccountLogs.open(store, placement),
     isFromKey,
     networkKey,

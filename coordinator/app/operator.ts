@@ -21,8 +21,10 @@ export function inviteNode(
 }
 
 export async function revokeNode(
-  core: Pick<CoordinatorCore, 'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry'> &
-    Partial<Pick<CoordinatorCore, 'secondMachine'>>,
+  core: Pick<
+    CoordinatorCore,
+    'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry' | 'secondMachine'
+  >,
   selector: string,
   reason: string,
 ): Promise<{ peerId: string; name: string }> {
@@ -34,6 +36,7 @@ export async function revokeNode(
     await store.commit([op]);
     await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
   }
+  // Programs written against 0.2.0 omit `secondMachine`.
   await core.secondMachine?.secure(
     [{ ns: COORDINATOR_STORE_NAMESPACES.members, key: getNodeRevocationDbKey(peerId) }],
     'mergeable',

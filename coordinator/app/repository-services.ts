@@ -233,6 +233,7 @@ export function createBlobDeletionAndScrub(
         judges,
         clock,
         log,
+        isPaused: undefined,
       },
       live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS })),
     ),
@@ -298,6 +299,7 @@ export function createAccountErasureServices(
     },
     unsharedFiles: (account, after) => erasures.unsharedFiles(account, after),
     isNeeded: async (blob) => (await log().needs.of(blob)).neededBy.size > 0,
+    busySince: undefined,
   };
   const eraser: AccountEraser = lifecycle.add(
     'eraser',
@@ -315,5 +317,5 @@ export function createLocalOnlyAccountEviction(
   const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
   const isErasedAtStandby = async () =>
     seat.partner?.machine === undefined || feeds.repository.isConfirmedWithin(STANDBY_EVICTION_MS);
-  return lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby }));
+  return lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby, node: undefined }));
 }

@@ -139,6 +139,8 @@ function createRepository(
     // A standby accepts no incoming requests; it initiates every transfer.
     members: { admits: () => false },
     registry: { get: () => undefined },
+    forwarding: undefined,
+    heads: undefined,
     directory: {
       homeOf: () => undefined,
       holds: () => false,
@@ -183,6 +185,7 @@ function createCleaners(
         .blobs;
     },
     isNeeded,
+    busySince: undefined,
   };
   const files = new ErasedAccountBlobList(held);
   lifecycle.add('eraser', new AccountEraser({ ...held, tombstones, files, holder, clock, logger }));
@@ -192,7 +195,10 @@ function createCleaners(
     mayGo: async ({ blob }) => !(await isNeeded(blob)),
   };
   return {
-    eviction: lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...held, blobRules, evicted })),
+    eviction: lifecycle.add(
+      'eviction',
+      new LocalOnlyDataEvictor({ ...held, blobRules, evicted, isErasedAtStandby: undefined, node: undefined }),
+    ),
     ...createBlobDeletionAndScrub(base, repository, judges, {
       heal: (blob, signal) => sources.fetch(blob, [coordinator], signal),
       isElsewhere: async (blob, signal) => (await sources.held(coordinator, [blob], signal)).has(blob),

@@ -81,7 +81,7 @@ export class CoordinatorSerialNumberCounters {
   constructor(
     private readonly deps: {
       store: Pick<KeyValueStore, 'get'>;
-      seat?: { number: number; requireActive(): void } | undefined;
+      seat: { number: number; requireActive(): void } | undefined;
     },
     private readonly options: { isFromKey?: boolean } = {},
   ) {}

@@ -61,10 +61,11 @@ export interface CoordinatorAccountDirectoryDeps {
   clock: Clock;
   signer: Signer;
   counters: CoordinatorSerialNumberCounters;
+  // Programs written against 0.2.0 omit `isErased` and `withNewLease`, so their absence is tolerated.
   /** Whether an account is erased. Erased accounts cannot be found, claimed or restored. */
-  isErased?: ((account: string) => boolean) | undefined;
+  isErased: (account: string) => boolean;
   /** Returns extra operations for the batch that gives an existing account a new lease. */
-  withNewLease?: (account: string) => KeyValueWriteOp[];
+  withNewLease: (account: string) => KeyValueWriteOp[];
 }
 
 const UNCERTAIN_MAX = 1000;

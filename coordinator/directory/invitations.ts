@@ -73,8 +73,9 @@ export interface NodeInvitationServiceDeps {
   signer: Signer;
   counters: CoordinatorSerialNumberCounters;
   members: Pick<NodeMembershipList, 'merge' | 'get' | 'revocationOf'>;
+  // Programs written against 0.2.0 omit `requireAuthority`, so its absence is tolerated.
   /** Rejects if another coordinator may be active. */
-  requireAuthority?(): Promise<void>;
+  requireAuthority: () => Promise<void>;
   /** Returns extra operations for the batch that makes a peer a member. */
   memberOps: (peer: { peerId: string; name: string; nodeNumber: number }) => KeyValueWriteOp[];
 }

@@ -77,7 +77,7 @@ export interface CoordinatorRestoreDetectorDeps {
   counters: CoordinatorSerialNumberCounters;
   invitations: Pick<NodeInvitationService, 'withdrawAll'>;
   networkKey?: SharedNetworkEncryptionKey;
-  seat?: Pick<CoordinatorRoleAndListTracker, 'term' | 'isActive' | 'publish'> | undefined;
+  seat: Pick<CoordinatorRoleAndListTracker, 'term' | 'isActive' | 'publish'> | undefined;
   signer: Signer;
   clock: Clock;
   log: Logger;

@@ -36,8 +36,9 @@ export interface DrainInventoryVerifierDeps {
   settled: (signal: AbortSignal) => Promise<void>;
   /** Limits how many pages of draining nodes' inventories are checked for copies concurrently, across all drains. */
   pages: Semaphore;
+  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   /** Whether an account is erased. Erased accounts need no copies, although a node may still list them. */
-  isErased?: ((account: string) => boolean) | undefined;
+  isErased: (account: string) => boolean;
   background: BackgroundTasks;
   log: Logger;
 }

@@ -52,7 +52,8 @@ export interface CoordinatorDrainManagerDeps {
   counters: CoordinatorSerialNumberCounters;
   store: KeyValueStore;
   queries: HolderContentQueries;
-  isErased?: (account: string) => boolean;
+  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
+  isErased: (account: string) => boolean;
   signer: Signer;
   clock: Clock;
   random: Random;

@@ -76,7 +76,8 @@ export class HomeNodeAssigner {
       directory: CoordinatorAccountDirectory;
       registry: MemberNodeRegistry;
       witnesses: Pick<IndirectNodeProber, 'about'>;
-      placement?: Pick<DataPlacementPolicy, 'whyNotHome'>;
+      // Programs written against 0.2.0 omit `placement` and `fit`, so their absence is tolerated.
+      placement: Pick<DataPlacementPolicy, 'whyNotHome'>;
       /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
       missing: (account: AccountDirectoryEntry) => Promise<number | undefined>;
       /** Returns the number of entries in the repository's copy of the account log. */
@@ -85,7 +86,7 @@ export class HomeNodeAssigner {
        * Compares the tools and reference data that the account needs with those of each node. If omitted, all nodes are
        * equally suitable.
        */
-      fit?: (account: string) => Promise<Fit>;
+      fit: (account: string) => Promise<Fit>;
       /** Copies long logs before planned moves. If omitted, the new home fetches the log after the move. */
       copier?: Pick<AccountLogCopier, 'prepare' | 'latest' | 'cancel'>;
       clock: Clock;

@@ -44,13 +44,14 @@ export interface AccountDirectoryRpcDeps {
   registry: Pick<MemberNodeRegistry, 'get'>;
   members?: Pick<NodeMembershipList, 'byNumber' | 'institutionOf'>;
   homes: HomeNodeAssigner;
-  authority?: Pick<CoordinatorWriteQuorumGuard, 'require'>;
-  secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
+  // Programs written against 0.2.0 omit `authority`, `secondMachine` and `mayAnswer`, so their absence is tolerated.
+  authority: Pick<CoordinatorWriteQuorumGuard, 'require'>;
+  secondMachine: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   /**
    * Whether the coordinator may serve the member's directory calls. False if the member may know a higher election
    * term, or hold changes that the directory lacks.
    */
-  mayAnswer?(peer: string): boolean;
+  mayAnswer: (peer: string) => boolean;
   sessions: GatewayBrowserSessions;
   signIn: SignInPasswordVerifier;
   reminders: AccountDirectoryRecovery;

@@ -17,14 +17,14 @@ export function createErasureCallHandlers({
 }: {
   erasures: CoordinatorAccountErasureService;
   tombstones: AccountTombstoneStore;
-  secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
+  secondMachine: Pick<AccountDirectoryChangeReplicator, 'secure'>;
 }): RpcHandler[] {
   const empty = () => ({});
   return [
     defineRpcHandler(coordinatorAccountErasureCalls.check, ({ account }, { peer }) => erasures.check(peer, account)),
     defineRpcHandler(coordinatorAccountErasureCalls.order, async ({ order }, { peer }) => {
       const tombstone = await erasures.countersign(peer, order);
-      await secondMachine?.secure(
+      await secondMachine.secure(
         [{ ns: ACCOUNT_TOMBSTONES_DB_NAMESPACE, key: verifySignedErasureOrder(order, peer) }],
         'mergeable',
       );

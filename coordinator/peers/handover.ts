@@ -26,11 +26,12 @@ const PREPARE_WAIT_MS = 2000;
 export interface CoordinatorNodeDrainRpcDeps {
   host: Pick<P2pHost, 'handle'>;
   drains: CoordinatorDrainManager;
-  authority?: Pick<CoordinatorWriteQuorumGuard, 'require'>;
-  secondMachine?: Pick<AccountDirectoryChangeReplicator, 'secure'>;
+  // Programs written against 0.2.0 omit `authority`, `secondMachine` and `moves`, so their absence is tolerated.
+  authority: Pick<CoordinatorWriteQuorumGuard, 'require'>;
+  secondMachine: Pick<AccountDirectoryChangeReplicator, 'secure'>;
   homes: HomeNodeAssigner;
-  /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
-  moves?: Pick<AccountMoveDecider, 'decide' | 'carryOut'>;
+  /** Checks tool requirements before failback. */
+  moves: Pick<AccountMoveDecider, 'decide' | 'carryOut'>;
   directory: CoordinatorAccountDirectory;
   registry: MemberNodeRegistry;
   clock: Clock;

@@ -65,7 +65,8 @@ interface Session {
 export interface NodeRegistrationServerDeps {
   host: Pick<P2pHost, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
   terms: Pick<CoordinatorRestoreDetector, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
-  rosters?: {
+  // Programs written against 0.2.0 omit `rosters` and `erasures`, so their absence is tolerated.
+  rosters: {
     current(): string | undefined;
     /**
      * Checks the coordinator terms in a node's registration request, in place of `terms.hear`. Rejects if another
@@ -79,7 +80,7 @@ export interface NodeRegistrationServerDeps {
   reachability: NodeReachabilityChecker;
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
   reports?: Pick<NodeToCoordinatorLogWatermarks, 'observe'>;
-  erasures?: Pick<CoordinatorAccountErasureService, 'news'>;
+  erasures: Pick<CoordinatorAccountErasureService, 'news'>;
   signer: Signer;
   clock: Clock;
   log: Logger;

@@ -61,9 +61,9 @@ export interface CoordinatorAccountErasureDeps {
   signer: Signer;
   untouched: () => BackupsSurvivingErasure;
   onProgress: () => void;
-  standby?(): { peerId: string; name: string } | undefined;
+  standby: () => { peerId: string; name: string } | undefined;
   /** Rejects if another coordinator may be active. */
-  requireAuthority?(): Promise<void>;
+  requireAuthority: () => Promise<void>;
   clock: Pick<Clock, 'now'>;
 }
 
@@ -100,7 +100,7 @@ export class CoordinatorAccountErasureService {
     const known = tombstones.get(account)?.token;
     if (known !== undefined) return known;
     await this.authorize(peer, account);
-    await this.deps.requireAuthority?.();
+    await this.deps.requireAuthority();
     const token = countersignErasure(signer, order, clock.now());
     await this.accept([token]);
     return token;
@@ -170,7 +170,7 @@ export class CoordinatorAccountErasureService {
       const state = getHolderErasureState(record, current, presence === 'alive');
       return { peerId, name, state, untouched: confirmed?.untouched ?? null };
     });
-    const standby = this.deps.standby?.();
+    const standby = this.deps.standby();
     if (standby !== undefined) {
       const confirmed = confirmations.get(standby.peerId);
       nodes.unshift({

@@ -41,7 +41,11 @@ async function open(
       random: systemRandom,
       leases: { current: () => undefined },
       isErased: (account) => erased.has(account),
-      trust: createLogSegmentAuthenticator({ signer: { peerId: coordinator, sign }, coordinator: () => coordinator }),
+      trust: createLogSegmentAuthenticator({
+        signer: { peerId: coordinator, sign },
+        coordinator: () => coordinator,
+        origin: undefined,
+      }),
       withReceived: (segment, node): ReceivedEntriesMarker[] => [
         { ns: RECEIVED_ENTRIES_MARKER, key: '', value: '', segment, node },
       ],

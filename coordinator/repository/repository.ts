@@ -49,12 +49,13 @@ export interface CoordinatorDataRepositoryDeps {
   bucket?: ObjectStorageClient | undefined;
   members: Pick<NodeMembershipList, 'admits'>;
   directory: Pick<CoordinatorAccountDirectory, 'homeOf' | 'byId' | 'holds'>;
-  forwarding?: Pick<AccountLogToHomeForwarder, 'mark'>;
-  heads?: Pick<NodeAccountLogPositionTracker, 'isToldBy'>;
+  forwarding: Pick<AccountLogToHomeForwarder, 'mark'> | undefined;
+  heads: Pick<NodeAccountLogPositionTracker, 'isToldBy'> | undefined;
   registry: Pick<MemberNodeRegistry, 'get'>;
-  blobRules?: BlobPlacementRules;
+  // Programs written against 0.2.0 omit `blobRules` and `isErased`, so their absence is tolerated.
+  blobRules: BlobPlacementRules;
   isStandby?(peer: string): boolean;
-  isErased?: ((account: string) => boolean) | undefined;
+  isErased: (account: string) => boolean;
 }
 
 export interface CoordinatorDataRepositoryOptions {
@@ -109,7 +110,7 @@ export class CoordinatorDataRepository implements LifecycleService {
         leases: { current: () => undefined },
         // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
         isErased: (account) => isStandaloneRoleGroupQuotaLogId(account) || this.deps.isErased?.(account) === true,
-        trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId }),
+        trust: createLogSegmentAuthenticator({ signer, coordinator: () => signer.peerId, origin: undefined }),
         withReceived: (key, node) => {
           // A clone of the home's data folder writes under the same lease, so check that the registered process wrote
           // the segment.
@@ -205,6 +206,7 @@ export class CoordinatorDataRepository implements LifecycleService {
       // A draining node compares version vectors in order to push its logs. This reveals no entries.
       mayCompare: (peer) =>
         registry.get(peer)?.record.state === 'draining' ? this.getRejection(peer) : 'it is not leaving the network',
+      isUnlisted: undefined,
       mayPush: (peer) => this.getRejection(peer),
       // Skip the origin check for an erased account, whose entries the log drops anyway.
       mayStore: async (peer, { account, node }) =>

@@ -141,7 +141,7 @@ export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implement
         // Discard operator sessions from an earlier term, which may have been signed out on the other machine.
         await deleteRows(store, COORDINATOR_STORE_NAMESPACES.operators, {});
         await store.commit([FORWARD_ACCOUNT_LOGS_ON_START_DB_OP]);
-        const counters = new CoordinatorSerialNumberCounters({ store });
+        const counters = new CoordinatorSerialNumberCounters({ store, seat: undefined });
         await counters.start();
         await seat.promote(counters.term);
         await this.restart();

@@ -32,7 +32,7 @@ export function createBlobRules(
   network: NodePeerNetwork,
 ): BlobPlacementRules {
   const { store, placement: policy } = core;
-  policy.use({ members: network.members, statusOf: (peer) => network.peers.status(peer) });
+  policy.use({ members: network.members, statusOf: (peer) => network.peers.status(peer), standby: undefined });
   return new BlobPlacementRules({
     policy,
     store,
@@ -125,7 +125,16 @@ function createEviction({ core, domain }: JoinedNodeServicesDeps, blobRules: Blo
       await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
     },
   };
-  return new LocalOnlyDataEvictor({ blobRules, evicted, store, log: () => log, blobs: () => blobs, usage, node });
+  return new LocalOnlyDataEvictor({
+    blobRules,
+    evicted,
+    store,
+    log: () => log,
+    blobs: () => blobs,
+    usage,
+    node,
+    isErasedAtStandby: undefined,
+  });
 }
 
 function createOutsideCopies(

@@ -64,7 +64,7 @@ export class PeerAccessPolicy {
     return this.mayHold(this.deps.peers.nameOf(peer));
   }
 
-  toBlobs(): PeerBlobTransferPolicy {
+  toBlobs(): Omit<PeerBlobTransferPolicy, 'whyNotGiven'> {
     return {
       mayServe: (peer) => toDecision(this.mayRead(peer)),
       mayHold: (peer, ref) => {

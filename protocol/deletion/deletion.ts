@@ -60,7 +60,7 @@ export interface BlobGarbageCollectorDeps {
   clock: Clock;
   log: Logger;
   /** Whether deletion is suspended, as it is while a draining node's inventory is verified. */
-  isPaused?: () => boolean;
+  isPaused: (() => boolean) | undefined;
 }
 
 export class BlobGarbageCollector implements LifecycleService {

@@ -38,7 +38,7 @@ export interface AccountErasureHooks {
   unsharedFiles(account: string, after: string | undefined, signal: AbortSignal): Promise<string[] | null>;
   /** Whether any account currently needs the blob. Called under the blob store's deletion lock. */
   isNeeded(blob: string): Promise<boolean>;
-  busySince?(): number | undefined;
+  busySince: (() => number | undefined) | undefined;
   /** Called when the account's files are gone, before the store is compacted. */
   finish?(account: string): Promise<void>;
 }

@@ -42,7 +42,8 @@ export interface AccountViewCacheDeps {
   /** Whether the last write failed. Stored data may then be read, but must not be the basis of new writes. */
   isInDoubt: () => boolean;
   onRewind?: (now: number) => void;
-  isErased?: ((account: string) => boolean) | undefined;
+  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
+  isErased: (account: string) => boolean;
 }
 
 /** An empty store from which erased accounts are loaded, because their real rows may be partly deleted. */

@@ -18,8 +18,9 @@ export class OutdatedAccountViewRebuilder {
       rows: AccountLogRowParser;
       /** Loads an account, which rebuilds it if it is from another reducer version. */
       load: (account: string) => Promise<unknown>;
+      // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
       /** Whether an account is erased. Erased accounts are never rebuilt, so they are skipped. */
-      isErased?: ((account: string) => boolean) | undefined;
+      isErased: (account: string) => boolean;
     },
   ) {}
 

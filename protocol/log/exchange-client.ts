@@ -35,10 +35,10 @@ export class AccountLogExchangeClient {
       host: Pick<P2pHost, 'openStream'> & Partial<Pick<P2pHost, 'clock'>>;
       log: AccountLog;
       /**
-       * Like `AccountLogExchangePermissions.mayStore`, for pulled entries. If absent, any segment with a valid lease is
+       * Like `AccountLogExchangePermissions.mayStore`, for pulled entries. If undefined, any segment with a valid lease is
        * accepted.
        */
-      mayStore?: (segment: { account: string; node: string }) => Promise<string | undefined>;
+      mayStore: ((segment: { account: string; node: string }) => Promise<string | undefined>) | undefined;
     },
   ) {
     this.puller = new SegmentPuller({ log: deps.log, clock: deps.host.clock });

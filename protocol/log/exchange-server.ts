@@ -39,10 +39,11 @@ export interface AccountLogExchangePermissions {
    * denied.
    */
   mayCompare?(peer: string, account: string): string | undefined;
+  // Programs written against 0.2.0 omit `requirePlace` and `mayStore`, so their absence is tolerated.
   /** Rejects if placement rules forbid sending the account's data to the peer. */
-  requirePlace?(peer: string, account: string): Promise<void>;
+  requirePlace: (peer: string, account: string) => Promise<void>;
   /** Whether to omit the account when a peer lists the account logs stored on this node. */
-  isUnlisted?(account: string): boolean;
+  isUnlisted: ((account: string) => boolean) | undefined;
   /** Returns why the peer may not list the stored accounts, or undefined if it may. If absent, all peers are denied. */
   mayList?(peer: string): string | undefined;
   /**
@@ -54,7 +55,7 @@ export interface AccountLogExchangePermissions {
    * Returns why an epoch 0 segment, whose lease `node` signed itself, may not be stored. A reason or an exception
    * rejects the whole push, and the sender retries.
    */
-  mayStore?(peer: string, segment: { account: string; node: string }): Promise<string | undefined>;
+  mayStore: (peer: string, segment: { account: string; node: string }) => Promise<string | undefined>;
 }
 
 /** Serves `/galaxy/log/1`. Each sender's journal position is saved only after the corresponding entries. */

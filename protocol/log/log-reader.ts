@@ -48,7 +48,8 @@ export interface AccountLogReplicationReaderDeps {
   trust: Pick<AccountLogSegmentAuthenticator, 'self' | 'signHead'>;
   /** Returns the cache of this process's latest entries, unless the disk may have entries that it lacks. */
   tail?: () => JournalTailCache | undefined;
-  isErased?: ((account: string) => boolean) | undefined;
+  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
+  isErased: (account: string) => boolean;
 }
 
 export class AccountLogReplicationReader {

@@ -16,7 +16,7 @@ export interface LogSegmentAuthenticatorDeps {
   /** PeerId of the network's coordinator; undefined while this process belongs to no network. */
   coordinator: () => string | undefined;
   /** Returns the node that created the account, if known. Epoch 0 entries from any other node are rejected. */
-  origin?: (account: string) => string | undefined;
+  origin: ((account: string) => string | undefined) | undefined;
 }
 
 export function createLogSegmentAuthenticator({

@@ -76,8 +76,9 @@ export interface AccountLogDeps {
   log: Logger;
   leases: AccountLogWriteLeaseSource;
   trust: AccountLogSegmentAuthenticator;
+  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
-  isErased?: ((account: string) => boolean) | undefined;
+  isErased: (account: string) => boolean;
   /** Returns extra operations to commit together with received entries that `node` wrote. */
   withReceived?: (key: AccountLogSegmentKey, node: string, entries: readonly AccountLogEntry[]) => KeyValueWriteOp[];
 }

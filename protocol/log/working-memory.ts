@@ -29,7 +29,8 @@ export interface CachedAccountOperationRunnerDeps {
   log: Logger;
   rows: AccountLogRowParser;
   journal: CrossAccountWriteOrderJournal;
-  isErased?: ((account: string) => boolean) | undefined;
+  // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
+  isErased: (account: string) => boolean;
 }
 
 export class CachedAccountOperationRunner {

@@ -21,12 +21,12 @@ export interface BlobPlacementRule {
 export interface BlobPlacementRulesDeps {
   policy: DataPlacementPolicy;
   store: Pick<KeyValueStore, 'iterate'>;
-  /** Asks the repository for the owners of a page of blobs. Absent on the repository itself. */
-  askOwners?(blobs: string[]): Promise<BlobOwnerAccount[][]>;
+  /** Asks the repository for the owners of a page of blobs. Undefined on the repository itself. */
+  askOwners: ((blobs: string[]) => Promise<BlobOwnerAccount[][]>) | undefined;
   /**
    * Lists the accounts whose jobs produced the blob on this node. Their homes fetch it before any log references it.
    */
-  producersOf?(blob: string): AsyncIterable<string>;
+  producersOf: ((blob: string) => AsyncIterable<string>) | undefined;
 }
 
 const UNKNOWN_OWNER: BlobPlacementRule = {

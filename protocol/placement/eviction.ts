@@ -67,14 +67,16 @@ export interface LocalOnlyDataEvictorDeps {
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
   usage: { refresh(): Promise<unknown> };
   /** Whether the coordinator's standby has erased its copy too. The call may wait briefly for the standby. */
-  isErasedAtStandby?(): Promise<boolean>;
-  /** Hooks that only a node supplies; absent on the coordinator. */
-  node?: {
-    whyBusy(account: string): string | undefined;
-    isNeeded(blob: string): Promise<boolean>;
-    release(blobs: readonly string[]): Promise<void>;
-    forget(account: string): Promise<void>;
-  };
+  isErasedAtStandby: (() => Promise<boolean>) | undefined;
+  /** Hooks that only a node supplies; undefined on the coordinator. */
+  node:
+    | {
+        whyBusy(account: string): string | undefined;
+        isNeeded(blob: string): Promise<boolean>;
+        release(blobs: readonly string[]): Promise<void>;
+        forget(account: string): Promise<void>;
+      }
+    | undefined;
 }
 
 export class LocalOnlyDataEvictor {

@@ -28,7 +28,7 @@ export interface NodeMembershipForDataPlacement {
   members: Pick<NodeMembershipList, 'coordinator' | 'institutionOf' | 'byNumber' | 'version'>;
   statusOf(peer: string): { state: string; version?: string | undefined } | undefined;
   /** The coordinator's standby. Only the coordinator sends data to it. */
-  standby?(): Pick<CoordinatorListEntry, 'peerId' | 'institution'> | undefined;
+  standby: (() => Pick<CoordinatorListEntry, 'peerId' | 'institution'> | undefined) | undefined;
 }
 
 export interface DataPlacementPolicyDeps {
@@ -38,7 +38,7 @@ export interface DataPlacementPolicyDeps {
   store: Pick<KeyValueStore, 'iterate'>;
   isErased(account: string): boolean;
   /** The node that created an account, if that is known without reading its log. */
-  originOf?(account: string): string | undefined;
+  originOf: ((account: string) => string | undefined) | undefined;
 }
 
 interface MemberIndex {

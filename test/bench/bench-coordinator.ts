@@ -1,4 +1,5 @@
 /** Measures the unit costs from which docs/operate/sizing.md derives how large a network one coordinator carries. */
+
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
@@ -12,6 +13,7 @@ import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
 import { createNodeKey } from '../../protocol/trust/identity.js';
+import { isNeverErased } from '../support/open-guards.js';
 import { getThreadCpuMs } from './process-tree.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
 import { BENCH_STEP_TIMEOUT_MS, SmallNetwork } from './small-network.js';
@@ -131,12 +133,20 @@ async function measureCacheBytes(data: string, expectedJobs: number): Promise<nu
   const collectGarbage = runInNewContext('gc') as () => void;
   const folder = join(data, 'store');
   const signer = await createNodeKey(join(data, 'bench.key'));
-  const trust = createLogSegmentAuthenticator({ signer, coordinator: () => undefined });
+  const trust = createLogSegmentAuthenticator({ signer, coordinator: () => undefined, origin: undefined });
   const store = await openStore(folder);
   const leases = { current: () => undefined };
   // Each log stays in memory, because it listens to the store.
   const loadAndMeasure = async () => {
-    const deps = { store, trust, leases, clock: systemClock, random: systemRandom, log: silentLogger };
+    const deps = {
+      store,
+      trust,
+      isErased: isNeverErased,
+      leases,
+      clock: systemClock,
+      random: systemRandom,
+      log: silentLogger,
+    };
     const log = await openAccountLog(deps, { folder });
     let found = 0;
     for await (const account of log.accounts()) {

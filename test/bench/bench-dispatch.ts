@@ -32,6 +32,7 @@ import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { NO_JOB_GUARDS } from '../fixtures/node/no-guards.js';
+import { isNeverErased } from '../support/open-guards.js';
 import { createDefaultIsolation } from './default-isolation.js';
 import { type MetricTimings, measureDispatchBaseline, timeStoreCommit, WARM_UP_JOBS } from './floor.js';
 import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
@@ -249,8 +250,11 @@ async function withJobs<T>(
   const leases: AccountLogWriteLeaseSource = { current: (account) => ({ account, epoch: 0, token }) };
   const storeFolder = join(folder, 'store');
   const store = await openStore(storeFolder);
-  const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => undefined });
-  const accountLog = await openAccountLog({ store, clock, random, log, leases, trust }, { folder: storeFolder });
+  const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => undefined, origin: undefined });
+  const accountLog = await openAccountLog(
+    { store, clock, random, log, leases, trust, isErased: isNeverErased },
+    { folder: storeFolder },
+  );
   const blobs = await openBlobStore(
     { store, clock, random, log },
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },

@@ -2,6 +2,7 @@
  * Runs nodes and a repository in one process, with real stores, logs, blob stores and libp2p hosts. The test acts as
  * the coordinator. A node can be stopped and restarted on its folder.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,6 +32,7 @@ import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { omitGuards } from './omitted-guards.js';
+import { isNeverErased, OPEN_BLOB_ACCESS, OPEN_LOG_GUARDS } from './open-guards.js';
 
 export const HOMES_TEST_ACCOUNT_ID = '00000000000000a1';
 export const HOMES_TEST_HISTORY_ID = '00000000000000b1';
@@ -157,8 +159,15 @@ export class TestNode implements ReplicaHolderList {
       isOwn: () => false,
     });
     await this.leases.start();
-    const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => world.coordinator.peerId });
-    const log = await openAccountLog({ store, clock, random, log: logger, leases: this.leases, trust }, { folder: '' });
+    const trust = createLogSegmentAuthenticator({
+      signer: key,
+      coordinator: () => world.coordinator.peerId,
+      origin: undefined,
+    });
+    const log = await openAccountLog(
+      { store, clock, random, log: logger, leases: this.leases, trust, isErased: isNeverErased },
+      { folder: '' },
+    );
     this.log = log;
     const blobs = await openBlobStore(
       { store, clock, log: logger, random },
@@ -171,9 +180,9 @@ export class TestNode implements ReplicaHolderList {
     );
     this.host = host;
     const { storeId } = this;
-    const policy = { mayRead: () => undefined, mayPush: () => undefined };
+    const policy = { ...OPEN_LOG_GUARDS, mayRead: () => undefined, mayPush: () => undefined };
     await serveAccountLogProtocol({ host, log, store, clock, logger, storeId, policy });
-    const access = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
+    const access = OPEN_BLOB_ACCESS;
     await serveBlobs({ host, blobs, access, clock, log: logger }, { storeId });
     this.lanes = new ReplicationTransport({
       ...omitGuards('placement'),

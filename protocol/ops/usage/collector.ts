@@ -54,8 +54,9 @@ export interface UsageStatisticsCollectorDeps extends Pick<AccountLogToUsageRows
   key(): Uint8Array;
   /** Returns the store id, which changes after a restore from a backup. */
   storeId(): string;
+  // Programs written against 0.2.0 omit `erasures`, so its absence is tolerated.
   /** The number of erased accounts. The tables are rebuilt when it changes, which drops their rows. */
-  erasures?(): number;
+  erasures: () => number;
   clock: Clock;
   random: Random;
   logger: Logger;

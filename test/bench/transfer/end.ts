@@ -22,6 +22,7 @@ import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { type KeyValueStore, openStore } from '../../../protocol/runtime/store/store.js';
 import { ThroughputLimiter } from '../../../protocol/runtime/waiting/throttle.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
+import { OPEN_BLOB_ACCESS } from '../../support/open-guards.js';
 import { readPeakMemoryBytes } from './programs.js';
 
 export interface TransferEndpointApi {
@@ -68,7 +69,7 @@ class TransferEndpoint implements TransferEndpointApi {
       { store, clock, random, log },
       { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
     );
-    const access = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
+    const access = OPEN_BLOB_ACCESS;
     const fastLane = new FastTransferChannel({ host, clock, random, log });
     await serveBlobs({ host, fastLane, blobs: this.limited(blobs), access, clock, log }, { storeId: key.peerId });
     this.opened = { host, fastLane, store, blobs };

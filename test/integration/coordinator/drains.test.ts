@@ -24,10 +24,11 @@ import {
   type TestPeer,
   temporaryFolder,
 } from '../../fixtures/coordinator/support.js';
+import { OPEN_BLOB_ACCESS } from '../../support/open-guards.js';
 
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
 const ACCOUNT = '00000000000000c1';
-const allowAll = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
+const allowAll = OPEN_BLOB_ACCESS;
 
 interface Node {
   peer: TestPeer;

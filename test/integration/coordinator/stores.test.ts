@@ -22,6 +22,7 @@ import { checkLease } from '../../../protocol/trust/lease.js';
 import { NodeMembershipList } from '../../../protocol/trust/members.js';
 import { issueRevocation } from '../../../protocol/trust/revocation.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
+import { OPEN_DIRECTORY_GUARDS } from '../../support/open-guards.js';
 
 const CHEAP = { memoryCost: 8, timeCost: 1, parallelism: 1 };
 const id = (n: number) => n.toString(16).padStart(16, '0');
@@ -44,9 +45,15 @@ beforeEach(async () => {
 });
 
 async function openDirectory(on: MemoryStore): Promise<CoordinatorAccountDirectory> {
-  const counters = new CoordinatorSerialNumberCounters({ store: on });
+  const counters = new CoordinatorSerialNumberCounters({ store: on, seat: undefined });
   await counters.start();
-  const directory = new CoordinatorAccountDirectory({ store: on, clock, signer: key, counters });
+  const directory = new CoordinatorAccountDirectory({
+    store: on,
+    clock,
+    signer: key,
+    counters,
+    ...OPEN_DIRECTORY_GUARDS,
+  });
   await directory.start();
   return directory;
 }
@@ -418,7 +425,7 @@ describe('invitations', () => {
       { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
     );
     await members.start();
-    const counters = new CoordinatorSerialNumberCounters({ store: on });
+    const counters = new CoordinatorSerialNumberCounters({ store: on, seat: undefined });
     await counters.start();
     const registry = new MemberNodeRegistry(
       { store: on, clock, log: silentLogger, members },
@@ -435,6 +442,7 @@ describe('invitations', () => {
         counters,
         members,
         memberOps: (member) => registry.memberOps(member),
+        requireAuthority: async () => {},
       },
       { network: 'testnet' },
     );
@@ -600,7 +608,19 @@ describe('the registry', () => {
     const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
     const known = { missing: async () => undefined, logEntries: async () => entries };
     const homes = new HomeNodeAssigner(
-      { directory, registry, witnesses, ...known, clock, log: silentLogger },
+      {
+        directory,
+        registry,
+        witnesses,
+        ...known,
+        clock,
+        log: silentLogger,
+        placement: { whyNotHome: () => undefined },
+        fit: async () => ({
+          demand: { open: [], next: [], recent: [], isPinned: false, readsReferences: false },
+          gapOf: () => ({ isOld: false, open: 0, recent: 0 }),
+        }),
+      },
       { thresholds, wellMs: 60_000 },
     );
     const peers: string[] = [];

@@ -1,4 +1,5 @@
 /** Tests the repository's log on a real worker thread, with real signatures and a real shared database. */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BroadcastChannel } from 'node:worker_threads';
@@ -35,6 +36,7 @@ import {
   toHexEntityId,
 } from '../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { isNeverErased } from '../../support/open-guards.js';
 
 afterAll(removeTestLogs);
 
@@ -71,11 +73,15 @@ async function openRepository() {
   const [coordinator, node] = [await createNodeKey(join(root, 'c.key')), await createNodeKey(join(root, 'n.key'))];
   const clock = new ManualClock();
   const common = { clock, random: systemRandom, log: { ...silentLogger, error: vi.fn() } };
-  const trustOf = (signer: NodeKey) => createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
+  const trustOf = (signer: NodeKey) =>
+    createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId, origin: undefined });
   const token = issueLease(coordinator, { account: ACCOUNT, epoch: 1, node: node.peerId }, clock.now());
   const homeStore = await openStore(join(root, 'home'));
   const leases = { current: (account: string) => ({ account, epoch: 1, token }) };
-  const home = await openAccountLog({ ...common, store: homeStore, leases, trust: trustOf(node) }, { folder });
+  const home = await openAccountLog(
+    { ...common, store: homeStore, leases, trust: trustOf(node), isErased: isNeverErased },
+    { folder },
+  );
   const disk = { write: vi.fn((save: () => Promise<void>) => save()), probe: vi.fn(async () => {}) };
   const store = await openSharedStore(folder, {
     tryDisk: disk.probe,

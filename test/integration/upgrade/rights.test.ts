@@ -1,4 +1,5 @@
 /** The permitted writers of an institution's log, and roles and quotas across an upgrade and its undo. */
+
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { Quotas } from '../../../node/accounts/quotas.js';
@@ -28,6 +29,7 @@ import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
 import { toHexEntityId } from '../../fixtures/protocol/log/fixture.js';
+import { isNeverErased } from '../../support/open-guards.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const scratch = scratchFolder('galaxy-rights-');
@@ -37,7 +39,11 @@ const keyOf = (seed: number) => NodeKey.fromSeed(new Uint8Array(32).fill(seed));
 const [coordinator, member, outsider] = [await keyOf(1), await keyOf(2), await keyOf(3)];
 const UPPSALA = getInstitutionRoleGroupQuotaLogId('Uppsala');
 const [ADA, BEN] = [toHexEntityId(1), toHexEntityId(2)];
-const trust = createLogSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
+const trust = createLogSegmentAuthenticator({
+  signer: outsider,
+  coordinator: () => coordinator.peerId,
+  origin: undefined,
+});
 
 /** Returns a credential that was issued in 1970 and has therefore expired. */
 const credentialOf = (peerId: string, name: string, signer = coordinator) =>
@@ -146,7 +152,10 @@ it("the upgrade deletes an outsider's segment that the older version had stored"
   const { id } = await node.run(({ accounts }) => accounts.roles.create(role('cohort', [ADA])));
   await node.afterUndo(async (store) => {
     const leases = { current: () => ({ account: UPPSALA, epoch: 0, token: leaseOf(outsider) }) };
-    const stored = await openAccountLog({ store, clock, random, log, leases, trust }, { folder: '' });
+    const stored = await openAccountLog(
+      { store, clock, random, log, leases, trust, isErased: isNeverErased },
+      { folder: '' },
+    );
     await stored.append(UPPSALA, () => [{ type: 'institution_role.saved', payload: { id, users: { [BEN]: 1 } } }]);
     await stored.stop?.();
     // Version 0.2.0 records reducer version 10 for accounts whose entries it has applied.

@@ -1,4 +1,5 @@
 /** Tests an account that the directory has recovered from its log alone. */
+
 import { expect, it } from 'vitest';
 import { CoordinatorSerialNumberCounters } from '../../../coordinator/directory/counters.js';
 import { CoordinatorAccountDirectory } from '../../../coordinator/directory/directory.js';
@@ -8,6 +9,7 @@ import {
 } from '../../../coordinator/repository/directory-recovery.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
+import { OPEN_DIRECTORY_GUARDS } from '../../support/open-guards.js';
 
 const account = '1'.padStart(16, '0');
 const names = { email: 'anna@example.org', username: 'anna' };
@@ -19,7 +21,8 @@ async function createFixture() {
     store,
     clock: new ManualClock(),
     signer,
-    counters: new CoordinatorSerialNumberCounters({ store }),
+    counters: new CoordinatorSerialNumberCounters({ store, seat: undefined }),
+    ...OPEN_DIRECTORY_GUARDS,
   });
   const rehomings: unknown[] = [];
   directory.onRehomed((change) => rehomings.push(change));

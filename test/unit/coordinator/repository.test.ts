@@ -15,6 +15,7 @@ import { callPeer } from '../../../protocol/wire/rpc.js';
 import { joinPeer, startCoordinator, type TestCoordinator, type TestPeer } from '../../fixtures/coordinator/support.js';
 import { historyCreated } from '../../fixtures/protocol/log/fixture.js';
 import { HANG_MS } from '../../support/deadlines.js';
+import { isNeverErased } from '../../support/open-guards.js';
 
 const ACCOUNT = '00000000000000b7';
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
@@ -46,10 +47,14 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
   );
   const shared = { store, clock: systemClock, random: systemRandom, log: silentLogger };
   const leases = new StandaloneLeases({ signer: peer.key, clock: systemClock });
-  const trust = createLogSegmentAuthenticator({ signer: peer.key, coordinator: () => coordinator.key.peerId });
-  const log = await openAccountLog({ ...shared, leases, trust }, { folder });
+  const trust = createLogSegmentAuthenticator({
+    signer: peer.key,
+    coordinator: () => coordinator.key.peerId,
+    origin: undefined,
+  });
+  const log = await openAccountLog({ ...shared, leases, trust, isErased: isNeverErased }, { folder });
   await log.append(ACCOUNT, () => [historyCreated()]);
-  const exchange = new AccountLogExchangeClient({ host: peer.host, log });
+  const exchange = new AccountLogExchangeClient({ host: peer.host, log, mayStore: undefined });
   const push = async () => {
     const run = await log.read({ account: ACCOUNT, epoch: 0, writer: log.writer }, 1, 10_000);
     if (run === undefined) throw new Error('nothing was written');

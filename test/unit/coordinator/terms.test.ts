@@ -32,17 +32,20 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, 
     isSerialNumberCounterWrite,
   );
   const { store } = lineage;
-  const counters = new CoordinatorSerialNumberCounters({ store }, { isFromKey });
+  const counters = new CoordinatorSerialNumberCounters({ store, seat: undefined }, { isFromKey });
   await counters.start();
   const members = new NodeMembershipList(
     { store, log: silentLogger },
     { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
   );
   const deps = { store, clock, signer: key, counters, members, random: systemRandom, memberOps: () => [] };
-  const invitations = new NodeInvitationService({ ...deps, log: silentLogger }, { network: 'testnet' });
+  const invitations = new NodeInvitationService(
+    { ...deps, log: silentLogger, requireAuthority: async () => {} },
+    { network: 'testnet' },
+  );
   const networkKey = new SharedNetworkEncryptionKey({ signer: key, random: systemRandom }, knownKey);
   const terms = new CoordinatorRestoreDetector(
-    { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },
+    { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger, seat: undefined },
     { network: 'testnet', storeId: restoredAs ?? 'ab'.repeat(16), isRestored: restoredAs !== undefined },
   );
   await terms.start();

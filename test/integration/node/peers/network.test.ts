@@ -24,6 +24,7 @@ import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js'
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 import { omitGuards } from '../../../support/omitted-guards.js';
+import { isNeverErased } from '../../../support/open-guards.js';
 
 const folders: string[] = [];
 const networks: NodePeerNetwork[] = [];
@@ -60,8 +61,11 @@ async function startMember(
     isOwn: () => false,
   });
   const { peerId: coordinator } = issuer.coordinator;
-  const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => coordinator });
-  const log = await openAccountLog({ store, clock, random, log: silentLogger, leases, trust }, { folder: '' });
+  const trust = createLogSegmentAuthenticator({ signer: key, coordinator: () => coordinator, origin: undefined });
+  const log = await openAccountLog(
+    { store, clock, random, log: silentLogger, leases, trust, isErased: isNeverErased },
+    { folder: '' },
+  );
   const blobs = await openBlobStore(
     { store, clock, log: silentLogger, random },
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },

@@ -98,7 +98,10 @@ export class FastChannelFixture {
       onWrongBytes: (report: CorruptBlobFromPeerReport) => void wrong.push(report),
     };
     const allowed = () => ({ allowed: true }) as const;
-    await serveBlobs({ ...deps, access: { mayServe: allowed, mayHold: allowed } }, { storeId: 'store' });
+    await serveBlobs(
+      { ...deps, access: { mayServe: allowed, mayHold: allowed, whyNotGiven: async () => undefined } },
+      { storeId: 'store' },
+    );
     const fetcher = new BlobFetcher(deps);
     this.cleanups.push(async () => {
       await fetcher.stop();

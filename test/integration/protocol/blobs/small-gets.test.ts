@@ -106,6 +106,7 @@ it('batches the owner lookups for an offer from an unlisted host, and decides on
     policy,
     store: { iterate: () => [] },
     askOwners,
+    producersOf: undefined,
   } as unknown as BlobPlacementRulesDeps);
   const deps = {
     peers: { nameOf: () => 'Porto' },

@@ -24,7 +24,10 @@ function setUp(verdicts: Record<string, BlobDeletionDecision>) {
     judge: async (some: readonly { blob: string }[]) => some.map(({ blob }) => verdicts[blob] as BlobDeletionDecision),
     mayGo: async () => true,
   };
-  const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs: 30 * DAY_MS });
+  const deletion = new BlobGarbageCollector(
+    { blobs, judges, clock, log: silentLogger, isPaused: undefined },
+    { graceMs: 30 * DAY_MS },
+  );
   running.push(deletion);
   /** Advances the clock and lets the work that became due finish. */
   const pass = async (ms: number) => {

@@ -88,7 +88,10 @@ async function member(name: string, account: string) {
     { graceMs },
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
-  const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs });
+  const deletion = new BlobGarbageCollector(
+    { blobs, judges, clock, log: silentLogger, isPaused: undefined },
+    { graceMs },
+  );
   const written = new AccountLogSyncWatermarkTracker({
     log: test.log,
     ledger,

@@ -46,9 +46,16 @@ async function pair(
     clock: systemClock,
     logger: silentLogger,
     storeId: STORE_ID,
-    policy: { mayRead: () => undefined, mayPush: () => undefined, ...options.policy },
+    // Like a program written against 0.2.0, this omits `requirePlace` and `mayStore`.
+    policy: { mayRead: () => undefined, mayPush: () => undefined, ...options.policy } as AccountLogExchangePermissions,
   });
-  return { network, host, here, there, exchange: new AccountLogExchangeClient({ host, log: here.log }) };
+  return {
+    network,
+    host,
+    here,
+    there,
+    exchange: new AccountLogExchangeClient({ host, log: here.log, mayStore: undefined }),
+  };
 }
 
 async function write(test: TestLog, count: number, account = ACCOUNT): Promise<void> {

@@ -23,6 +23,7 @@ import {
   toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
+import { isNeverErased, OPEN_LOG_GUARDS } from '../../../support/open-guards.js';
 
 describe('the account log with real signatures', () => {
   let folder: string;
@@ -38,7 +39,8 @@ describe('the account log with real signatures', () => {
 
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
-  const trustOf = (signer: NodeKey) => createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
+  const trustOf = (signer: NodeKey) =>
+    createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId, origin: undefined });
   const lease = (signer: NodeKey, node: NodeKey, epoch: number, account = ACCOUNT) =>
     issueLease(signer, { account, epoch, node: node.peerId }, clock.now());
 
@@ -46,7 +48,7 @@ describe('the account log with real signatures', () => {
     const path = join(folder, systemRandom.float().toString(36));
     const store = await openStore(path);
     const deps = { store, clock, random: systemRandom, log: silentLogger, leases, trust: trustOf(signer) };
-    return { store, log: await openAccountLog(deps, { folder: path }) };
+    return { store, log: await openAccountLog({ ...deps, isErased: isNeverErased }, { folder: path }) };
   }
 
   it('transfers entries between nodes', async () => {
@@ -107,6 +109,7 @@ describe('the account log with real signatures', () => {
       logger: silentLogger,
       storeId: 'ab'.repeat(16),
       policy: {
+        ...OPEN_LOG_GUARDS,
         mayRead: () => undefined,
         mayPush: () => undefined,
         mayStore: async (peer, { account, node }) => {
@@ -116,7 +119,7 @@ describe('the account log with real signatures', () => {
         },
       },
     });
-    const exchange = new AccountLogExchangeClient({ host: network.host('from'), log: from.log });
+    const exchange = new AccountLogExchangeClient({ host: network.host('from'), log: from.log, mayStore: undefined });
     const push = async () => {
       const run = await from.log.read({ account: ACCOUNT, epoch: 0, writer: from.log.writer }, 1, 10_000);
       if (!run) throw new Error('nothing to read');
@@ -165,7 +168,7 @@ describe('the account log with real signatures', () => {
       clock,
       logger: silentLogger,
       storeId: 'ab'.repeat(16),
-      policy: { mayRead: () => undefined, mayPush: () => undefined },
+      policy: { ...OPEN_LOG_GUARDS, mayRead: () => undefined, mayPush: () => undefined },
     });
     let origin = b.peerId;
     const exchange = new AccountLogExchangeClient({

@@ -1,4 +1,5 @@
 /** Tests that an installation or removal interrupted at any write leaves either a complete bundle or none. */
+
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -18,6 +19,7 @@ import { systemClock as clock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
 import { TransferFixture, type TransferNode } from '../../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { OPEN_BLOB_ACCESS } from '../../../../support/open-guards.js';
 import { scratchFolder } from '../../../../support/processes.js';
 import { buildEchoToolWrapper } from '../../../../support/tool-shed.js';
 
@@ -107,7 +109,14 @@ beforeEach(async () => {
   publisher = await start('publisher');
   const published = { blobs: publisher.held, mayServe: () => true };
   await serveBlobs(
-    { host: net.network.host('publisher'), blobs: here.blobs, published, access: here.access, clock, log },
+    {
+      host: net.network.host('publisher'),
+      blobs: here.blobs,
+      published,
+      access: { ...OPEN_BLOB_ACCESS, ...here.access },
+      clock,
+      log,
+    },
     { storeId: 'store' },
   );
 });

@@ -79,6 +79,7 @@ import {
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryNetwork } from '../../../../support/memory-streams.js';
 import { omitGuards } from '../../../../support/omitted-guards.js';
+import { isNeverErased } from '../../../../support/open-guards.js';
 
 function context(
   clock: ManualClock,
@@ -730,7 +731,15 @@ describe('an account sealed for handover', () => {
     });
     await leases.grant(ACCOUNT, 1, leaseToken(ACCOUNT, 1, 'node'));
     const log = await openAccountLog(
-      { store, clock, random: systemRandom, log: silentLogger, leases, trust: createFakeAuthenticator('node') },
+      {
+        store,
+        clock,
+        random: systemRandom,
+        log: silentLogger,
+        leases,
+        trust: createFakeAuthenticator('node'),
+        isErased: isNeverErased,
+      },
       { folder: '' },
     );
     const offered: string[] = [];

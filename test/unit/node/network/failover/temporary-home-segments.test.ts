@@ -19,6 +19,7 @@ import {
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { seededRandom } from '../../../../fixtures/protocol/wire/fixture.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
+import { isNeverErased } from '../../../../support/open-guards.js';
 
 const key = (digit: number) => NodeKey.fromSeed(new Uint8Array(32).fill(digit));
 const [coordinator, home, temporaryHome, other] = await Promise.all([key(1), key(2), key(3), key(4)]);
@@ -36,9 +37,12 @@ const temporaryLease = (more = {}) =>
 
 /** Opens an account log that writes under any given lease token without checking it, as a faulty member would. */
 function openLog(signer: NodeKey, token = '') {
-  const trust = createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
+  const trust = createLogSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId, origin: undefined });
   const leases = { current: (account: string) => ({ account, epoch: 7, token }) };
-  return openAccountLog({ store: new MemoryStore(), clock, random, log: silentLogger, leases, trust }, { folder: '' });
+  return openAccountLog(
+    { store: new MemoryStore(), clock, random, log: silentLogger, leases, trust, isErased: isNeverErased },
+    { folder: '' },
+  );
 }
 
 describe('a segment written by a temporary home', () => {
