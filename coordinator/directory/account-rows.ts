@@ -1,7 +1,7 @@
 /** Schemas and store operations for the directory's account and API key rows. */
 
 import { z } from 'zod';
-import type { KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -58,4 +58,18 @@ export function buildAccountsByHomeIndexPutOp(account: AccountDirectoryEntry): K
 export function parseAccountDirectoryEntry(bytes: Uint8Array | undefined): AccountDirectoryEntry | undefined {
   const found = parseStoredJson<unknown>(bytes);
   return found === undefined ? undefined : accountDirectoryEntrySchema.parse(found);
+}
+
+/** Reads a row, synchronously if possible: every gateway request does this, and the thread pool costs more than the read. */
+export function readDirectoryRow(
+  store: Pick<KeyValueStore, 'get' | 'getSync'>,
+  ns: string,
+  key: string,
+): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+  try {
+    return store.getSync(ns, key);
+  } catch {
+    // An asynchronous read waits if the store is reopening, and otherwise reports the failure properly.
+    return store.get(ns, key);
+  }
 }

@@ -1,21 +1,18 @@
 /**
  * This folder is the account directory and the coordinator's own identity: names, epochs, sign-in, invitations, terms
  * and the machine's role.
- * This file records which account owns each e-mail address, public name and API key, and each account's home node.
- * Names are case-insensitive, and are claimed under a lock in the same batch as the account. Accounts are never merged
- * by e-mail address: a second claim is rejected. Only this file raises epochs, and each is on disk before it is
- * visible.
+ * This file records each account and its home node; name-index.ts and key-index.ts find accounts by name and API key.
+ * Names are claimed under a lock in the same batch as the account. Accounts are never merged by e-mail address: a
+ * second claim is rejected. Only this file raises epochs, and each is on disk before it is visible.
  * A failed write may still have reached the disk and appear when the store is reopened. The affected account is
  * therefore marked uncertain, and is not used until a later write succeeds and the account is read again. Listeners are
  * notified of any new home at that point.
  */
 
-import type { z } from 'zod';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
+import type { KeyValueStore, KeyValueWriteOp } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -31,13 +28,15 @@ import {
 } from './account-merge.js';
 import type { AccountDirectoryEntry } from './account-rows.js';
 import {
-  accountDirectoryApiKeySchema,
   buildAccountDirectoryPutOp,
   buildAccountsByHomeIndexDeleteOp,
   buildAccountsByHomeIndexPutOp,
   parseAccountDirectoryEntry,
+  readDirectoryRow,
 } from './account-rows.js';
 import type { CoordinatorSerialNumberCounters } from './counters.js';
+import { ApiKeyIndex } from './key-index.js';
+import { AccountNameIndex, listNameLocks, normaliseLoginName } from './name-index.js';
 
 export type { AccountDirectoryEntry };
 
@@ -79,8 +78,13 @@ export class CoordinatorAccountDirectory {
   /** Accounts whose last write failed with an unknown outcome → the home node that the write would have set. */
   private readonly uncertain = new Map<string, string>();
   private readonly listeners = new Listeners<AccountHomeChange>();
+  private readonly names: AccountNameIndex;
+  private readonly keys: ApiKeyIndex;
 
-  constructor(private readonly deps: CoordinatorAccountDirectoryDeps) {}
+  constructor(private readonly deps: CoordinatorAccountDirectoryDeps) {
+    this.names = new AccountNameIndex(deps.store);
+    this.keys = new ApiKeyIndex(deps.store);
+  }
 
   async start(): Promise<void> {
     for await (const [key] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.homes)) {
@@ -97,12 +101,7 @@ export class CoordinatorAccountDirectory {
   async claim(claim: DirectoryAccountRegistration, home: string): Promise<AccountDirectoryEntry> {
     if (isRoleGroupQuotaLogId(claim.account))
       throw accountDirectoryErrors('account-exists', { account: claim.account });
-    const names = [
-      `email/${normaliseLoginName(claim.email)}`,
-      `username/${normaliseLoginName(claim.username)}`,
-      `account/${claim.account}`,
-    ];
-    return this.locks.take(names, async () => {
+    return this.locks.take([...listNameLocks(claim), `account/${claim.account}`], async () => {
       const before = await this.byId(claim.account);
       if (before !== undefined) {
         const same =
@@ -111,10 +110,7 @@ export class CoordinatorAccountDirectory {
         if (same && before.home === home) return before;
         throw accountDirectoryErrors('account-exists', { account: claim.account });
       }
-      if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.emails, claim.email))
-        throw accountDirectoryErrors('email-taken');
-      if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.usernames, claim.username))
-        throw accountDirectoryErrors('username-taken');
+      const nameOps = await this.names.renameOps(undefined, claim);
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const account: AccountDirectoryEntry = {
         ...claim,
@@ -128,8 +124,7 @@ export class CoordinatorAccountDirectory {
       await this.write(account, [
         op,
         buildAccountDirectoryPutOp(account),
-        { ns: COORDINATOR_STORE_NAMESPACES.emails, key: normaliseLoginName(claim.email), value: claim.account },
-        { ns: COORDINATOR_STORE_NAMESPACES.usernames, key: normaliseLoginName(claim.username), value: claim.account },
+        ...nameOps,
         buildAccountsByHomeIndexPutOp(account),
       ]);
       this.setHome(claim.account, home);
@@ -144,33 +139,23 @@ export class CoordinatorAccountDirectory {
 
   /** Finds an account by e-mail address or public name, ignoring case. */
   async find(login: string): Promise<AccountDirectoryEntry | undefined> {
-    const key = normaliseLoginName(login);
-    const id =
-      (await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.emails, key)) ??
-      (await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.usernames, key));
-    return id === undefined ? undefined : this.byId(text(id));
+    const id = (await this.names.findHolder('email', login)) ?? (await this.names.findHolder('username', login));
+    return id === undefined ? undefined : this.byId(id);
   }
 
   /** Finds an account by the SHA-256 of an API key. Returns undefined if the key is revoked. */
   async byKeyHash(hash: string): Promise<AccountDirectoryEntry | undefined> {
-    const key = await this.key(hash);
+    const key = await this.keys.get(hash);
     return key === undefined || key.revoked ? undefined : this.byId(key.account);
   }
 
   async isKeyRevoked(hash: string): Promise<boolean> {
-    return (await this.key(hash))?.revoked ?? false;
+    return (await this.keys.get(hash))?.revoked ?? false;
   }
 
   /** Durably registers or revokes an API key. A revoked key stays revoked, even if its registration arrives later. */
-  async putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
-    await this.locks.take(`key/${key.hash}`, async () => {
-      const before = await this.key(key.hash);
-      if (before !== undefined && before.account !== key.account) throw accountDirectoryErrors('key-revoked');
-      if (before?.revoked && !key.revoked) throw accountDirectoryErrors('key-revoked');
-      if (before?.revoked === key.revoked) return;
-      const value = JSON.stringify({ account: key.account, revoked: key.revoked });
-      await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.keys, key: key.hash, value }]);
-    });
+  putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
+    return this.keys.put(key);
   }
 
   /**
@@ -182,40 +167,15 @@ export class CoordinatorAccountDirectory {
     change: { email?: string; username?: string; passwordHash?: string },
     { endSessions = false } = {},
   ): Promise<AccountDirectoryEntry> {
-    const names = [`account/${id}`];
-    if (change.email !== undefined) names.push(`email/${normaliseLoginName(change.email)}`);
-    if (change.username !== undefined) names.push(`username/${normaliseLoginName(change.username)}`);
-    return this.locks.take(names, async () => {
+    return this.locks.take([`account/${id}`, ...listNameLocks(change)], async () => {
       const before = await this.requireAccount(id);
       const after = this.revised(before, { ...before, ...defined(change), isFromLog: undefined });
       if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
         after.sessionsAfter = Math.max(this.deps.clock.now(), before.sessionsAfter + 1);
       }
-      await this.write(after, [buildAccountDirectoryPutOp(after), ...(await this.renameOps(before, after))]);
+      await this.write(after, [buildAccountDirectoryPutOp(after), ...(await this.names.renameOps(before, after))]);
       return after;
     });
-  }
-
-  /**
-   * Returns the operations that update the name indexes. The caller must lock the new names.
-   * @throws `directory/email-taken`, `directory/username-taken`
-   */
-  private async renameOps(
-    before: AccountDirectoryEntry | undefined,
-    after: AccountDirectoryEntry,
-  ): Promise<KeyValueWriteOp[]> {
-    const ops: KeyValueWriteOp[] = [];
-    for (const [ns, was, is, taken] of [
-      [COORDINATOR_STORE_NAMESPACES.emails, before?.email, after.email, 'email-taken'],
-      [COORDINATOR_STORE_NAMESPACES.usernames, before?.username, after.username, 'username-taken'],
-    ] as const) {
-      if (was !== undefined && normaliseLoginName(was) === normaliseLoginName(is)) continue;
-      if (await this.isTaken(ns, is)) throw accountDirectoryErrors(taken);
-      // Freeing the old name needs no lock: other claims see it as taken until this batch is on disk.
-      if (was !== undefined) ops.push({ ns, key: normaliseLoginName(was), delete: true });
-      ops.push({ ns, key: normaliseLoginName(is), value: after.account });
-    }
-    return ops;
   }
 
   /**
@@ -274,40 +234,36 @@ export class CoordinatorAccountDirectory {
    * @throws `directory/email-taken`, `directory/username-taken`
    */
   async restore(reported: Omit<AccountDirectoryEntry, 'createdAt' | 'sessionsAfter'>): Promise<AccountDirectoryEntry> {
-    const { account: id, email, username, home, epoch } = reported;
-    return this.locks.take(
-      [`email/${normaliseLoginName(email)}`, `username/${normaliseLoginName(username)}`, `account/${id}`],
-      async () => {
-        const before = await this.byId(id);
-        if (reported.isFromLog && before !== undefined && !before.isFromLog) return before;
-        // The higher epoch is newer. Two homes with the same epoch mean that it was issued twice, so issue a new one.
-        if (before !== undefined && before.epoch > epoch) return before;
-        if (before !== undefined && before.epoch === epoch && before.home !== home) return this.grantNewLease(before);
-        const isSame = before?.passwordHash === reported.passwordHash;
-        const now = this.deps.clock.now();
-        const after: AccountDirectoryEntry = {
-          ...before,
-          ...reported,
-          isFromLog: reported.isFromLog,
-          createdAt: before?.createdAt ?? now,
-          sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
-        };
-        if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
-        const ops: KeyValueWriteOp[] = [
-          buildAccountDirectoryPutOp(this.revised(before, after)),
-          ...(await this.renameOps(before, after)),
-        ];
-        if (before !== undefined && before.home !== home) ops.push(buildAccountsByHomeIndexDeleteOp(before));
-        await this.write(after, [...ops, buildAccountsByHomeIndexPutOp(after)], 'new lease');
-        if (this.home.has(id)) this.notifyMoved(after);
-        else this.setHome(id, home);
-        // Notify the home node named in the account log: it too may have been restored from a backup and not know the
-        // account.
-        if (before === undefined && reported.isFromLog)
-          this.listeners.tell({ account: id, from: home, to: home, epoch });
-        return after;
-      },
-    );
+    const { account: id, home, epoch } = reported;
+    return this.locks.take([...listNameLocks(reported), `account/${id}`], async () => {
+      const before = await this.byId(id);
+      if (reported.isFromLog && before !== undefined && !before.isFromLog) return before;
+      // The higher epoch is newer. Two homes with the same epoch mean that it was issued twice, so issue a new one.
+      if (before !== undefined && before.epoch > epoch) return before;
+      if (before !== undefined && before.epoch === epoch && before.home !== home) return this.grantNewLease(before);
+      const isSame = before?.passwordHash === reported.passwordHash;
+      const now = this.deps.clock.now();
+      const after: AccountDirectoryEntry = {
+        ...before,
+        ...reported,
+        isFromLog: reported.isFromLog,
+        createdAt: before?.createdAt ?? now,
+        sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
+      };
+      if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
+      const ops: KeyValueWriteOp[] = [
+        buildAccountDirectoryPutOp(this.revised(before, after)),
+        ...(await this.names.renameOps(before, after)),
+      ];
+      if (before !== undefined && before.home !== home) ops.push(buildAccountsByHomeIndexDeleteOp(before));
+      await this.write(after, [...ops, buildAccountsByHomeIndexPutOp(after)], 'new lease');
+      if (this.home.has(id)) this.notifyMoved(after);
+      else this.setHome(id, home);
+      // Notify the home node named in the account log: it too may have been restored from a backup and not know the
+      // account.
+      if (before === undefined && reported.isFromLog) this.listeners.tell({ account: id, from: home, to: home, epoch });
+      return after;
+    });
   }
 
   /**
@@ -317,55 +273,40 @@ export class CoordinatorAccountDirectory {
   async merge(other: AccountDirectoryEntry, isInUse = false): Promise<void> {
     const { account: id } = other;
     if (this.deps.isErased?.(id)) return;
-    const holderOf = async (field: 'email' | 'username', names: AccountDirectoryEntry) => {
-      const holder = await this.deps.store.get(
-        COORDINATOR_STORE_NAMESPACES[`${field}s`],
-        normaliseLoginName(names[field]),
-      );
-      return holder && text(holder);
-    };
     const locked = new Set([id]);
-    for (const field of ACCOUNT_NAME_FIELDS) locked.add((await holderOf(field, other)) ?? id);
-    await this.locks.take(
-      [
-        `email/${normaliseLoginName(other.email)}`,
-        `username/${normaliseLoginName(other.username)}`,
-        ...[...locked].map((one) => `account/${one}`),
-      ],
-      async () => {
-        const before = await this.byId(id);
-        const after = before === undefined ? { ...other } : mergeDirectoryAccountVersions(before, other);
-        for (const field of ACCOUNT_NAME_FIELDS) {
-          const holderId = await holderOf(field, after);
-          if (holderId === undefined || holderId === id) continue;
-          const holder = locked.has(holderId) ? await this.byId(holderId) : undefined;
-          if (holder !== undefined && isLaterNameClaim(after, holder, field)) {
-            const renamed = { ...holder, [field]: getPlaceholderForAccountNameClash(holderId, field) };
-            await this.write(renamed, [
-              buildAccountDirectoryPutOp(renamed),
-              ...(await this.renameOps(holder, renamed)),
-            ]);
-          } else after[field] = before?.[field] ?? getPlaceholderForAccountNameClash(id, field);
-        }
-        if (JSON.stringify(after) === JSON.stringify(before)) return;
-        const left =
-          before !== undefined && before.home !== after.home ? [buildAccountsByHomeIndexDeleteOp(before)] : [];
-        await this.write(
-          after,
-          [
-            buildAccountDirectoryPutOp(after),
-            ...(await this.renameOps(before, after)),
-            ...left,
-            buildAccountsByHomeIndexPutOp(after),
-          ],
-          'new lease',
-        );
-        if (before !== undefined) return this.notifyMoved(after);
-        this.setHome(id, after.home);
-        // Notify the home node, which may have registered without receiving the lease.
-        if (!isInUse) this.listeners.tell({ account: id, from: after.home, to: after.home, epoch: after.epoch });
-      },
-    );
+    for (const field of ACCOUNT_NAME_FIELDS) locked.add((await this.names.findHolder(field, other[field])) ?? id);
+    await this.locks.take([...listNameLocks(other), ...[...locked].map((one) => `account/${one}`)], async () => {
+      const before = await this.byId(id);
+      const after = before === undefined ? { ...other } : mergeDirectoryAccountVersions(before, other);
+      for (const field of ACCOUNT_NAME_FIELDS) {
+        const holderId = await this.names.findHolder(field, after[field]);
+        if (holderId === undefined || holderId === id) continue;
+        const holder = locked.has(holderId) ? await this.byId(holderId) : undefined;
+        if (holder !== undefined && isLaterNameClaim(after, holder, field)) {
+          const renamed = { ...holder, [field]: getPlaceholderForAccountNameClash(holderId, field) };
+          await this.write(renamed, [
+            buildAccountDirectoryPutOp(renamed),
+            ...(await this.names.renameOps(holder, renamed)),
+          ]);
+        } else after[field] = before?.[field] ?? getPlaceholderForAccountNameClash(id, field);
+      }
+      if (JSON.stringify(after) === JSON.stringify(before)) return;
+      const left = before !== undefined && before.home !== after.home ? [buildAccountsByHomeIndexDeleteOp(before)] : [];
+      await this.write(
+        after,
+        [
+          buildAccountDirectoryPutOp(after),
+          ...(await this.names.renameOps(before, after)),
+          ...left,
+          buildAccountsByHomeIndexPutOp(after),
+        ],
+        'new lease',
+      );
+      if (before !== undefined) return this.notifyMoved(after);
+      this.setHome(id, after.home);
+      // Notify the home node, which may have registered without receiving the lease.
+      if (!isInUse) this.listeners.tell({ account: id, from: after.home, to: after.home, epoch: after.epoch });
+    });
   }
 
   private revised(before: AccountDirectoryEntry | undefined, after: AccountDirectoryEntry): AccountDirectoryEntry {
@@ -418,13 +359,12 @@ export class CoordinatorAccountDirectory {
   erase(id: string): Promise<void> {
     const { store } = this.deps;
     return this.locks.take(`account/${id}`, async () => {
-      await deleteRows(store, COORDINATOR_STORE_NAMESPACES.keys, {}, (_hash, value) => value.includes(`"${id}"`));
+      await this.keys.erase(id);
       const account = parseAccountDirectoryEntry(await store.get(COORDINATOR_STORE_NAMESPACES.accounts, id));
       if (account !== undefined) {
         await store.commit([
           { ns: COORDINATOR_STORE_NAMESPACES.accounts, key: id, delete: true },
-          { ns: COORDINATOR_STORE_NAMESPACES.emails, key: normaliseLoginName(account.email), delete: true },
-          { ns: COORDINATOR_STORE_NAMESPACES.usernames, key: normaliseLoginName(account.username), delete: true },
+          ...this.names.deleteOps(account),
           buildAccountsByHomeIndexDeleteOp(account),
         ]);
       }
@@ -478,7 +418,7 @@ export class CoordinatorAccountDirectory {
   /** Whether the node is the account's home under exactly this epoch. */
   holds(node: string, { account, epoch }: { account: string; epoch: number }): boolean {
     const held = this.deps.store.getSync(COORDINATOR_STORE_NAMESPACES.homes, `${node}/${account}`);
-    return held !== undefined && Number(text(held)) === epoch;
+    return held !== undefined && Number(Buffer.from(held).toString('utf8')) === epoch;
   }
 
   /** Returns the number of accounts whose home is `peer`, including those whose last write has an unknown outcome. */
@@ -534,36 +474,15 @@ export class CoordinatorAccountDirectory {
 
   private async read(account: string): Promise<AccountDirectoryEntry | undefined> {
     if (this.deps.isErased?.(account)) return undefined;
-    return parseAccountDirectoryEntry(await this.row(COORDINATOR_STORE_NAMESPACES.accounts, account));
-  }
-
-  /**
-   * Reads a row, synchronously if possible: every gateway request does this, and the thread pool costs more than the
-   * read.
-   */
-  private row(ns: string, key: string): Uint8Array | undefined | Promise<Uint8Array | undefined> {
-    try {
-      return this.deps.store.getSync(ns, key);
-    } catch {
-      // Fall back to an asynchronous read, which waits if the store is reopening and otherwise reports the failure
-      // properly.
-      return this.deps.store.get(ns, key);
-    }
+    return parseAccountDirectoryEntry(
+      await readDirectoryRow(this.deps.store, COORDINATOR_STORE_NAMESPACES.accounts, account),
+    );
   }
 
   private async requireAccount(id: string): Promise<AccountDirectoryEntry> {
     const account = await this.byId(id);
     if (account === undefined) throw accountDirectoryErrors('not-found');
     return account;
-  }
-
-  private async isTaken(ns: string, name: string): Promise<boolean> {
-    return (await this.deps.store.get(ns, normaliseLoginName(name))) !== undefined;
-  }
-
-  private async key(hash: string): Promise<z.output<typeof accountDirectoryApiKeySchema> | undefined> {
-    const found = parseStoredJson<unknown>(await this.row(COORDINATOR_STORE_NAMESPACES.keys, hash));
-    return found === undefined ? undefined : accountDirectoryApiKeySchema.parse(found);
   }
 
   private setHome(account: string, home: string): void {
@@ -583,15 +502,6 @@ export function getPreferredHome({ preferred, origin }: AccountDirectoryEntry): 
 export function getFailbackTarget(account: AccountDirectoryEntry): { preferred?: string } {
   const preferred = getPreferredHome(account);
   return preferred === undefined || preferred === account.home ? {} : { preferred };
-}
-
-/** Normalises a name for comparison: Unicode NFC, trimmed and lower-case. */
-export function normaliseLoginName(name: string): string {
-  return name.normalize('NFC').trim().toLowerCase();
-}
-
-function text(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('utf8');
 }
 
 function defined<T extends object>(change: T): T {

@@ -27,7 +27,7 @@ import { coordinatorErrors } from '../errors.js';
 import type { LatLon } from '../members/location.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorSerialNumberCounters } from './counters.js';
-import { normaliseLoginName } from './directory.js';
+import { normaliseLoginName } from './name-index.js';
 
 const invitationSchema = z.object({
   name: z.string(),

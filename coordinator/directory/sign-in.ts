@@ -8,7 +8,8 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
-import { type AccountDirectoryEntry, type CoordinatorAccountDirectory, normaliseLoginName } from './directory.js';
+import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from './directory.js';
+import { normaliseLoginName } from './name-index.js';
 
 export interface SignInPasswordVerifierOptions {
   /** Maximum number of password hashes computed concurrently. */
