@@ -94,10 +94,8 @@ export class NodeInvitationService implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    await this.prune();
     this.background.repeat('delete expired invitations', {
       clock: this.deps.clock,
-      firstDelayMs: PRUNE_EVERY_MS,
       pass: () => this.prune().then(() => PRUNE_EVERY_MS),
     });
   }

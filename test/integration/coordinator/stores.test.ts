@@ -525,6 +525,7 @@ describe('invitations', () => {
     await later.invitations.redeem(fresh, other);
     clock.jump(32 * 24 * 3600 * 1000);
     clock.advance(1);
+    await yieldToEventLoop();
     await later.invitations.stop();
     expect(await later.invitations.list()).toEqual([]);
   });
