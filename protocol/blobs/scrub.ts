@@ -149,6 +149,11 @@ export class BlobScrubber implements LifecycleService {
       await this.save({ begunAt: now, done: 0, checkedAt: now });
       return isEmpty ? IDLE_MS : 'again';
     }
+    if (progress.failures > 0 && this.unreadable.size < UNREADABLE_MAX) {
+      // A throttled batch can take hours, so show at once that listing and saving work again.
+      await this.save(this.round);
+      progress.markRecovered();
+    }
     for (const { blob } of batch) {
       await this.throttle(FILE_BYTES, signal);
       try {
@@ -162,10 +167,7 @@ export class BlobScrubber implements LifecycleService {
         this.unreadable.add(blob);
       }
       this.round.after = blob;
-      if (clock.monotonic() - this.savedAt < SAVED_MS) continue;
-      await this.save(this.round);
-      // A throttled batch can take hours.
-      progress.markRecovered();
+      if (clock.monotonic() - this.savedAt >= SAVED_MS) await this.save(this.round);
     }
     return 'again';
   }
