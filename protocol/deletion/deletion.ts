@@ -79,18 +79,17 @@ export class BlobGarbageCollector implements LifecycleService {
 
   async start(): Promise<void> {
     const intervalMs = Math.min(INTERVAL_MS_MAX, Math.max(INTERVAL_MS_MIN, this.options.graceMs / 4));
-    const getRetryMs = (count: number) => getExponentialDelayMs(count, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
     let retries = 0;
     this.background.repeat('delete unreferenced blobs', {
       clock: this.deps.clock,
       firstDelayMs: FIRST_MS,
-      retryMs: getRetryMs,
+      retryMs: RETRY_BASE_MS,
       failureMessage: SCAN_FAILED,
       pass: async (signal) => {
         const isDone = (await this.scan(signal, isExpectedFailure)) && this.found.heldUp.objects === 0;
         // Retry soon, since nodes that have just started will report shortly, but back off for nodes that stay offline.
         retries = isDone ? 0 : retries + 1;
-        return isDone ? intervalMs : getRetryMs(retries);
+        return isDone ? intervalMs : getExponentialDelayMs(retries, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
       },
     });
   }
