@@ -1,5 +1,6 @@
 /**
- * Checks the rules of docs/design/architecture.md: which code may import which, and use time, randomness and processes.
+ * Checks the rules of docs/design/architecture.md: which code may import which, and use time, randomness, processes and
+ * background loops.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -298,6 +299,87 @@ const REAL_TIME = [
   'protocol/wire/channel.ts',
 ];
 
+/**
+ * The loops that wait or run until they are stopped, with one line for each. Every one serves a request, a command, a
+ * run or one pass of a supervised loop, which receives its errors. Remove entries; do not add any for background work.
+ */
+const FOREGROUND_LOOPS = [
+  'coordinator/dashboard/app/live.ts',
+  'coordinator/http/gateway.ts',
+  'coordinator/members/witnesses.ts',
+  'coordinator/repository/bucket.ts',
+  'coordinator/standby/authority.ts',
+  'node/accounts/anonymous-users.ts',
+  'node/api/entrance/forwarding.ts',
+  'node/commands/user-erase.ts',
+  'node/commands/user-erase.ts',
+  'node/data/collections/collections.ts',
+  'node/data/uploads/upload-handover.ts',
+  'node/data/uploads/upload-writer.ts',
+  'node/jobs/dispatch/after-run.ts',
+  'node/jobs/handler/follow-run.ts',
+  'node/jobs/handler/handler.ts',
+  'node/jobs/lending/offloader.ts',
+  'node/jobs/runners/batch.ts',
+  'node/jobs/runners/local-runner.ts',
+  'node/network/away/absence.ts',
+  'node/network/away/absence.ts',
+  'node/network/drain/bundles.ts',
+  'node/network/drain/data.ts',
+  'node/network/drain/data.ts',
+  'node/network/drain/jobs.ts',
+  'node/network/drain/quiet.ts',
+  'node/network/drain/receipt.ts',
+  'node/network/drain/run-steps.ts',
+  'node/network/drain/uploads.ts',
+  'node/network/failover/fallback-router.ts',
+  'node/network/fit/digest-updates.ts',
+  'node/network/homes/home-gate.ts',
+  'node/network/institutions/user-homes.ts',
+  'node/network/institutions/user-homes.ts',
+  'node/network/replication/flush-to-peers.ts',
+  'node/network/replication/log-pacing.ts',
+  'node/peers/takeover-wait.ts',
+  'node/remote/download.ts',
+  'node/toolbox/requirements/conda-create.ts',
+  'node/toolbox/requirements/conda-create.ts',
+  'node/toolbox/shed/mercurial.ts',
+  'node/web/client-installer.ts',
+  'protocol/blobs/active-fetch.ts',
+  'protocol/blobs/active-fetch.ts',
+  'protocol/blobs/read-through.ts',
+  'protocol/blobs/scrub.ts',
+  'protocol/blobs/small-gets.ts',
+  'protocol/ops/backup/lock.ts',
+  'protocol/ops/usage/collector.ts',
+];
+
+/**
+ * The timers that repeat or start asynchronous work, with one line for each. Their callbacks are synchronous, handle
+ * their own errors or belong to one operation. Remove entries; do not add any for background work.
+ */
+const UNSUPERVISED_TIMERS = [
+  'coordinator/dashboard/app/requests.ts',
+  'coordinator/dashboard/feed.ts',
+  'coordinator/members/registry.ts',
+  'coordinator/repository/forwarding.ts',
+  'node/jobs/handler/handler.ts',
+  'node/jobs/interactive/interactive-tools.ts',
+  'node/network/homes/log-collector.ts',
+  'node/network/homes/log-collector.ts',
+  'node/peers/contacts.ts',
+  'node/peers/providing.ts',
+  'node/peers/registration.ts',
+  'node/peers/registration.ts',
+  'protocol/blobs/active-fetch.ts',
+  'protocol/blobs/active-fetch.ts',
+  'protocol/ops/backup/lock.ts',
+  'protocol/ops/backup/running-source.ts',
+  'protocol/ops/monitor/process-metrics.ts',
+  'protocol/ops/usage/engine-main.ts',
+  'protocol/trust/gater.ts',
+];
+
 function sources(folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.(ts|vue)$/.test(entry.name))
@@ -473,5 +555,33 @@ describe('dependency rules', () => {
       /\bAbortSignal\.timeout\(|\bperformance\.now\(|\bnew Date\(\)|(?<!\.)\bcreateTimeoutSignal\(|'(?:node:)?timers/;
     expect(inside.filter((file) => real.test(textOf(file)))).toEqual([]);
     expect(inside.filter((file) => /\bsystemClock\b/.test(textOf(file))).sort()).toEqual([...REAL_TIME].sort());
+  });
+});
+
+describe('background work runs in BackgroundTasks.repeat or retry', () => {
+  const services = files.filter((file) => top(file) !== 'bin' && !file.startsWith('protocol/runtime/'));
+  /** Lists each file once for each of its statements that begins with `start` and passes `test`. */
+  const findStatements = (start: string, test: (statement: string) => boolean) => {
+    // The formatter indents all further lines of a statement, except those that begin by closing a bracket.
+    const pattern = new RegExp(String.raw`^(?=(( *)(?![ */]).*?${start}.*(?:\n(?:\2[ )}].*)?)*))`, 'gm');
+    const count = (file: string) => [...textOf(file).matchAll(pattern)].filter(([, text = '']) => test(text));
+    return services.flatMap((file) => count(file).map(() => file)).sort();
+  };
+
+  it('and in no loop of its own', () => {
+    const untilStopped = /^.*(?:\.aborted|[sS]topped)\b.*\{\n[\s\S]*\bawait\b/;
+    const waits = /(?<!\.)\bsleep\(|[wW]akeup\.wait\(/;
+    const found = findStatements(
+      String.raw`\b(?:while \(|for \(.*;.*;|do\b(?!:|'))`,
+      (loop) => untilStopped.test(loop) || waits.test(loop),
+    );
+    expect(found, 'A bare loop ends at its first error, and nothing reports that').toEqual(FOREGROUND_LOOPS);
+  });
+
+  it('and is started by no timer', () => {
+    const found = findStatements(String.raw`[cC]lock\.(?:every|after)\(`, (timer) =>
+      /lock\.every\(|\basync\b|\bvoid [\w.]+\(|\.(?:run|then|catch)\(/.test(timer),
+    );
+    expect(found, 'Return the delay from a pass instead').toEqual(UNSUPERVISED_TIMERS);
   });
 });
