@@ -43,6 +43,16 @@ export function checkAllDataSafe(world: SimCluster): void {
   }
 }
 
+/** Checks that every background task has run again since an error was injected into it. */
+export function checkTasksResumed(world: SimCluster): void {
+  for (const { name, tasks, isRunning } of world.machines) {
+    if (!isRunning || tasks.unrecovered.length === 0) continue;
+    throw new InvariantViolation('every task resumes', `${name} has not resumed: ${tasks.unrecovered.join(', ')}`, [
+      name,
+    ]);
+  }
+}
+
 /** Checks that every file corrupted before `scrubbedAt`, when a full scrub became due, has been repaired. */
 export function checkCorruptionRepaired({ watch }: SimCluster, scrubbedAt: number): void {
   for (const [blob, { machine, since }] of watch.damaged) {

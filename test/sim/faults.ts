@@ -22,6 +22,8 @@ const MEAN_INTERVAL_MS = 20_000;
 const DURING_MERGE = { share: 0.5, files: 3, everyMs: 1 };
 const RELOAD = { times: 4, everyMs: 8000 };
 const REPLICATION_MS = 2000;
+/** The fraction of a machine's background tasks that one fault breaks. */
+const BROKEN_TASKS_SHARE = 0.3;
 const OMIT_PROBABILITY = 0.2;
 /** Maximum time that a node may take to exit after SIGTERM. */
 const SHUTDOWN_MS_MAX = 2 * 60_000;
@@ -30,7 +32,7 @@ type WeightedFault = [weight: number, inject: (node: NodeMachine) => void];
 
 export class FaultInjector {
   private readonly operator: SimOperator;
-  private readonly losses: DataLossInjector;
+  readonly losses: DataLossInjector;
   private readonly kinds: WeightedFault[];
   private end = 0;
   private readonly uploading = new Set<SimResearcher>();
@@ -67,6 +69,7 @@ export class FaultInjector {
       [1, () => losses.backUp(world.coordinator)],
       [0.5, () => losses.burnCoordinator()],
       [2, () => losses.flipBit()],
+      [3, () => this.breakTasks(any())],
     ];
     this.kinds = kinds.filter(() => !chance.is(OMIT_PROBABILITY));
     world.forEveryNode((node) => {
@@ -200,7 +203,7 @@ export class FaultInjector {
     });
   }
 
-  private isolate(node: SimMachine): void {
+  isolate(node: SimMachine): void {
     const { network, trace, machines } = this.world;
     const others = machines.filter((one) => one !== node);
     trace.step(`${node.name} is partitioned from all machines`);
@@ -264,6 +267,16 @@ export class FaultInjector {
     });
     const endHome = chance.pick([() => this.kill(node), () => this.stop(node), () => {}]);
     this.operator.watch(Promise.all(uploads).then(endHome));
+  }
+
+  private breakTasks({ name, tasks }: SimMachine): void {
+    const names = [...tasks.seen].filter(() => this.chance.is(BROKEN_TASKS_SHARE));
+    this.world.trace.step(`these tasks of ${name} fail: ${names.join(', ')}`);
+    for (const task of names) tasks.broken.add(task);
+    this.operator.later(() => {
+      for (const task of names) tasks.broken.delete(task);
+      this.world.trace.step(`the tasks of ${name} can succeed again`);
+    });
   }
 
   private setClock(node: SimMachine): void {

@@ -3,6 +3,7 @@
  * its timers, closes its connections and blocks its disk. The data folder is also renamed, because some of its promises
  * may still run.
  */
+
 import { setMaxListeners } from 'node:events';
 import {
   chmodSync,
@@ -23,7 +24,7 @@ import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../protocol/blobs/disk.js';
 import { keyRangeUnder } from '../../protocol/log/namespaces.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { type Logger, withTaskMonitor } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import {
   type KeyValueStore,
@@ -35,6 +36,7 @@ import { PowerLossDisk } from '../support/forgetful-disk.js';
 import { MemoryStore, MemoryStoreRows } from '../support/memory-store.js';
 import type { SimNetwork } from './network.js';
 import type { SimRandom } from './random.js';
+import { TaskFaults } from './task-faults.js';
 import { MachineClock, type VirtualTime } from './time.js';
 import type { SimTrace } from './trace.js';
 
@@ -90,6 +92,7 @@ export interface SimMachineBackup {
 
 export abstract class SimMachine {
   readonly calendar = { offsetMs: 0 };
+  readonly tasks = new TaskFaults();
   /** Range for the duration of one store write. */
   diskMs = { min: 0, max: 3 };
   isFull = false;
@@ -259,7 +262,7 @@ export abstract class SimMachine {
     return {
       clock: process.clock,
       random: this.chance,
-      logger: trace.logger(this.name, process.signal),
+      logger: withTaskMonitor(trace.logger(this.name, process.signal), this.tasks.createMonitor()),
       createHost: network.hosts(this.name, process.signal, () => this.exitNotifiesPeers),
       stores: this.stores(process),
       openBlobs: (deps, options) => openBlobStore({ ...deps, disk: this.blobDisk(process) }, options),

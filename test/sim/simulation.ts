@@ -4,7 +4,7 @@
  */
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { SIM_MASTER_API_KEY } from './activities/rights.js';
-import { checkAllDataSafe, checkCorruptionRepaired, InvariantViolation } from './checks.js';
+import { checkAllDataSafe, checkCorruptionRepaired, checkTasksResumed, InvariantViolation } from './checks.js';
 import { FaultInjector } from './faults.js';
 import { RandomInstitutions } from './institutions.js';
 import type { NodeMachine } from './node-machine.js';
@@ -55,7 +55,7 @@ const PACES_MS = [6000, 12_000, 30_000, 300_000];
 const OFF_MS = 2 * DAY_MS;
 const OFF_SHARE = 0.4;
 /** Options with short periods, so that repairs, deletions and scrubs occur within a simulation. */
-const COMMON_OPTIONS = {
+export const COMMON_OPTIONS = {
   nodeOptions: {
     masterApiKey: SIM_MASTER_API_KEY,
     'replication.graceMinutes': 2,
@@ -106,12 +106,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
         offUntil = time.now;
       }
       await runRound(world, community, faults, time.now + (options.roundMs ?? ROUND_MS));
-      await settle(world, community, faults);
-      checkAllDataSafe(world);
-      await community.check();
-      checkCorruptionRepaired(world, offUntil);
-      watch.lost = [];
-      trace.step('all invariants were checked');
+      await settleAndCheck(world, community, faults, offUntil);
     }
     const [first] = watch.findings;
     if (first !== undefined) throw watch.broken ?? new InvariantViolation(...first);
@@ -150,6 +145,22 @@ async function runRound(
   for (const failure of [...failures, ...faults.failures]) throw failure;
 }
 
+/** Repairs all faults, waits for the network to settle, and checks all invariants. A scrub became due at `scrubbedAt`. */
+export async function settleAndCheck(
+  world: SimCluster,
+  community: SimUserPopulation,
+  faults: FaultInjector,
+  scrubbedAt = 0,
+): Promise<void> {
+  await settle(world, community, faults);
+  checkTasksResumed(world);
+  checkAllDataSafe(world);
+  await community.check();
+  checkCorruptionRepaired(world, scrubbedAt);
+  world.watch.lost = [];
+  world.trace.step('all invariants were checked');
+}
+
 async function settle(world: SimCluster, community: SimUserPopulation, faults: FaultInjector): Promise<void> {
   const { users, analyses } = community;
   const until = async (isCalm: (node: NodeMachine) => boolean) => {
@@ -167,7 +178,7 @@ async function settle(world: SimCluster, community: SimUserPopulation, faults: F
   // A user whose home is lost gets a new one immediately only by sending a request.
   await comeBack();
   await world.until(Promise.all(users.map((user) => user.tolerating(analyses.resumeAll(user)))));
-  await calm(isSettled);
+  await calm((node) => isSettled(node) && world.machines.every(({ tasks }) => tasks.unrecovered.length === 0));
   // Send another request: recently active users are not failed back, so they stay in place during the checks.
   await comeBack();
   await world.pass(MOVED_MS);

@@ -120,7 +120,7 @@ export class AnalysisActivity implements SimUserActivity {
     }
   }
 
-  private async invoke(user: SimResearcher): Promise<void> {
+  async invoke(user: SimResearcher): Promise<void> {
     const start = user.pickInput();
     if (start === undefined) return;
     const { history, dataset } = start;

@@ -1,0 +1,58 @@
+/** Injects unexpected errors into the background tasks of one simulated machine, and observes whether they resume. */
+import { TaskMonitor, type TrackedTask } from '../../protocol/runtime/logging/task-monitor.js';
+
+const INJECTED = 'the simulator injected an error';
+
+export class TaskFaults {
+  /** The tasks that have begun a pass on this machine. */
+  readonly seen = new Set<string>();
+  /** The tasks whose every pass fails while they are in this set. */
+  readonly broken = new Set<string>();
+  /** The tasks that were reported as failing, and then succeeded in the same process. */
+  readonly resumed = new Set<string>();
+  /** Whether every task of every process fails until it is reported. */
+  failsEveryTask = false;
+  /** The running process's loops whose last pass failed with an injected error, with their names. */
+  private failed = new Map<TrackedTask, string>();
+
+  /** The running process's tasks that have not completed a pass since an injected error. */
+  get unrecovered(): string[] {
+    return [...new Set(this.failed.values())];
+  }
+
+  /** Creates the monitor of a new process. */
+  createMonitor(): TaskMonitor {
+    const failed = new Map<TrackedTask, string>();
+    this.failed = failed;
+    const reported = new Set<string>();
+    const monitor = new TaskMonitor({
+      onPass: (name) => {
+        this.seen.add(name);
+        if (monitor.listFailing().some((task) => task.name === name)) reported.add(name);
+        if (this.broken.has(name) || (this.failsEveryTask && !reported.has(name))) throw new Error(INJECTED);
+      },
+    });
+    const track = monitor.track.bind(monitor);
+    monitor.track = (name) => {
+      const task = track(name);
+      return {
+        ...task,
+        recordFailure: (failure) => {
+          // Another error shows that the task runs again. The other checks judge its work.
+          if (failure.reason === INJECTED) failed.set(task, name);
+          else failed.delete(task);
+          task.recordFailure(failure);
+        },
+        recordSuccess: () => {
+          if (failed.delete(task) && reported.has(name)) this.resumed.add(name);
+          task.recordSuccess();
+        },
+        end: () => {
+          failed.delete(task);
+          task.end();
+        },
+      };
+    };
+    return monitor;
+  }
+}
