@@ -1,7 +1,6 @@
 /**
  * Adapts a libp2p stream to `P2pByteStream`, with backpressure in both directions and reliable end detection. libp2p's
- * helpers are unsuitable: `onDrain` waits only once (a sender ran 250 MiB ahead of a slow reader), iteration never
- * pauses the sender, and a broken connection looks like a clean end.
+ * helpers are unsuitable: iteration never pauses the sender, and a broken connection looks like a clean end.
  */
 import { defineErrors } from '../errors.js';
 import { Listeners } from '../waiting/listeners.js';
@@ -179,7 +178,7 @@ export class MuxedStream implements P2pByteStream {
       this.queue.push(chunk);
       this.queued += chunk.byteLength;
     }
-    // Pausing during libp2p's `resume()` has no effect, so this class's `resume` pauses afterwards instead.
+    // While libp2p's `resume()` delivers its buffered data, leave pausing to this class's `resume`.
     if (this.queued > QUEUE_BYTES_HIGH && !this.resuming) this.pause();
     this.changes.tell();
   }
