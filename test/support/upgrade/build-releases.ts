@@ -1,7 +1,7 @@
 /**
  * `node dist/test/support/upgrade/build-releases.js [VERSION…]`: builds the earlier releases that are not yet cached,
- * by default all. Each is installed from its own lock file and compiled by its own compiler, so updating a dependency
- * of this version changes none of them. Type checks and bundling are left out, to save time.
+ * by default all. Each is installed from its own lock file, so updating a dependency of this version changes none of
+ * them. Type checks, bundling and the dashboard's pages are left out, to save time.
  */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,13 +12,17 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../deadlines.js';
 import { type EarlierReleaseVersion, getReleaseFolder, hasRelease, RELEASE_COMMITS } from './built-release.js';
 
-/** Matches the development dependencies that only a release's own checks use. */
-const TEST_PACKAGES =
-  /^(@biomejs\/biome|@galaxyproject\/galaxy-api-client|@types\/(?!node$).*|axe-core|fast-check|oidc-provider|playwright-core|vitest|vue-tsc)$/;
+/** The development dependencies that only a release's checks and the omitted build steps use. */
+const UNUSED_PACKAGES = new Set([
+  ...['@biomejs/biome', '@galaxyproject/galaxy-api-client', 'axe-core', 'fast-check', 'oidc-provider'],
+  ...['playwright-core', 'typescript', 'vitest', 'vue-tsc'],
+  ...['@vitejs/plugin-vue', 'd3-geo', 'rolldown', 'topojson-client', 'vite', 'vue', 'world-atlas'],
+]);
+const COMPILER = 'node_modules/typescript-native/bin/tsc';
+/** Writes the re-exports of moved modules, in the releases that have any. */
+const FORWARD_SCRIPT = 'bin/build/forward.mjs';
 /** Downloads in .cache. Their subfolders are named by version, so releases that pin the same version share one copy. */
 const SHARED_DOWNLOADS = ['galaxy-client', 'geo', 'visualizations'];
-/** Build steps after the compiler. A release runs those that it has. */
-const LATER_STEPS = ['bin/build/forward.mjs', 'bin/build/dashboard.mjs'];
 
 const root = packageRoot();
 const { withLock } = (await import(pathToFileURL(join(root, 'bin/build/lock.mjs')).href)) as {
@@ -34,24 +38,24 @@ async function run(cwd: string, program: string, ...args: string[]): Promise<voi
   }
 }
 
-/** Installs the versions in the release's lock file, except for `TEST_PACKAGES`. */
+/** Installs the versions in the release's lock file, except for `UNUSED_PACKAGES`. */
 async function installPackages(folder: string): Promise<void> {
   const file = join(folder, 'package.json');
   const original = readFileSync(file, 'utf8');
   const manifest = JSON.parse(original) as { devDependencies: Record<string, string> };
-  const needed = Object.entries(manifest.devDependencies).filter(([name]) => !TEST_PACKAGES.test(name));
+  const needed = Object.entries(manifest.devDependencies).filter(([name]) => !UNUSED_PACKAGES.has(name));
   writeFileSync(file, JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) }));
   await run(folder, 'npm', 'ci', '--prefix', folder, '--include=dev', '--ignore-scripts', '--prefer-offline');
   writeFileSync(file, original);
 }
 
 async function compileSources(folder: string): Promise<void> {
-  const has = (path: string) => existsSync(join(folder, path));
   const node = (...args: string[]) => run(folder, process.execPath, ...args);
-  const compiler = has('node_modules/typescript-native') ? 'typescript-native' : 'typescript';
   await node('bin/build/protons.mjs');
-  await node(`node_modules/${compiler}/bin/tsc`, '-p', 'tsconfig.build.json', '--noCheck', '--sourceMap', 'false');
-  for (const step of LATER_STEPS.filter(has)) await node(step);
+  // Version 0.1.0 borrows the native compiler of 0.2.0, because its own is many times slower.
+  const compiler = join(existsSync(join(folder, COMPILER)) ? folder : await buildOnce('0.2.0'), COMPILER);
+  await node(compiler, '-p', 'tsconfig.build.json', '--noCheck', '--sourceMap', 'false');
+  if (existsSync(join(folder, FORWARD_SCRIPT))) await node(FORWARD_SCRIPT);
 }
 
 async function buildRelease(release: EarlierReleaseVersion): Promise<void> {
@@ -75,6 +79,20 @@ async function buildRelease(release: EarlierReleaseVersion): Promise<void> {
   process.stdout.write(`Built version ${release} in ${Math.round((performance.now() - started) / 1000)} s.\n`);
 }
 
+const builds = new Map<EarlierReleaseVersion, Promise<void>>();
+
+/** Builds a release, or waits for the process that is building it. Returns its folder. */
+async function buildOnce(release: EarlierReleaseVersion): Promise<string> {
+  const folder = getReleaseFolder(release);
+  if (!builds.has(release))
+    builds.set(
+      release,
+      withLock(`${folder}.lock`, () => buildRelease(release)),
+    );
+  await builds.get(release);
+  return folder;
+}
+
 function parseRelease(name: string): EarlierReleaseVersion {
   if (!Object.hasOwn(RELEASE_COMMITS, name)) throw new Error(`unknown release: ${name}`);
   return name as EarlierReleaseVersion;
@@ -83,7 +101,5 @@ function parseRelease(name: string): EarlierReleaseVersion {
 const requested = process.argv.slice(2);
 const releases = (requested.length > 0 ? requested : Object.keys(RELEASE_COMMITS)).map(parseRelease);
 // Let every build end before reporting a failure, so that none continues without its lock.
-const results = await Promise.allSettled(
-  releases.map((release) => withLock(`${getReleaseFolder(release)}.lock`, () => buildRelease(release))),
-);
+const results = await Promise.allSettled(releases.map(buildOnce));
 for (const result of results) if (result.status === 'rejected') throw result.reason;

@@ -4,12 +4,17 @@
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
+import { decodeAccountLogEntry } from '../../../protocol/log/segment.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { openLevel } from '../../../protocol/runtime/store/store.js';
 import type { UserDataSnapshot } from './user.js';
 
 const FILE = join(packageRoot(), 'test/data/folder-of-format-1.json');
 const SAVED_FILES = /^(folder\.json|node\.key|sealing\.key|blobs\/.*)$/;
+/** A stored log entry is preceded by its hash. */
+const ENTRY_HASH_BYTES = 32;
 
 interface StoredFolder {
   user: { name: string; key: string };
@@ -28,6 +33,14 @@ export async function readAllStoreRows(folder: string): Promise<Record<string, s
   } finally {
     await db.close();
   }
+}
+
+/** Reads the entries of all account logs in a store that is not in use. */
+export async function readStoredEntries(folder: string): Promise<DraftLogEntry[]> {
+  const anySegment = { account: '', epoch: 0, writer: '' };
+  return Object.entries(await readAllStoreRows(folder))
+    .filter(([key]) => key.startsWith(`${ACCOUNT_LOG_DB_NAMESPACES.entry}\0`))
+    .map(([, row]) => decodeAccountLogEntry(anySegment, Buffer.from(row, 'base64').subarray(ENTRY_HASH_BYTES)));
 }
 
 export async function saveFolderFixture(

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { readProjectFile } from '../../fixtures/docs/markdown.js';
-import { BUILD_MS, ensureBuilt } from '../../support/ensure-built.js';
 import {
   findRemovedInterfaceNames,
   PUBLIC_INTERFACE_READERS,
@@ -15,9 +14,6 @@ import {
   RECORDED_RELEASES,
   readReleaseRecord,
 } from '../../support/releases/interface.js';
-
-// No other unit test reads dist/, so the tier as a whole needs no build.
-beforeAll(ensureBuilt, BUILD_MS);
 
 describe.each(Object.keys(PUBLIC_INTERFACE_READERS) as PublicInterfaceKind[])(
   'the built package has the %s',
@@ -47,12 +43,13 @@ it.each(readProjectFile('docs/reference/embedding.md').match(/^\| `dist\/.*/gm) 
   },
 );
 
-it('both earlier releases are recorded in full', () => {
+it('the earlier releases are recorded in full', () => {
   const aspects = ['modules', 'commands', 'options', 'routes'] as const;
   const sizes = (release: string) => aspects.map((aspect) => Object.keys(readReleaseRecord(release, aspect)).length);
   expect(sizes('0.1.0')).toEqual([583, 35, 59, 188]);
   expect(sizes('0.2.0')).toEqual([1421, 100, 131, 504]);
-  expect(RECORDED_RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0']));
+  expect(sizes('0.3.0')).toEqual([11, 123, 159, 529]);
+  expect(RECORDED_RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0', '0.3.0']));
 });
 
 it('the comparison reports lost subjects and names, and allows new ones', () => {
