@@ -74,6 +74,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
   const feed = new DashboardFeed({
     look: () => getDashboardSnapshot(core, facts, events),
     ways: () => ways.list(),
+    logger: log,
     clock,
   });
   const url = (): string =>

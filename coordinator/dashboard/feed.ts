@@ -3,9 +3,12 @@
  * or reconnects, and then the changed fields every second. An update is sent even if nothing changed, so that proxies
  * keep the connection open and the client can detect a dead one.
  */
+
 import type { Writable } from 'node:stream';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
+import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { humaniseDurationInText } from '../watch/event-recorder.js';
 import type {
@@ -25,6 +28,8 @@ export interface DashboardFeedDeps {
   look: () => { nodes: readonly DashboardNodeRow[]; summary: DashboardNetworkSummary };
   ways: () => DashboardMapUserFlow[];
   clock: Clock;
+  /** Programs written against 0.2.0 omit this. */
+  logger: Logger;
 }
 
 interface FeedClient {
@@ -62,7 +67,9 @@ export class DashboardFeed implements LifecycleService {
     const page: FeedClient = { line, isAllowed, missed: 1 };
     this.pages.add(page);
     line.once('close', () => this.drop(page));
-    this.cancel ??= this.deps.clock.every(DASHBOARD_UPDATE_INTERVAL_MS, () => this.update());
+    const { clock, logger = silentLogger } = this.deps;
+    const timer = { clock, logger, intervalMs: DASHBOARD_UPDATE_INTERVAL_MS };
+    this.cancel ??= startSupervisedTimer('update the dashboard', timer, () => this.update());
     this.update();
   }
 

@@ -8,6 +8,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
@@ -102,7 +103,8 @@ export class MemberNodeRegistry {
     this.sync([...this.peers.keys(), ...this.deps.members.list().map((credential) => credential.peerId)]);
     this.unsubscribe = this.deps.members.onChange(({ peers }) => this.sync(peers));
     this.lateness.begin();
-    this.cancelSweep = this.deps.clock.every(SWEEP_MS, () => this.sweep());
+    const timer = { clock: this.deps.clock, logger: this.deps.log, intervalMs: SWEEP_MS };
+    this.cancelSweep = startSupervisedTimer('detect silent members', timer, () => this.sweep());
   }
 
   async stop(): Promise<void> {
@@ -363,12 +365,15 @@ export class MemberNodeRegistry {
 
   private sweep(): void {
     this.lateness.tick();
+    // A change of presence is announced only once, so one listener's error must not keep it from the others.
+    const errors: unknown[] = [];
     for (const entry of this.peers.values()) {
       const before = entry.presence;
       this.updatePresence(entry);
       entry.expected.forgetOld();
-      if (entry.presence !== before) this.emit(entry);
+      if (entry.presence !== before) this.listeners.tell(this.view(entry), (error) => errors.push(error));
     }
+    if (errors.length > 0) throw errors[0];
   }
 
   private updatePresence(entry: Entry): void {

@@ -3,6 +3,7 @@
  * permanent; others are opened on demand and closed when idle. In a network of up to fifty nodes, all members are
  * contacts.
  */
+
 import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -14,6 +15,7 @@ import { getExponentialDelayMs, getJitteredBackoffMs } from '../../protocol/runt
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
+import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const DIAL_MS = 8000;
@@ -101,7 +103,9 @@ export class PeerConnectionManager implements LifecycleService {
         this.deps.onChange();
         this.wakeup.wake();
       }),
-      clock.every(IDLE_CHECK_MS, () => this.closeIdle()),
+      startSupervisedTimer('close idle connections', { clock, logger: this.deps.log, intervalMs: IDLE_CHECK_MS }, () =>
+        this.closeIdle(),
+      ),
     );
     this.background.repeat('keep connected', { clock, wakeup: this.wakeup, pass: () => this.dialDue() });
   }

@@ -2,9 +2,11 @@
  * Connection gating by PeerId, applied before stream multiplexing. Connections are gated as a whole, because gating
  * individual protocols with middleware breaks gossip after a reconnect.
  */
+
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { P2pHost, PeerConnectionGate } from '../runtime/p2p/host.js';
+import { startSupervisedTimer } from '../runtime/waiting/supervised-loop.js';
 import type { NodeMembershipList } from './members.js';
 
 /** The part of the member list that a connection gate uses. */
@@ -58,7 +60,11 @@ export function disconnectUnadmittedPeers(deps: {
     deps.host.onPeer(({ peer, connected }) => {
       if (connected) cut([peer]);
     }),
-    deps.clock.every(CHECK_INTERVAL_MS, () => cut(deps.host.connectedPeers())),
+    startSupervisedTimer(
+      'disconnect former members',
+      { clock: deps.clock, logger: deps.log, intervalMs: CHECK_INTERVAL_MS },
+      () => cut(deps.host.connectedPeers()),
+    ),
   ];
   return () => {
     for (const release of releases) release();

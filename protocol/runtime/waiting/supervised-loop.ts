@@ -1,5 +1,5 @@
 /** The one loop in which background work repeats. Services start it with `BackgroundTasks.repeat` or `retry`. */
-import { type Clock, sleep } from '../clock.js';
+import { type Cancel, type Clock, sleep } from '../clock.js';
 import { describeError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../errors.js';
 import type { Logger } from '../logging/logger.js';
 import { redactSecrets } from '../logging/redaction.js';
@@ -8,6 +8,7 @@ import { WakeupSignal } from './wakeup.js';
 
 const FIRST_RETRY_MS = 1000;
 const LONGEST_RETRY_MS = 30_000;
+const RETRY_MESSAGE = 'background task failed; will retry';
 
 /**
  * When the next pass starts: after a number of milliseconds or an earlier wake-up, after the next wake-up (`idle`), at
@@ -77,7 +78,7 @@ export async function runSupervisedLoop(
         const failures = ++progress.failures;
         task?.recordFailure({ reason: describeFailure(error), at: clock.now() });
         const fields = { work: name, ...loop.details, err: error, failures };
-        const message = loop.failureMessage ?? 'background task failed; will retry';
+        const message = loop.failureMessage ?? RETRY_MESSAGE;
         logger[isDomainError(error) ? 'warn' : 'error'](fields, message);
         await sleep(clock, getRetryDelayMs(failures, loop.retryMs), signal).catch(() => {});
       }
@@ -87,6 +88,32 @@ export async function runSupervisedLoop(
     task?.end();
     loop.onEnd?.();
   }
+}
+
+/**
+ * Calls a synchronous check at a fixed interval, and reports its errors like those of a loop. An error in a plain timer
+ * would end the process.
+ */
+export function startSupervisedTimer(
+  name: string,
+  { clock, logger, intervalMs }: { clock: Clock; logger: Logger; intervalMs: number },
+  check: () => void,
+): Cancel {
+  const task = logger.tasks?.track(name);
+  const cancel = clock.every(intervalMs, () => {
+    try {
+      task?.beginPass();
+      check();
+      task?.recordSuccess();
+    } catch (error) {
+      task?.recordFailure({ reason: describeFailure(error), at: clock.now() });
+      logger.error({ work: name, err: error }, RETRY_MESSAGE);
+    }
+  });
+  return () => {
+    cancel();
+    task?.end();
+  };
 }
 
 function describeFailure(error: unknown): string {

@@ -28,6 +28,7 @@ const NOT_SIMULATED = [
   'sending e-mail',
   'sending job notification e-mails',
   'starting a conversion',
+  'update the dashboard',
   'watch a game day',
   // These start only after events that the scenario does not reliably cause.
   'adopting jobs',
@@ -59,7 +60,7 @@ const SIBLING = { ...TOOLS, institution: 'Uppsala' };
 /** One institution has three nodes, so that it can have a local-only account. */
 const SETUPS = { Uppsala: SIBLING, Freiburg: SIBLING, Lyon: SIBLING, Delft: TOOLS, Porto: TOOLS };
 
-/** Lists the names that the source passes to `BackgroundTasks.repeat` and `retry`, or to a wrapper named after them. */
+/** Lists the names that the source passes to `BackgroundTasks.repeat` and `retry`, their wrappers, and supervised timers. */
 function listTaskNames(): string[] {
   const files = ['coordinator', 'node', 'protocol'].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
@@ -67,7 +68,7 @@ function listTaskNames(): string[] {
       .map((file) => readProjectFile(join(folder, file))),
   );
   const calls = files.flatMap((text) => [
-    ...text.matchAll(/(?:\.(?:repeat|retry\w*)\(\s*|TASK_NAME = )(['"])(.+?)\1[,;]/g),
+    ...text.matchAll(/(?:(?:\.repeat|\.retry\w*|startSupervisedTimer)\(\s*|TASK_NAME = )(['"])(.+?)\1[,;]/g),
   ]);
   return [...new Set(calls.map(([, , name]) => name as string))].sort();
 }

@@ -361,14 +361,11 @@ const FOREGROUND_LOOPS = [
  */
 const UNSUPERVISED_TIMERS = [
   'coordinator/dashboard/app/requests.ts',
-  'coordinator/dashboard/feed.ts',
-  'coordinator/members/registry.ts',
   'coordinator/repository/forwarding.ts',
   'node/jobs/handler/handler.ts',
   'node/jobs/interactive/interactive-tools.ts',
   'node/network/homes/log-collector.ts',
   'node/network/homes/log-collector.ts',
-  'node/peers/contacts.ts',
   'node/peers/providing.ts',
   'node/peers/registration.ts',
   'node/peers/registration.ts',
@@ -378,7 +375,6 @@ const UNSUPERVISED_TIMERS = [
   'protocol/ops/backup/running-source.ts',
   'protocol/ops/monitor/process-metrics.ts',
   'protocol/ops/usage/engine-main.ts',
-  'protocol/trust/gater.ts',
 ];
 
 function sources(folder: string): string[] {

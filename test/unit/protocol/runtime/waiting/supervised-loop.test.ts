@@ -4,7 +4,11 @@ import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger, withTaskMonitor } from '../../../../../protocol/runtime/logging/logger.js';
 import { TaskMonitor } from '../../../../../protocol/runtime/logging/task-monitor.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
-import type { NextPass, SupervisedLoop } from '../../../../../protocol/runtime/waiting/supervised-loop.js';
+import {
+  type NextPass,
+  type SupervisedLoop,
+  startSupervisedTimer,
+} from '../../../../../protocol/runtime/waiting/supervised-loop.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const started: BackgroundTasks[] = [];
@@ -40,6 +44,18 @@ function startLoop(outcomes: (NextPass | Error)[], settings: Partial<SupervisedL
 }
 
 const errors = (count: number) => Array.from({ length: count }, (_, index) => new Error(`error ${index + 1}`));
+
+it('a supervised timer keeps its interval after errors, and is reported until it is cancelled', () => {
+  const clock = new ManualClock(0);
+  const logger = withTaskMonitor(silentLogger, new TaskMonitor());
+  const cancel = startSupervisedTimer('check', { clock, logger, intervalMs: 10 }, () => {
+    throw new Error('a bug');
+  });
+  clock.advance(40);
+  expect(logger.tasks.listFailing()).toEqual([{ name: 'check', failures: 4, since: 10, reason: 'a bug' }]);
+  cancel();
+  expect([logger.tasks.listFailing(), clock.timersLeft]).toEqual([[], 0]);
+});
 
 describe('a supervised loop', () => {
   it('can wait before its first pass', async () => {
