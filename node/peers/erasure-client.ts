@@ -12,7 +12,7 @@ import type { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.
 import { ERASURE_RETRY_BACKOFF } from '../../protocol/erasure/eraser.js';
 import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
+import { describeError, throwIfUnexpected } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -22,7 +22,6 @@ import { signErasureOrder, verifyAccountTombstone } from '../../protocol/trust/e
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer, type RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import type { AccountErasureAuthority } from '../network/erasure/authority.js';
-import { throwIfUnexpected } from '../network/unexpected-errors.js';
 
 export interface AccountErasureSyncClientDeps {
   host: Pick<P2pHost, 'openStream' | 'isConnected'>;

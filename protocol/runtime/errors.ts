@@ -93,27 +93,43 @@ export function createPreformattedError(remote: {
   return Object.assign(error, { data: remote.data });
 }
 
+const remoteErrors = new WeakSet<DomainError>();
+
 /** Rebuilds an error that another process reported by code; an unknown code becomes an internal one with that code. */
 export function errorFromCode(code: string, data: ErrorData, fallbackMessage: string): DomainError {
   const spec = registry.get(code);
-  return new DomainError(
+  const error = new DomainError(
     code,
     spec ?? { kind: 'internal', say: sanitiseForDisplay(fallbackMessage), mend: 'See the log of the other process.' },
     data,
   );
+  remoteErrors.add(error);
+  return error;
 }
 
 export function isDomainError(error: unknown, code?: string): error is DomainError {
   return error instanceof DomainError && (code === undefined || error.code === code);
 }
 
+/** The names of a deadline's error, and of libp2p's errors for a stream or connection that ends during a call. */
+const TRANSPORT_ERROR_NAME = /^(Timeout|Stream\w+|Connection\w+|MuxerClosed)Error$/;
+
 /**
- * Whether a call to another machine failed in a way that its caller must expect, such as a rejection or a timeout, and
- * not because of a bug or damaged data.
+ * Whether a call to another machine failed in a way that its caller must expect, such as a timeout or any error that
+ * the other machine reports, and not because of a bug, damaged data or a failing store in this process.
  */
 export function isExpectedFailure(error: unknown): boolean {
-  if (error instanceof DomainError) return error.kind !== 'internal' && error.kind !== 'corrupt';
-  return error instanceof DOMException && error.name === 'TimeoutError';
+  if (!(error instanceof DomainError)) return error instanceof Error && TRANSPORT_ERROR_NAME.test(error.name);
+  if (remoteErrors.has(error)) return true;
+  return error.kind !== 'internal' && error.kind !== 'corrupt' && !error.code.startsWith('store/');
+}
+
+/**
+ * Throws the first of `errors` that is a fault of this process. A background task handles the others itself, and leaves
+ * these to its supervised loop, which counts and reports them.
+ */
+export function throwIfUnexpected(errors: readonly unknown[]): void {
+  for (const error of errors) if (!isExpectedFailure(error)) throw error;
 }
 
 /** Formats an error as one line for users: its message followed by its hint. */

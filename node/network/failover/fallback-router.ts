@@ -9,7 +9,7 @@
 
 import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
@@ -21,7 +21,6 @@ import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from '../homes/home-errors.js';
 import type { AccountServedHereGate } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeManager, type AccountHomeStatus } from '../homes/homes.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 import {
   type AccountLocationSearchResult,
   type AccountProxyTargetNode,

@@ -17,14 +17,13 @@ import type {
   AccountLogWriteLeaseSource,
 } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 import { findNextJobRequirements, type ToolAndReferenceDataLookup } from './next-needs.js';
 import { PendingToolAndDataNeedsTracker } from './open-needs.js';
 

@@ -6,11 +6,10 @@
 import { FAILBACK_ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 import {
   type AccountHandoverDeps,
   type AssignedHomeNode,

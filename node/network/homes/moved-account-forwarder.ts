@@ -4,7 +4,7 @@
  * have the entries too, but this transfer is how the new home learns of them.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -12,7 +12,6 @@ import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import { isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 
 const SEND_TIMEOUT_MS = 60_000;
 const RETRY_MS = 10_000;

@@ -7,13 +7,12 @@
 import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { findHolder, isHolderReachable, type ReplicaHolderList } from '../replication/holders.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 const OFFER_MS = 60_000;

@@ -5,10 +5,10 @@
  */
 import { type ChangedUserItemCounts, describeChangedObjects } from '../../../protocol/account/changed-objects.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 
 export interface StrandedAccountChanges {
   /** The name of the institution whose unreachable node has the account changes that this node lacks. */

@@ -6,7 +6,7 @@
 import type { AccountLog, AccountLogJournalItem } from '../../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
@@ -25,7 +25,6 @@ import {
 } from '../replication/holders.js';
 import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const TRANSFER_MS = 10 * 60_000;

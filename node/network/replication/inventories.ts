@@ -11,12 +11,11 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 import {
   type BlobTransferChannel,
   explainUncountedHolderCopies,

@@ -7,7 +7,7 @@
 
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
@@ -19,7 +19,6 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { RestrictedAccountLogReplicator } from '../placement/separate-logs.js';
-import { throwIfUnexpected } from '../unexpected-errors.js';
 import { LegacyPeerLogReplicationChannel } from './deferring-lane.js';
 import { InheritedAccountLogReplicator } from './foreign-segments.js';
 import {

@@ -2,16 +2,20 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { MissingToolAccountMover } from '../../../../node/network/fit/urgent-moves.js';
 import { LocalOnlyFileConfirmationPruner } from '../../../../node/network/placement/local-files.js';
 import { ReplicationLedger } from '../../../../node/network/replication/ledger.js';
-import { throwIfUnexpected } from '../../../../node/network/unexpected-errors.js';
 import type { BlobPlacementRules } from '../../../../protocol/placement/blob-rules.js';
+import { errorFromCode, throwIfUnexpected } from '../../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { p2pHostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
 import { keyValueStoreErrors } from '../../../../protocol/runtime/store/store-errors.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
-it("bugs and failures of the store are unexpected, unlike a peer's absence or silence", () => {
-  const normal = [p2pHostErrors('not-connected'), new DOMException('no response', 'TimeoutError')];
+it("bugs and failures of the store are unexpected, unlike a peer's absence, silence or full disk", () => {
+  const normal = [
+    p2pHostErrors('not-connected'),
+    new DOMException('no response', 'TimeoutError'),
+    errorFromCode('store/full', {}, "the peer's disk is full"),
+  ];
   expect(() => throwIfUnexpected(normal)).not.toThrow();
   for (const error of [new TypeError('a bug'), keyValueStoreErrors('full')])
     expect(() => throwIfUnexpected([...normal, error])).toThrow(error);
