@@ -40,7 +40,7 @@ export function disconnectUnadmittedPeers(deps: {
   host: Pick<P2pHost, 'connectedPeers' | 'disconnect' | 'onPeer'>;
   gate: PeerConnectionGate;
   members: Pick<NodeMembershipList, 'onChange'>;
-  clock: Pick<Clock, 'every'>;
+  clock: Pick<Clock, 'every' | 'now'>;
   log: Logger;
 }): () => void {
   const cut = (peers: readonly string[]) => {

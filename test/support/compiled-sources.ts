@@ -11,10 +11,15 @@ export function useCompiledSources(root: string): Plugin {
     name: 'compiled-sources',
     enforce: 'pre',
     config: () => ({ test: { server: { deps: { external: [new RegExp(`^${join(root, 'dist')}/`)] } } } }),
-    resolveId(specifier, importer) {
-      if (importer === undefined || !specifier.startsWith('.')) return undefined;
-      const compiled = join(root, 'dist', relative(root, resolve(dirname(importer), specifier)));
-      return compiled.endsWith('.js') && existsSync(compiled) ? compiled : undefined;
+    resolveId(specifier, importer = '') {
+      if (!/^[./].*\.[jt]s$/.test(specifier)) return undefined;
+      const absolute = resolve(dirname(importer), specifier);
+      // vitest may give an absolute path relative to the project's root.
+      const path = absolute.startsWith(`${root}/`) ? relative(root, absolute) : absolute.slice(1);
+      // Set-up files, which vitest names by their absolute path, must run again for every test file.
+      if (specifier.startsWith('/') && path.startsWith('test/')) return undefined;
+      const compiled = join(root, 'dist', path.replace(/ts$/, 'js'));
+      return existsSync(compiled) ? compiled : undefined;
     },
   };
 }

@@ -96,7 +96,7 @@ export async function runSupervisedLoop(
  */
 export function startSupervisedTimer(
   name: string,
-  { clock, logger, intervalMs }: { clock: Clock; logger: Logger; intervalMs: number },
+  { clock, logger, intervalMs }: { clock: Pick<Clock, 'every' | 'now'>; logger: Logger; intervalMs: number },
   check: () => void,
 ): Cancel {
   const task = logger.tasks?.track(name);

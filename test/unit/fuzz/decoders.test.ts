@@ -42,6 +42,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/ops/backup/tables.ts#readSnapshotFileEntries': 'backup files',
   'protocol/ops/usage/files.ts#readUsageStatsFolderState': 'the data folder',
   'protocol/ops/usage/log-reader.ts#readNextUsageRows': 'the local store',
+  'coordinator/directory/account-rows.ts#readDirectoryRow': 'the local store',
   'coordinator/drains/receipts.ts#checkInventoryCopies': 'items that are already decoded',
   'coordinator/members/location.ts#parseGeoDatabase': 'a local file',
   'coordinator/standby/survey.ts#readVotingMembers': 'the local store',

@@ -53,7 +53,7 @@ describe('the feed', () => {
       state.looks += 1;
       return { nodes: state.nodes, summary };
     };
-    const feed = new DashboardFeed({ look, ways: () => [], clock, logger: silentLogger });
+    const feed = new DashboardFeed({ look, ways: () => [], clock, logger: log });
     const open = (highWaterMark = 1e6) => {
       const stream = new PassThrough({ highWaterMark });
       feed.add(stream, () => true);

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
@@ -87,13 +87,12 @@ describe('load results are cached across restarts', () => {
 
 describe('the cache fingerprint', () => {
   it('covers all toolbox code that affects wrapper parsing', async () => {
-    const folder = join(import.meta.dirname, '../../../../node/toolbox');
-    const files = new Set((await listToolLoaderSourceFiles()).map((path) => relative(folder, path)));
+    // The paths name the compiled modules or their sources, depending on which of them the test imports.
+    const files = (await listToolLoaderSourceFiles()).map((path) => path.replace(/^.*\/node\/toolbox\/|\.[jt]s$/g, ''));
     for (const one of ['cheetah/parser', 'parameters/parameter-xml', 'outputs/output-xml', 'wrapper/macros']) {
-      expect(files).toContain(`${one}.ts`);
+      expect(files).toContain(one);
     }
-    for (const one of ['requirements/requirement-xml', 'user-tool/schema', 'loaded'])
-      expect(files).toContain(`${one}.ts`);
+    for (const one of ['requirements/requirement-xml', 'user-tool/schema', 'loaded']) expect(files).toContain(one);
   });
 });
 
