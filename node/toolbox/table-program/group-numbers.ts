@@ -50,9 +50,20 @@ export class GroupNumbers {
     return this.sum() / this.count;
   }
 
-  /** `correction` is subtracted from the divisor: 0 for a population, 1 for a sample. */
-  standardDeviation(correction = 0): number {
-    return Math.sqrt(this.sumRange(0, this.count, this.mean()) / (this.count - correction));
+  standardDeviation(): number {
+    return Math.sqrt(this.sumRange(0, this.count, this.mean()) / this.count);
+  }
+
+  get length(): number {
+    return this.count;
+  }
+
+  forEach(visit: (value: number) => void): void {
+    for (let start = 0; start < this.count; start += this.values.length) {
+      const length = Math.min(this.values.length, this.count - start);
+      this.load(start, length);
+      for (let at = 0; at < length; at++) visit(this.values[at] as number);
+    }
   }
 
   median(): number {

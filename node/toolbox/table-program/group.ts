@@ -22,6 +22,7 @@ import {
   parseFloatCell,
   roundToEven,
 } from './numbers.js';
+import { computePreciseMean, computePreciseSquares, computePreciseSum } from './precise-moments.js';
 import { TableWorkspace } from './workspace.js';
 
 interface Operation {
@@ -44,10 +45,16 @@ const CALCULATIONS: Readonly<Record<string, (values: GroupNumbers) => number>> =
   sum: (values) => values.sum(),
   mean: (values) => values.mean(),
   std: (values) => values.standardDeviation(),
-  sample_std: (values) => values.standardDeviation(1),
   min: (values) => values.min,
   max: (values) => values.max,
   median: (values) => values.median(),
+};
+const PRECISE_CALCULATIONS: typeof CALCULATIONS = {
+  ...CALCULATIONS,
+  sum: computePreciseSum,
+  mean: computePreciseMean,
+  std: (values) => Math.sqrt(computePreciseSquares(values) / values.length),
+  sample_std: (values) => Math.sqrt(computePreciseSquares(values) / (values.length - 1)),
 };
 /** The other operations depend on the order within a group, which Galaxy sorts by the whole line. */
 const ORDER_INDEPENDENT = new Set(['length', 'unique', 'cat_uniq', 'random', 'min', 'max', 'median']);
@@ -149,7 +156,7 @@ function parseOperation(specification: string): Operation {
 
 /** Detects a header: a first line with a title in every column where a calculation requires a number. */
 function headerOf(path: string, operations: readonly Operation[], isIgnored: (line: string) => boolean) {
-  const strict = operations.filter(({ type, fallback }) => type in CALCULATIONS && fallback === undefined);
+  const strict = operations.filter(({ type, fallback }) => type in PRECISE_CALCULATIONS && fallback === undefined);
   const reader = new LineReader(path);
   let line = reader.read();
   while (line !== undefined && isIgnored(line)) line = reader.read();
@@ -189,7 +196,7 @@ function aggregateOf(
   sorter: LineSorter,
   notes: Set<string>,
 ): Aggregate {
-  const calculate = CALCULATIONS[operation.type];
+  const calculate = (operation.isPrecise ? PRECISE_CALCULATIONS : CALCULATIONS)[operation.type];
   if (calculate) return calculating(operation, new GroupNumbers(path, bytesMax), calculate, notes);
   const counts = new GroupTextCounts(path, bytesMax, sorter);
   const count = (cell: string) => counts.add(stripCell(cell));

@@ -4,6 +4,7 @@
  */
 import type { PythonExpressionNode } from '../cheetah/syntax.js';
 import { toJsNumber } from '../cheetah/values.js';
+import { parseFloatCell } from './numbers.js';
 
 export type ColumnExpressionOperandType = 'text' | 'number';
 
@@ -41,12 +42,15 @@ export function findEqualityOperands(
 
 /**
  * The operands whose type a comparison suggests, although either type is valid: text if they are compared with a quoted
- * value, and numbers if they are compared only with numbers or columns.
+ * value, and numbers if they are compared only with numbers or columns, or with a list such as `(1, 2, 'X')`.
  */
 export function findSuggestedTypes(node: PythonExpressionNode): [PythonExpressionNode, ColumnExpressionOperandType][] {
   if (node.kind !== 'compare') return [];
   const values = operands(node).flatMap((one) => (one.kind === 'list' || one.kind === 'tuple' ? one.items : [one]));
-  if (values.some((one) => one.kind === 'literal' && typeof one.value === 'string')) {
+  const quoted = values.flatMap((one) => (one.kind === 'literal' && typeof one.value === 'string' ? [one.value] : []));
+  if (quoted.length > 0) {
+    if (values.some(isNumber) && quoted.every((text) => parseFloatCell(text) === undefined))
+      return values.map((one) => [one, 'number']);
     return values.flatMap((one) => (calledName(one) === 'str' ? operands(one) : [one])).map((one) => [one, 'text']);
   }
   const terms = values.flatMap(listTerms);

@@ -12,6 +12,7 @@ import {
   sum,
   sumSquaredDeviations,
 } from './numbers.js';
+import { computePreciseMean, computePreciseSquares, computePreciseSum } from './precise-moments.js';
 import { TabularRowExpression } from './row-expression.js';
 
 const NAMED_AS_IN_JAVASCRIPT = [
@@ -78,17 +79,19 @@ export function runSummaryStatisticsTool(
   const values = list.take().sort();
   const count = values.length;
   if (count === 0) throw new Error(`The expression did not give a number for any line.${invalid.report()}`);
-  const total = sum(values);
   const quartiles = [0, 0.25, 0.5, 0.75, 1].map((fraction) => quantile(values, fraction));
-  const mean = total / count;
-  const squares = sumSquaredDeviations(values, mean);
-  const deviation = Math.sqrt(squares / (count - 1));
   const report = `Summary of ${count} ${count === 1 ? 'value' : 'values'}.${invalid.report()}`;
   if (isPrecise) {
+    const mean = computePreciseMean(values);
+    const squares = computePreciseSquares(values, mean);
+    const [sample, population] = [Math.sqrt(squares / (count - 1)), Math.sqrt(squares / count)];
     out.write(`${TITLES}\tpopulation_stdev`);
-    out.write([total, mean, deviation, ...quartiles, Math.sqrt(squares / count)].map(formatFullPrecision).join('\t'));
+    out.write([computePreciseSum(values), mean, sample, ...quartiles, population].map(formatFullPrecision).join('\t'));
     return report;
   }
+  const total = sum(values);
+  const mean = total / count;
+  const deviation = Math.sqrt(sumSquaredDeviations(values, mean) / (count - 1));
   const estimates = [mean, deviation].map((value) => formatSignificantDigits(value));
   out.write(TITLES);
   out.write([formatIntegerOr14Digits(total), ...estimates, ...quartiles.map(formatIntegerOr14Digits)].join('\t'));

@@ -51,9 +51,11 @@ export class TypeMismatches {
     const names = [...columns].slice(0, NAMED_COLUMNS_MAX);
     const subject = `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'}`;
     const effect = `which changed the result for ${this.count} line(s)`;
+    // `float()` omits the lines with text, which a condition such as `c1 in (1, 'X')` is meant to keep.
+    const advice = asText.some(({ equals }) => equals === 'number') ? 'Quote the numbers, or' : 'To compare numbers,';
     return [
       asText.length > 0
-        ? `${subject} compared as text, ${effect}. One cell such as "." makes a column text. To compare numbers, write ${names.map((name) => `float(${name})`).join(', ')}.`
+        ? `${subject} compared as text, ${effect}. One cell such as "." makes a column text. ${advice} write ${names.map((name) => `float(${name})`).join(', ')}.`
         : `${subject} read as numbers but compared with text, ${effect}. Compare with a number without quotes.`,
     ];
   }

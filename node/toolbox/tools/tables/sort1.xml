@@ -39,14 +39,21 @@ else
     '$key'
   #end for
 ; fi &&
-## Explain the order if a plain, stable sort gives another. A large table is not sorted twice to find out.
-if [ \$(wc -c < '$input') -ge 16000000 ] || [ "\$(cksum < '$out_file1')" != "\$({
-  LC_ALL=C awk -v header='$header_lines' 'NR > header { exit } { print }' '$input' ;
-  tail -n +${int($header_lines) + 1} -- '$input' | LC_ALL=C sort -S 128M -s -t "\$(printf '\t')"
-  #for $key in $keys
-    -k '$key'
-  #end for
-; } | cksum)" ] ; then
+## Explain the order if a plain, stable sort gives another.
+#set $key_options = ' '.join(["-k '%s'" % $key for $key in $keys])
+#set $first_line = int($header_lines) + 1
+if ! {
+  if [ \$(wc -c < '$input') -lt 1000000 ] ; then
+    [ "\$(cksum < '$out_file1')" = "\$({
+      LC_ALL=C awk -v header='$header_lines' 'NR > header { exit } { print }' '$input' ;
+      tail -n +$first_line -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')" $key_options ;
+    } | cksum)" ] ;
+  else
+    ## A second sort would double the time. The orders are the same if no line was omitted and the keys strictly increase.
+    tail -n +$first_line -- '$out_file1' 2>/dev/null | LC_ALL=C sort -C -u -t "\$(printf '\t')" $key_options &&
+    [ \$(wc -c < '$out_file1') -ge \$(wc -c < '$input') ] ;
+  fi ;
+} ; then
   echo "Ties are sorted by the whole line, and ascending text ignores case. Comment lines come first, and blank lines are omitted." ;
 fi
   ]]></command>

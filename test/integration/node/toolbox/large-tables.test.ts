@@ -16,6 +16,7 @@ import {
   sum,
   sumSquaredDeviations,
 } from '../../../../node/toolbox/table-program/numbers.js';
+import { computePreciseSquares } from '../../../../node/toolbox/table-program/precise-moments.js';
 import { TabularRowExpression } from '../../../../node/toolbox/table-program/row-expression.js';
 import { runSortTool } from '../../../../node/toolbox/table-program/sort.js';
 import { TableWorkspace } from '../../../../node/toolbox/table-program/workspace.js';
@@ -131,6 +132,9 @@ it('calculates the same bits from a file as in memory', () => {
       expect(numbers[name](), name).toBe(expected[name]);
       numbers.clear();
     }
+    for (const value of values) numbers.add(value);
+    expect(computePreciseSquares(numbers)).toBe(computePreciseSquares(values));
+    numbers.clear();
   }
 });
 

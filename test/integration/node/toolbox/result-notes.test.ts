@@ -52,6 +52,7 @@ describe('the Info of a result', () => {
     ['Filter1', { cond: 'c2==9' }, CELLS, '', AS_TEXT],
     ['Filter1', { cond: 'c2!=9' }, CELLS, CELLS, AS_TEXT],
     ['Filter1', { cond: "c2 in (8, 9) or c1=='b'" }, CELLS, 'b|.|1;', AS_TEXT],
+    ['Filter1', { cond: "c2 in (9, '.')" }, CELLS, 'b|.|1;', /^c2 was compared as text.* 1 line.*Quote the numbers/],
     ['Filter1', { cond: 'c2*2==18' }, CELLS, '', AS_TEXT],
     ['Filter1', { cond: 'c2==c3' }, 'a|9|9;', '', AS_TEXT],
     ['Filter1', { cond: 'c1>c2' }, '10|9;.|.;', '', /^c1, c2 were compared as text.*float\(c1\), float\(c2\)/],
@@ -84,6 +85,8 @@ describe('the Info of a result', () => {
     ['Grep1', { pattern: '\\\\<cat' }, WORDS, '', /^$/],
     ['Grep1', { pattern: '\\<+(?<=\\<)cat' }, '<cat;', '<cat;', /^$/],
     ['Filter1', { cond: 'float(c2)==9' }, CELLS, 'a|9|9;', /^Kept/],
+    ['Filter1', { cond: "c2 in (8, '9')" }, CELLS, 'a|9|9;', /^Kept/],
+    ['Filter1', { cond: "c3 in (9, 'X')" }, CELLS, 'a|9|9;', /^Kept/],
     ['Filter1', { cond: 'c2==11' }, CELLS, '', /^Kept/],
     ['Filter1', { cond: "c2=='9' or c3==10" }, CELLS, 'a|9|9;c|10|10;', /^Kept/],
     ['Filter1', { cond: "c1+c2=='12'" }, '1|2;', '1|2;', /^Kept/],
@@ -96,6 +99,16 @@ describe('the Info of a result', () => {
     ['comp1', {}, 'a;b;', 'a;b;', /^$/],
     ['tabular_to_csv', {}, 'a||b\r;', 'a,,b\r;', /^$/],
   ])('has no note for %s %j', check);
+
+  it.each([
+    ['distinct keys', '', /^$/],
+    ['a tie', 'z|x|7;', /^Ties/],
+    ['a blank line', ';', /blank lines are omitted/],
+  ])('of a large Sort with %s is found without a second sort', async (_, extra, note) => {
+    const rows = Array.from({ length: 1100 }, (_, index) => `a|${'x'.repeat(1000)}|${index};`);
+    const { info } = await run('sort1', { column: 3, header_lines: 1 }, `h;${extra}${rows.join('')}`);
+    expect(info).toMatch(note);
+  });
 
   it('explains a pattern that lists many words', () =>
     check('Grep1', { pattern: `${'\\<gene\\>|'.repeat(1000)}\\<cat\\>` }, WORDS, '', ONE_MISSED));
@@ -113,6 +126,30 @@ describe('the versions with all digits', () => {
   ])('Group calculates %s', async (type, output) => {
     const info = `Grouped by c1, ${type} of c3.\n`;
     expect(await run('Grouping1', grouped(type), LARGE, '2.2.0')).toEqual({ output: bytes(output), info });
+  });
+
+  it.each([
+    ['equal values', '0.1 0.1 0.1', ['0.30000000000000004', '0.1', '0', '0']],
+    ['values that cancel', '1e16 1 -1e16', ['1', '0.3333333333333333', '1e+16', '8164965809277260']],
+    [
+      'a mean between two floats',
+      '1000000000000000.125 1000000000000000.25',
+      ['2000000000000000.5', '1000000000000000.2', '0.08838834764831845', '0.0625'],
+    ],
+    ['one value', '5', ['5', '5', 'nan', '0']],
+    ['infinity', 'inf 1', ['inf', 'inf', 'nan', 'nan']],
+  ])('calculate the sum, mean and deviations of %s', async (_, cells, expected) => {
+    const table = cells.replace(/\S+ ?/g, (cell) => `a|x|${cell.trim()};`);
+    const operations = ['sum', 'mean', 'sample_std', 'std'].map((optype) => ({ optype, opcol: 3 }));
+    expect((await run('Grouping1', { operations }, table, '2.2.0')).output).toBe(bytes(`a|${expected.join('|')};`));
+    const { output = '' } = await run('Summary_Statistics1', { cond: 'c3' }, table, '1.2.0');
+    const summary = output.split('\n')[1]?.split('\t') ?? [];
+    expect([...summary.slice(0, 3), summary.at(-1)]).toEqual(expected);
+  });
+
+  it("Group skips a header for a sample's deviation too", async () => {
+    const { output } = await run('Grouping1', grouped('sample_std'), 'key|x|size;a|x|1;a|x|2;a|x|3;', '2.2.0');
+    expect(output).toBe(bytes('a|1;'));
   });
 
   it('Summary Statistics keeps its columns, and adds one', async () => {
