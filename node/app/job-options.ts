@@ -6,6 +6,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
 import { ROUTING_DOWNLOAD_ENTITY } from '../jobs/routing/download.js';
 import { loadRouting } from '../jobs/routing/load.js';
+import { TWO_PART_TIME_NOTE } from '../jobs/routing/native-specification.js';
 import { formatJobRoutingConfigProblem } from '../jobs/routing/problems.js';
 import type { NodeOptions } from '../options.js';
 
@@ -62,6 +63,13 @@ export function logJobRoutingProblems(log: Logger, { routing }: ReloadableJobSet
     log.warn(
       { problem: formatJobRoutingConfigProblem(problem) },
       'cannot apply a job routing rule: run `galaxy-node config validate` for details',
+    );
+  }
+  const ambiguous = routing.problems.find(({ message }) => message === TWO_PART_TIME_NOTE);
+  if (ambiguous) {
+    log.warn(
+      { problem: formatJobRoutingConfigProblem(ambiguous) },
+      'a time limit is ambiguous: run `galaxy-node config validate` to list all',
     );
   }
 }

@@ -19,6 +19,15 @@ const EXTRACTED = new Set(['ntasks', 'ntasks-per-node', 'cpus-per-task', 'mem', 
 const INSPECTED = new Set(['nodes', 'gres', 'gpus', 'gpus-per-node', 'gpus-per-task']);
 const WORD = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+/g;
 
+/** A time in two parts, each of which may be a TPV expression in braces. */
+const TWO_PART_TIME = /(?:^|\s)(?:--time[=\s]|-t)\s*['"]?(?:\d+|\{[^{}]*\}):(?:\d+|\{[^{}]*\})['"]?(?:\s|$)/;
+export const TWO_PART_TIME_NOTE =
+  '--time=A:B means hours and minutes, as in Galaxy, although sbatch reads minutes and seconds. Write H:MM:SS.';
+
+export function hasTwoPartTime(specification: string | undefined): boolean {
+  return TWO_PART_TIME.test(specification ?? '');
+}
+
 /** Splits text into words like a shell, without expansion. Returns undefined if a quote is not closed. */
 export function splitShellWords(text: string): string[] | undefined {
   if (text.replace(WORD, '').trim() !== '') return undefined;

@@ -3,6 +3,7 @@
 import { redactRoutingUrl } from './download.js';
 import type { JobConf, JobConfEnvironment, JobConfEnvironmentReference } from './job-conf.js';
 import { JobLimitAndFairnessRules } from './limits-and-fairness.js';
+import { hasTwoPartTime, TWO_PART_TIME_NOTE } from './native-specification.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import { validateResubmitRule } from './resubmit.js';
 import type { JobRoutingYamlSource } from './source.js';
@@ -115,12 +116,18 @@ function check(
     if (loaded.is === 'plain') {
       const provision = resolveDestinationResources(loaded.target, plan.runners, defaults);
       if ('level' in provision) problems.add(provision.level, loaded.place, provision.message);
+      if (hasTwoPartTime(loaded.target.params.get('native_specification')))
+        problems.add('note', loaded.place, TWO_PART_TIME_NOTE);
       for (const item of loaded.target.resubmit()) {
         validateResubmitRule(item, item.place, problems);
         expect(item.environment, item.place);
       }
     }
     if (loaded.is !== 'tpv') continue;
+    for (const { params } of loaded.rules.reachable) {
+      const code = params.get('native_specification');
+      if (code && hasTwoPartTime(code.source)) problems.add('note', code.place, TWO_PART_TIME_NOTE);
+    }
     for (const { id, place, broken, runner, params, limitTags } of loaded.rules.destinations) {
       for (const name of [id, ...(limitTags ?? [])]) known.add(name);
       const kind = resolveRunnerKind(runner, params.get('native_specification')?.source ?? '', plan.runners);

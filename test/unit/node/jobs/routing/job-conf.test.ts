@@ -5,8 +5,10 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readOptions } from '../../../../../bin/cli/options.js';
 import { addConfigValidateCommand } from '../../../../../bin/node-commands/config-validate.js';
 import { NODE_CONFIG_SPEC } from '../../../../../bin/node-commands/node-source.js';
+import { logJobRoutingProblems } from '../../../../../node/app/job-options.js';
 import { loadRouting } from '../../../../../node/jobs/routing/load.js';
 import { parseNativeSpecification } from '../../../../../node/jobs/routing/native-specification.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
   buildFailedRunInfo,
   buildRoutingInput,
@@ -15,6 +17,7 @@ import {
   HOUR,
   listRoutingProblems,
   loadJobConfText,
+  loadTpvTexts,
   ROUTING_TEST_USER,
   requireDestination,
   writeRoutingFiles,
@@ -276,6 +279,34 @@ describe('a native specification', () => {
   ])('is parsed into job resources: %s', (text, expected) =>
     expect(parseNativeSpecification(text)).toMatchObject(expected),
   );
+
+  it.each([
+    ['-p a --time=24:00', 1],
+    ['-t 1:30 -p a', 1],
+    ['--time=24:00:00', 0],
+    ['--time=1-2:30', 0],
+    ['--time=90 --begin=16:00', 0],
+  ])('gets a note and a warning if sbatch would read another time: %s', async (text, count) => {
+    const routing = await loadJobConfText(
+      `execution: {environments: {a: {runner: slurm, native_specification: "${text}"}}}`,
+    );
+    const warn = vi.fn();
+    logJobRoutingProblems({ ...silentLogger, warn }, { routing, interactiveWalltimeMs: 0 });
+    expect(listRoutingProblems(routing)).toEqual(Array(count).fill('note environment a'));
+    expect(warn.mock.calls.map(([{ problem }]) => problem)).toEqual(
+      Array(count).fill(expect.stringContaining('Write H:MM:SS')),
+    );
+  });
+
+  it.each([
+    ['{cores}:00', 1],
+    ['{cores}:00:00', 0],
+  ])('in a TPV rule gets that note too: --time=%s', async (time, count) => {
+    const routing = await loadTpvTexts(
+      `destinations: {d: {runner: slurm, params: {native_specification: "--time=${time}"}}}`,
+    );
+    expect(routing.problems.filter(({ message }) => message.includes('Write H:MM:SS'))).toHaveLength(count);
+  });
 
   it.each(['--mem=None', '--time', '-J "a'])('is rejected: %s', (text) => {
     expect(parseNativeSpecification(text)).toBeTypeOf('string');
