@@ -33,6 +33,9 @@ const exportBody = z.object({
   directory_uri: z.string().max(4096).nullish(),
 });
 
+const OMITTED_ITEMS_WARNING =
+  'The archive lists the names and jobs of hidden and deleted datasets, even where it omits their content.';
+
 const requestId = z.object({ id: z.string().regex(/^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$/i, 'must be a UUID') });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
@@ -57,12 +60,22 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     return { view, mayRead: view.account === reader.account ? undefined : histories.items.readableBy(reader, view) };
   };
 
+  /** A user who leaves items out of an export may not expect it to name them. */
+  const warnOfOmittedItems = async (view: AccountView, name: string) => {
+    const wanted = decodeExportId(name);
+    if (wanted.of !== 'history') return {};
+    const history = histories.own(view, wanted.history);
+    await histories.catchUp(view, [history]);
+    const { deleted, hidden } = histories.stats(view, history);
+    const omitsItems = (deleted > 0 && !wanted.includeDeleted) || (hidden > 0 && !wanted.includeHidden);
+    return omitsItems ? { warning: OMITTED_ITEMS_WARNING } : {};
+  };
+
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
     const id = entityIdParam(request.params);
-    await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), id);
-    return toPreparedDownload(
-      encodeExportId({ of: 'history', history: id, ...parseArchiveExportRequest(request.body) }),
-    );
+    const { view } = await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), id);
+    const name = encodeExportId({ of: 'history', history: id, ...parseArchiveExportRequest(request.body) });
+    return { ...toPreparedDownload(name), ...(await warnOfOmittedItems(view, name)) };
   });
 
   app.post('/api/histories/:id/write_store', async (request) => {
@@ -120,7 +133,7 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     const job = await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
     const isNew = Boolean(body.force) || !last?.isCurrent || last.name !== name;
     if (isNew && deps.options['api.strictGalaxy']) reply.code(202);
-    return serializeExport(request, history, name, job);
+    return { ...serializeExport(request, history, name, job), ...(await warnOfOmittedItems(view, name)) };
   });
 
   // Archives are generated on download, so the default export is always ready for the client to offer.

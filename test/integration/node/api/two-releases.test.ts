@@ -148,6 +148,22 @@ describe('the version of Group', () => {
   });
 });
 
+it.each([
+  ['deleted', { deleted: true }],
+  ['hidden', { visible: false }],
+])('an export warns that it names a %s dataset', async (kind, change) => {
+  const { id: target } = await send<Item>('POST', 'histories', {});
+  const { id } = await send<Item>('POST', `histories/${target}/contents`, { source: 'hda', content: table.id });
+  const listWarnings = async (body: object) => [
+    (await send<{ warning?: string }>('PUT', `histories/${target}/exports`, body)).warning,
+    (await send<{ warning?: string }>('POST', `histories/${target}/prepare_store_download`, body)).warning,
+  ];
+  expect(await listWarnings({})).toEqual([undefined, undefined]);
+  await send('PUT', `datasets/${id}`, change);
+  expect(await listWarnings({})).toEqual(Array(2).fill(expect.stringContaining('lists the names')));
+  expect(await listWarnings({ [`include_${kind}`]: true })).toEqual([undefined, undefined]);
+});
+
 describe('a bulk purge', () => {
   const TAGS = ['group:x', 'group', 'Group', 'other'];
 
