@@ -69,6 +69,7 @@ export const NETWORK_E2E_FILES = [
   'second-client',
   'tool-credentials',
   'tutorial',
+  'upgrade-features',
   'upgrade-large-account',
   'upgrade-rights',
   'upgrade',
