@@ -28,11 +28,12 @@ const NPM_OUTPUT_BYTES_MAX = 2 ** 20;
 /** npm error codes that indicate a local file system problem. */
 const DISK_CODES = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT', 'ENOENT', 'ENOTDIR', 'EIO']);
 
+const NETWORK_REMEDY = 'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry).';
 /** The remedy for each kind of npm error code. The first match applies. */
 const REMEDIES: [codes: RegExp, remedy: string][] = [
   [
     /^(ENOTFOUND|EAI_\w+|ECONN\w+|E\w*TIMEOUT|ETIMEDOUT|E(HOST|NET)UNREACH|EPIPE|ERR_SOCKET_\w+|FETCH_ERROR)$/,
-    'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry).',
+    NETWORK_REMEDY,
   ],
   [
     /CERT|^UNABLE_TO_VERIFY_/,
@@ -143,6 +144,8 @@ function npmError(
   const line = /^npm (?:ERR!|error)\s*(.+)|^(\w*Error\b.*)/im.exec(err)?.slice(1).join('');
   const text = summary?.split('\n')[0] || code || (line ? `${ending}: ${line}` : `${ending}`);
   const reason = redactUrlCredentials(text).replace(/\.+$/, '');
+  // A firewall rejects a connection with the same codes as a file system denies access.
+  if (/\bconnect E[A-Z]+\b/.test(text)) return errors('not-fetched', { reason, code, remedy: NETWORK_REMEDY });
   if (code !== undefined && DISK_CODES.has(code)) {
     return errors('unwritable', { folder, reason: `npm reported ${code}: ${reason}` });
   }

@@ -197,6 +197,7 @@ describe('npm', () => {
     ['EROFS', 'client/unwritable', 'read-only file system', 'permissions'],
     ['ENOTFOUND', 'client/not-fetched', 'getaddrinfo', 'can reach the npm registry'],
     ['SELF_SIGNED_CERT_IN_CHAIN', 'client/not-fetched', 'self-signed certificate', 'NODE_EXTRA_CA_CERTS'],
+    ['EACCES', 'client/not-fetched', 'failed, reason: connect EACCES', 'can reach the npm registry'],
     ['E401', 'client/not-fetched', 'Unable to authenticate', 'credentials'],
     ['ETARGET', 'client/not-fetched', 'No matching version', 'does not offer this version'],
     ['E503', 'client/not-fetched', 'Service Unavailable', 'Try again later'],
