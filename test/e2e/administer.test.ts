@@ -11,6 +11,7 @@ import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { DoctorFinding } from '../../bin/doctor/findings.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { takeOwnPort } from '../support/own-port.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
@@ -24,7 +25,7 @@ const command = (...args: string[]) => runProgramToExit('galaxy-node', [...args,
 const json = async (...args: string[]) => JSON.parse((await command(...args, '--json')).stdout);
 const byCheck = (findings: DoctorFinding[]) => Object.fromEntries(findings.map((finding) => [finding.check, finding]));
 let selfSigned: Server;
-const listen = `${getLoopbackAddress(31, 1)}:18431`;
+const listen = `${getLoopbackAddress(31, 1)}:${takeOwnPort()}`;
 const url = `http://${listen}`;
 
 function start() {

@@ -4,9 +4,7 @@
  * error.
  */
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
@@ -20,6 +18,7 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { TestBrowser } from '../support/chromium.js';
 import { findDashboardViewProblems, openDashboardView } from '../support/operator-page.js';
+import { takeOwnPort } from '../support/own-port.js';
 import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms, programPath } from '../support/programs.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
@@ -381,10 +380,7 @@ describe('the operator of a large network, on a separate listener behind nginx',
  */
 async function startNginx(upstream: string): Promise<string> {
   const scratch = scratchFolder('galaxy-nginx-');
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), 'close');
+  const port = takeOwnPort();
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
     .map((kind) => `${kind}_temp_path ${kind};`)
     .join(' ');

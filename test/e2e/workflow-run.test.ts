@@ -18,8 +18,8 @@ import {
 import { localInputFileSystem } from '../../bin/node-commands/workflow-commands.js';
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { freePort } from '../bench/transfer/programs.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { takeOwnPort } from '../support/own-port.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
@@ -52,7 +52,7 @@ let visitor: SimulatedUser;
 
 beforeAll(async () => {
   // The node reports only its public URL, so choose the port here.
-  const listen = `${getLoopbackAddress(3, 31)}:${await freePort()}`;
+  const listen = `${getLoopbackAddress(3, 31)}:${takeOwnPort()}`;
   url = `http://${listen}`;
   await startStandaloneTestNode({ folder, listen, more: ['--set', `publicUrl=${PUBLIC_URL}`] });
   ({ visitor } = await signUpTestUser(url, 'ada'));

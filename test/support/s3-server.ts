@@ -1,9 +1,9 @@
 /** A real S3-compatible server (SeaweedFS) on loopback, with one bucket. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { S3mini } from 's3mini';
+import { takeOwnPort } from './own-port.js';
 import { programPath } from './programs.js';
 import { eventually } from './stand-alone.js';
 
@@ -21,7 +21,7 @@ export async function startS3(folder: string, port?: number): Promise<S3Server> 
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = S3_TEST_CREDENTIALS;
   const credentials = [{ accessKey: accessKeyId, secretKey: secretAccessKey }];
   writeFileSync(config, JSON.stringify({ identities: [{ name: 'galaxy', credentials, actions: ['Admin'] }] }));
-  const [master, volume, filer, s3 = 0] = await Promise.all([freePort(), freePort(), freePort(), port ?? freePort()]);
+  const [master, volume, filer, s3] = [takeOwnPort(), takeOwnPort(), takeOwnPort(), port ?? takeOwnPort()];
   const ports = [`-master.port=${master}`, `-volume.port=${volume}`, `-filer.port=${filer}`, `-s3.port=${s3}`];
   const where = [
     '-ip=127.0.0.1',
@@ -48,19 +48,4 @@ export async function startS3(folder: string, port?: number): Promise<S3Server> 
       await ended;
     },
   };
-}
-
-/**
- * Returns a free port. SeaweedFS also binds the port that is 10,000 higher. Both must be below Linux's range for
- * outgoing connections, which other tests fill.
- */
-function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once('error', reject);
-    server.listen(10_000 + Math.floor(Math.random() * 10_000), '127.0.0.1', () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
-    });
-  });
 }

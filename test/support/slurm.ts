@@ -6,11 +6,11 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { HANG_MS } from './deadlines.js';
+import { takeOwnPort } from './own-port.js';
 
 type Daemon = 'munged' | 'slurmctld' | 'slurmd';
 
@@ -34,7 +34,7 @@ export class OneMachineSlurm {
     const settings = [
       ...['ClusterName=test', `SlurmctldHost=${host}(127.0.0.1)`, 'SlurmUser=root', 'SlurmdUser=root'],
       ...['AuthType=auth/munge', `AuthInfo=socket=${at('munge.socket')}`, 'CredType=cred/munge'],
-      ...[`SlurmctldPort=${await freePort()}`, `SlurmdPort=${await freePort()}`, 'MessageTimeout=2'],
+      ...[`SlurmctldPort=${takeOwnPort()}`, `SlurmdPort=${takeOwnPort()}`, 'MessageTimeout=2'],
       ...[`StateSaveLocation=${at('state')}`, `SlurmdSpoolDir=${at('spool')}`],
       ...[`SlurmctldPidFile=${at('slurmctld.pid')}`, `SlurmdPidFile=${at('slurmd.pid')}`],
       ...[`SlurmctldLogFile=${at('slurmctld.log')}`, `SlurmdLogFile=${at('slurmd.log')}`],
@@ -94,13 +94,4 @@ export class OneMachineSlurm {
       await sleep(systemClock, 100);
     }
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as { port: number };
-  server.close();
-  await once(server, 'close');
-  return port;
 }
