@@ -4,12 +4,13 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { it } from 'vitest';
+import { packageRoot } from '../../protocol/runtime/package.js';
 
 const PYTHON = '/usr/bin/python3';
-const SCRIPT = fileURLToPath(new URL('./cheetah-oracle.py', import.meta.url));
+const SCRIPT = join(packageRoot(), 'test/support/cheetah-oracle.py');
 
 export type CheetahOracleResult = { output: string } | { type: string; message: string };
 

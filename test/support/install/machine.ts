@@ -28,7 +28,13 @@ export class TestMachine {
   /** Starts a test machine. If `neighbour` is given, both share one loopback network. */
   static async start(neighbour?: TestMachine): Promise<TestMachine> {
     const scratch = scratchFolder('galaxy-machine-');
-    const script = ['bash', join(import.meta.dirname, 'machine.sh'), scratch.path, packageRoot(), process.execPath];
+    const script = [
+      'bash',
+      join(packageRoot(), 'test/support/install/machine.sh'),
+      scratch.path,
+      packageRoot(),
+      process.execPath,
+    ];
     const network = neighbour ? [`--net=/proc/${neighbour.child.pid}/ns/net`, 'unshare'] : ['--net'];
     const child = spawn(neighbour ? 'nsenter' : 'unshare', [...network, ...NAMESPACES, ...script], {
       stdio: ['pipe', 'pipe', 'inherit'],
