@@ -5,7 +5,7 @@
 
 /** The files that run for every change, with the area that each stands for. */
 export const CORE_E2E_FILES = {
-  compatibility: ['replay', 'replay-tools'],
+  compatibility: ['replay', 'replay-tools', 'upgrade-features'],
   privacy: ['private-routes', 'isolation'],
   results: ['workflow-semantics', 'workflow-run'],
   uploads: ['uploads'],
@@ -69,7 +69,6 @@ export const NETWORK_E2E_FILES = [
   'second-client',
   'tool-credentials',
   'tutorial',
-  'upgrade-features',
   'upgrade-large-account',
   'upgrade-rights',
   'upgrade',

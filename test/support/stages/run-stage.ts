@@ -18,10 +18,12 @@ const GRACE_MS = 8000;
 /** Runs a test stage and resolves with its exit code, which is never 0 after `abort`. */
 export function runStage(stage: TestStage, abort: AbortSignal, onOutput: (text: string) => void): Promise<number> {
   const mark = randomUUID();
+  // With extra authorities, every Node.js process parses all certificates first, which triples the cost of its start.
+  const authorities = stage.usesRegistry ? {} : { NODE_EXTRA_CA_CERTS: undefined };
   const child = spawn(process.execPath, stage.args, {
     cwd: packageRoot(),
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, [MARK]: mark },
+    env: { ...process.env, ...authorities, [MARK]: mark },
     detached: true,
   });
   if (stage.inBackground) lowerPriority(child);

@@ -29,6 +29,8 @@ export interface TestStage {
    * summary.
    */
   inBackground?: boolean;
+  /** Whether the stage downloads packages. All others talk only to loopback. */
+  usesRegistry?: boolean;
   /** The names of the test files, if the stage runs only a part of its tier. */
   files?: readonly string[];
   /** Reads the stage's own count; without it the stage counts as one check. */
@@ -58,6 +60,11 @@ export function listStages(scratch: string, commit: string): TestStage[] {
   const check = (name: string, line: string) => ({ name, args: line.split(' ') });
   const simulate = (name: string, seeds: string, flags = '') =>
     check(`${name}, seeds ${seeds}`, `dist/test/sim/sim.js --seeds ${seeds} ${flags}`.trim());
+  const buildReleases = (name: string, ...versions: string[]) => ({
+    name,
+    args: ['dist/test/support/upgrade/build-releases.js', ...versions],
+    usesRegistry: true,
+  });
   const firstNewSeed = 1000 + Number.parseInt(commit.slice(0, 5), 16);
   const stage = (
     group: TestStageGroup,
@@ -80,20 +87,24 @@ export function listStages(scratch: string, commit: string): TestStage[] {
       check('dashboard types', 'node_modules/vue-tsc/bin/vue-tsc.js -p coordinator/dashboard/app'),
     ),
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
-    stage('integration', 15, check('earlier releases', 'dist/test/support/upgrade/build-releases.js')),
     stage('integration', 45, vitest('integration')),
+    stage('core', 15, buildReleases('release 0.3.0', '0.3.0')),
     { ...stage('core', 45, simulate('simulator', '1-2', '--workers 1')), inBackground: true },
     stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),
     stage('node', 15, counting('BioBlend conformance', 'dist/test/conformance/bioblend.js')),
     stage('node', 15, vitest('package')),
     stage('node', 50, vitest('e2e', 'node e2e tests', NODE_E2E_FILES)),
+    stage('network', 15, buildReleases('earlier releases')),
     stage('network', 60, vitest('e2e', 'network e2e tests', NETWORK_E2E_FILES)),
     stage('long', 20, simulate('simulator', '3-10')),
     stage('long', 20, simulate('simulator', `${firstNewSeed}-${firstNewSeed + NEW_SEEDS - 1}`)),
     stage('long', 15, simulate('takeovers', '1-10', '--standby')),
     stage('long', 15, check('the story', 'dist/bin/demo.js --story')),
     ...otherMajors.map((major) =>
-      stage('long', 20, counting(`Node ${major}`, 'dist/test/support/stages/majors.js', String(major))),
+      stage('long', 20, {
+        ...counting(`Node ${major}`, 'dist/test/support/stages/majors.js', String(major)),
+        usesRegistry: true,
+      }),
     ),
   ];
 }
