@@ -4,6 +4,7 @@
  * The list is closed: it cannot name 0.3.0 or a later release, so it cannot excuse a new change.
  */
 import type { ChangePattern } from './changes.js';
+import { TOOL_LIST_REQUEST } from './tool-list.js';
 
 /** The releases that were made before values were compared. */
 export type EarlyRelease = '0.1.0' | '0.2.0';
@@ -12,6 +13,15 @@ export type ReleaseConflict = ChangePattern & { releases: readonly EarlyRelease[
 const OTHER_BYTES = /\.outputs\[\]\.bytes was .*/;
 
 const OF_0_1_0: ChangePattern[] = [
+  {
+    callers: ['session'],
+    request: TOOL_LIST_REQUEST,
+    changes: [
+      /the body lacks "Concatenate (datasets \(with sleep\)|multiple datasets)"/,
+      /the body lacks "(Create two datasets|Job properties|Multiple datasets in two parameters)"/,
+    ],
+    note: 'Test tools are listed for scripts, but not in the web client.',
+  },
   {
     request: /^GET \/api\/(histories|.*\/\$\w+)\?keys=/,
     changes: ['.id is missing', '[].id is missing'],
@@ -108,6 +118,18 @@ const OF_0_1_0: ChangePattern[] = [
     note: "A history's state also counts its deleted datasets.",
   },
   {
+    callers: ['owner'],
+    request: /^PUT \/api\/jobs\/\$job\/resume$/,
+    changes: ['status 501 became 200'],
+    note: 'Resuming a job was not implemented.',
+  },
+  {
+    request: /^POST \/user\/change_password$|^(POST|PATCH) \/api\/histories\/0+1$/,
+    callers: ['session', 'public'],
+    changes: ['status 501 became 400', 'status 501 became 404'],
+    note: 'These requests were not implemented. Now they are rejected as incomplete, or as naming no history.',
+  },
+  {
     toolCase: /^(upload1|__DATA_FETCH__) /,
     changes: [/\.outputs\[\]\.extension was ("tabular" and is "txt"|"bed" and is "mothur\.sabund")/],
     note: 'These files of one line are detected as other datatypes.',
@@ -115,6 +137,24 @@ const OF_0_1_0: ChangePattern[] = [
 ];
 
 const OF_BOTH: ChangePattern[] = [
+  {
+    request: TOOL_LIST_REQUEST,
+    changes: [
+      '[].version was "1.0.3" and is "1.0.1"',
+      '[].version was "1.0.1" and is "1.0.0"',
+      '[].version was "0.1.0" and is "0.0.2"',
+      '[].version was "0.1.0" and is "1.0.0"',
+      /\[\]\.version was "1\.1\.1" and is "[\d.]+"/,
+      '[].requirements lacks "datamash"',
+      /\[\]\.description was "(makes the index of a sorted BAM|for trying out parameters) .*/,
+    ],
+    note: 'Eight tools are listed with another version and two with another description. Group does not need datamash.',
+  },
+  {
+    request: /^GET .*&q=tag-has&qv=group$/,
+    changes: ['status 400 became 200'],
+    note: 'The filter `tag-has` was unknown.',
+  },
   {
     request: /\/api\/(dataset_collections|histories\/\$history\/contents|datasets\?view=detailed)/,
     changes: [/\S*\.object\.peek was null and is "<table .*"/],
@@ -143,6 +183,15 @@ const OF_BOTH: ChangePattern[] = [
 ];
 
 const OF_0_2_0: ChangePattern[] = [
+  {
+    request: TOOL_LIST_REQUEST,
+    changes: [
+      '[].version was "1.0.0" and is "1.1.0"',
+      '[].version was "1.0.1" and is "1.0.2"',
+      /\[\]\.description was "(as a file says|as many times as wanted)" and is .*/,
+    ],
+    note: 'The panel has a newer version of seven collection tools, and two have another description.',
+  },
   {
     request: /^GET \/(api\/datatypes(\?extension_only=false|\/types_and_mapping)?|admin\/data_types_list)$/,
     changes: [
@@ -211,6 +260,11 @@ const OF_0_2_0: ChangePattern[] = [
     request: /^GET \/admin\/(edit|create)_quota/,
     changes: [/\.inputs\[\]\.options\[\]\[\] was "([+-]) \(.*\)" and is "\1 \(.*\)"/],
     note: 'Two labels were reworded.',
+  },
+  {
+    toolCase: /^ucsc_table_direct1 \| URL=\$site\/download /,
+    changes: ['.status was 400 and is 200'],
+    note: 'This run of a data source was rejected.',
   },
   {
     toolCase: /^CONVERTER_to_(coordinate|qname)_sorted_bam /,

@@ -3,6 +3,7 @@ import type { ResponseSummary } from './outcomes.js';
 import { elementPath, fieldPath, isJsonObject, type JsonValue } from './paths.js';
 import type { ReplayedResponse } from './player.js';
 import { describeRequest, type ReplayStep } from './steps.js';
+import { normaliseToolList, TOOL_LIST_REQUEST } from './tool-list.js';
 import { type FieldRules, getFieldRules } from './variable-fields.js';
 
 /** Matches the names that replace ids. */
@@ -20,6 +21,9 @@ const VARIABLE_TEXTS: [pattern: RegExp, replacement: string][] = [
 ];
 /** Times of background passes, which are null until the first one. */
 const NULL_AT_FIRST = /\.(deletion\.lookedAt|scrub\.checkedAgoMs)$/;
+/** A dataset's summary, such as `2 lines, 1 comments`. Its numbers are compared, and its words are not. */
+const BLURB = /\.misc_blurb$/;
+const BLURB_NUMBER = /\d+([.,]\d+)*/g;
 /** Media types of pages, scripts, images and archives, whose bytes are not compared. */
 const OPAQUE_MEDIA = /html|javascript|css|image|zip|tar|pdf|spreadsheet/;
 
@@ -36,10 +40,12 @@ export class ResponseNormaliser {
     const isOpaque = status >= 300 || OPAQUE_MEDIA.test(mediaType ?? '');
     const body: JsonValue = isJson ? JSON.parse(text) : isOpaque ? '' : text;
     const selected = isJson && status < 400 && step.only ? (select(body, '', step.only) ?? null) : body;
+    const request = describeRequest(step);
+    const stable = TOOL_LIST_REQUEST.test(request) ? normaliseToolList(selected) : selected;
     return {
       status,
       mediaType,
-      body: this.normalise(selected, '', getFieldRules(describeRequest(step), status)),
+      body: this.normalise(stable, '', getFieldRules(request, status)),
       showsPrivateText: text.includes(PRIVATE_TEXT),
     };
   }
@@ -47,6 +53,7 @@ export class ResponseNormaliser {
   private normalise(value: JsonValue, path: string, rules: FieldRules): JsonValue {
     if (NULL_AT_FIRST.test(path)) return null;
     if (rules.isVariable(path)) return keepTypes(value);
+    if (typeof value === 'string' && BLURB.test(path)) return (value.match(BLURB_NUMBER) ?? []).join(' ');
     if (Array.isArray(value)) {
       return value.map((element, index) => this.normalise(element, elementPath(path, value, index), rules));
     }

@@ -24,7 +24,7 @@ export interface ComparisonContext {
 
 const DENIED = [401, 403, 404];
 
-/** Lists the breaking differences between two responses. New fields and newly valid requests are not breaking. */
+/** Lists the breaking differences between two responses. New fields are not breaking. */
 export function findBreakingChanges(
   recorded: ResponseSummary,
   current: ResponseSummary,
@@ -33,10 +33,7 @@ export function findBreakingChanges(
   const statuses = `${recorded.status} became ${current.status}`;
   if (DENIED.includes(recorded.status) && current.status < 400) return [`denied access is allowed: ${statuses}`];
   if (current.showsPrivateText && !recorded.showsPrivateText && !mayReadPrivateText) return ['private text is shown'];
-  if (recorded.status !== current.status) {
-    const isImprovement = recorded.status >= 500 || (recorded.status === 400 && current.status < 400);
-    return isImprovement ? [] : [`status ${statuses}`];
-  }
+  if (recorded.status !== current.status) return [`status ${statuses}`];
   const ofShape = shapeChanges(shapeOfResponse(recorded), shapeOfResponse(current));
   const changedPaths = ofShape.map((change) => change.replace(/ (is missing|was \S+ and is \S+)$/, ' '));
   const ofValues = values.compare(recorded.body, current.body, rules);

@@ -2,7 +2,7 @@
 import type { ReplayChange } from './changes.js';
 import { ResponseNormaliser } from './normaliser.js';
 import { findBreakingChanges } from './outcomes.js';
-import { isJsonObject, type JsonValue } from './paths.js';
+import type { JsonValue } from './paths.js';
 import type { ReplayedResponse, RequestReplayer } from './player.js';
 import type { RecordedHttpExchange, RecordedToolRun } from './records.js';
 import { describeRequest } from './steps.js';
@@ -37,9 +37,8 @@ export async function replayRequests(
   return changes;
 }
 
-/** Lists how a tool's result differs from its record. No part is variable, but a rejected run may now be valid. */
+/** Lists how a tool's result differs from its record. No part is variable. */
 export function compareToolRun({ toolCase, result }: RecordedToolRun, current: JsonValue): ReplayChange[] {
-  if (isJsonObject(result) && result.status === 400 && isJsonObject(current) && current.status === 200) return [];
   const changes = new ValueComparer().compare(result, current, { isVariable: () => false, isCatalogue: () => false });
   return changes.map((change) => ({ step: toolCase.text, caller: 'owner', change }));
 }

@@ -73,7 +73,10 @@ export class ValueComparer {
     const free = new Set(current.keys());
     const take = (index: number | undefined) => (index !== undefined && free.delete(index) ? index : -1);
     const positions = recorded.map((element) => {
-      const position = take([...free].find((index) => this.isSameElement(element, current[index] as JsonValue)));
+      const same = [...free].filter((index) => this.isSameElement(element, current[index] as JsonValue));
+      // The versions of a tool share its id.
+      const ofVersion = mayGrow ? same.find((index) => versionOf(current[index]) === versionOf(element)) : undefined;
+      const position = take(ofVersion ?? same[0]);
       // A catalogue is a set: how often it repeats an element does not matter.
       return position < 0 && mayGrow ? current.findIndex((other) => this.isSameElement(element, other)) : position;
     });
@@ -115,6 +118,7 @@ export class ValueComparer {
 }
 
 const hasId = (value: JsonValue) => typeof value === 'string' && value.search(ID_NAME) >= 0;
+const versionOf = (value: JsonValue | undefined) => (isJsonObject(value) ? value.version : undefined);
 const withoutIds = (text: string) => text.replaceAll(ID_NAME, '<id>');
 
 function zipIds(recorded: string, current: string): [string, string][] {

@@ -2,6 +2,7 @@
  * The parts of responses whose values are not compared. This is not the place for a changed value: see exceptions.ts.
  * To find what varies, replay a release's record against that release.
  */
+import { TOOL_LIST_REQUEST } from './tool-list.js';
 
 /** A request, such as `GET /api/jobs/$job`, and paths in its response. */
 type FieldRule = [request: RegExp, path: RegExp];
@@ -35,14 +36,17 @@ const VARYING: FieldRule[] = [
   [/\/missing-tools$/, /^$/],
   [/\/operator\/api\/events$/, /^\.events$/],
   [/^\w+ \/metrics\/?$/, /^$/],
-  [/^GET \/api\/(tools(\?in_panel=false)?|dependency_resolvers\/toolbox)$/, /^$/],
+  [/^GET \/api\/dependency_resolvers\/toolbox$/, /^$/],
   // The product's version.
   [NODE_REPORTS, /\.version$/],
 ];
 
 /** Text that is written for people. Its wording is not promised. */
 const WORDING: FieldRule[] = [
-  [ANY, /\.(err_msg|err_data\.\w+|message|help|misc_info|misc_blurb|validated_state_message|errors\[\]\.error)$/],
+  [ANY, /\.(err_msg|err_data\.\w+|help|validated_state_message|errors\[\]\.error)$/],
+  // A notification's content is a user's text. So is an Info that a user has edited.
+  [ANY, /(?<!\.content)\.message$/],
+  [/^(?!.*\?when=annotated$)/, /\.misc_info$/],
   [ANY, /inputs\[\]\.label$|\[[a-z_]+(#\d)?\]\.title$/],
   [NODE_REPORTS, /\.(say|text|about|why|reasons|urlReason|locationReason)$/],
   [/\/api\/(tours|datatypes|plugins)\b|\/service-info$/, /\.(description|content|title)$/],
@@ -54,6 +58,7 @@ const WORDING: FieldRule[] = [
 /** Lists of what the product offers, as opposed to what users have stored. */
 const CATALOGUES: FieldRule[] = [
   [/^GET \/api\/(datatypes|genomes|display_applications|plugins|tours|tools\/all_requirements)\b/, /^(\.datatypes)?$/],
+  [TOOL_LIST_REQUEST, /^$/],
   [/\/tool_lineages$/, /^$|\.tool_versions$/],
   [/\/tool_panels\/default$/, /\.tools$/],
   [/\/suitable_converters$/, /^$/],

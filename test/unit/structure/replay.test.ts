@@ -1,6 +1,10 @@
 /** Tests the comparisons, records and exceptions that the replays in test/e2e depend on. */
 import { gzipSync } from 'node:zlib';
 import { describe, expect, expectTypeOf, it } from 'vitest';
+import {
+  addMissingSoftwareNotice,
+  NOT_INSTALLED_TOOL_PANEL_SECTION,
+} from '../../../node/toolbox/requirements/requirement-notice.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { readProjectFile } from '../../fixtures/docs/markdown.js';
 import { RECORDED_RELEASES } from '../../support/releases/interface.js';
@@ -24,6 +28,7 @@ import { listBundledTools, parseToolCase, parseToolCases } from '../../support/r
 
 const json = (body: unknown, status = 200) => ({ status, contentType: 'application/json', text: JSON.stringify(body) });
 const text = (body: string, contentType = 'text/plain') => ({ status: 200, contentType, text: body });
+const blurb = (summary: string) => json({ misc_blurb: summary });
 const metric = { plugin: 'core', name: 'runtime' };
 const dataset = { history_content_type: 'dataset' };
 const collection = { history_content_type: 'dataset_collection', id: 'a' };
@@ -48,6 +53,11 @@ describe('the comparison of responses', () => {
     ['the body was object and is text/html', json({ a: 1 }), text('a page', 'text/html')],
     ['status 409 became 400', json({}, 409), json({}, 400)],
     ['status 200 became 403', json({}), json({}, 403)],
+    ['status 400 became 200', json({}, 400), json({})],
+    ['status 501 became 200', json({}, 501), json({})],
+    ['status 501 became 500', json({}, 501), json({}, 500)],
+    ['.content.message was "a" and is "b"', json({ content: { message: 'a' } }), json({ content: { message: 'b' } })],
+    ['.misc_blurb was "2 1" and is "2 3"', blurb('2 lines, 1 comments'), blurb('2 lines, 3 comments')],
     ['denied access is allowed: 404 became 200', json({}, 404), json({})],
     ['denied access is allowed: 403 became 302', json({}, 403), json({}, 302)],
     ['private text is shown', json([]), json([{ name: 'confidential table' }])],
@@ -76,12 +86,18 @@ describe('the comparison of responses', () => {
     expect(await compare(recorded, [json([C, D]), json([{ id: D }, { id: C }])])).toEqual(['the body is reordered']);
   });
 
-  it('allows new fields, newly supported requests, and other ids, times, ports and wording', async () => {
+  it('allows new fields, and other ids, times, ports and wording', async () => {
     const recorded = { [A as string]: true, at: '2024-01-01T10:00:00.5', url: 'http://127.0.0.1:1/a', message: 'Yes.' };
     const current = { [B as string]: true, at: '2025-02-02T11:11:11', url: 'http://127.0.0.1:2/a', message: 'Fine.' };
     expect(await compare([json(recorded)], [json({ ...current, added: [] })])).toEqual([]);
     expect(await compare([json([{ id: 'a' }])], [json([collection])])).toEqual([]);
-    expect(await compare([json({}, 501)], [json([])])).toEqual([]);
+    expect(await compare([blurb('1,000 lines')], [blurb('1,000 rows')])).toEqual([]);
+  });
+
+  it('compares an Info only if a user wrote it', async () => {
+    const [recorded, current] = [[json({ misc_info: 'a' })], [json({ misc_info: 'b' })]];
+    expect(await compare(recorded, current)).toEqual([]);
+    expect(await compare(recorded, current, 'GET /a?when=annotated')).toEqual(['.misc_info was "a" and is "b"']);
   });
 
   it('lets a catalogue grow, but not shrink', async () => {
@@ -93,6 +109,30 @@ describe('the comparison of responses', () => {
     const [recorded, current] = [json([{ name: 'a', size: 1 }]), json([{ name: 'a', size: 2 }, { name: 'b' }])];
     const changes = await compare([recorded], [current], String.raw`GET /api/things | only ^\[\]\.name$`);
     expect(changes).toEqual(['the body also has "b"']);
+  });
+});
+
+describe.each(['GET /api/tools', 'GET /api/tools?in_panel=false'])('the comparison of %s', (request) => {
+  const cat = { id: 'cat1', name: 'Join', version: '1', panel_section_id: 'text', requirements: [] };
+  const bwa = { ...cat, id: 'bwa', name: 'Map', description: 'reads', requirements: [{ name: 'bwa' }] };
+  const list = (tools: (typeof cat | typeof bwa)[]) =>
+    json(request.includes('?') ? tools : tools.map((tool) => ({ id: tool.panel_section_id, elems: [tool] })));
+  const compareWith = (...tools: (typeof cat | typeof bwa)[]) => compare([list([cat, bwa])], [list(tools)], request);
+
+  it('reports a tool that is missing, renamed, moved or has another version', async () => {
+    expect(await compareWith(bwa)).toContain('the body lacks "Join"');
+    expect(await compareWith({ ...cat, name: 'Add' }, bwa)).toEqual(['[].name was "Join" and is "Add"']);
+    expect(await compareWith(cat, { ...bwa, version: '2' })).toEqual(['[].version was "1" and is "2"']);
+    expect(await compareWith({ ...cat, panel_section_id: 'a' }, bwa)).toContain(
+      '[].panel_section_id was "text" and is "a"',
+    );
+  });
+
+  it('allows new tools, newer versions beside the old one, and a machine that lacks a program', async () => {
+    expect(await compareWith({ ...cat, id: 'cut' }, { ...cat, version: '2' }, cat, bwa)).toEqual([]);
+    const section = { ...bwa, panel_section_id: NOT_INSTALLED_TOOL_PANEL_SECTION.id };
+    const { description } = addMissingSoftwareNotice(bwa, 'bwa is not installed');
+    expect(await compareWith(cat, { ...section, description: String(description) })).toEqual([]);
   });
 });
 
@@ -110,6 +150,12 @@ describe('the comparison of tool outputs', () => {
     expect(compareToolRun(recorded, run(content.replace('1', '2')))).toMatchObject([
       { step: 'cat1', change: expect.stringContaining('.outputs[].bytes was') },
     ]);
+  });
+
+  it('reports a rejected run that is now accepted', () => {
+    expect(compareToolRun({ toolCase: parseToolCase('cat1'), result: { status: 400 } }, { status: 200 })).toMatchObject(
+      [{ change: '.status was 400 and is 200' }],
+    );
   });
 
   it('ignores command lines, paths and the compression level, but not the rest of a header', () => {
