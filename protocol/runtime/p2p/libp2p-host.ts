@@ -182,6 +182,8 @@ class Libp2pHost implements P2pHost {
     try {
       const probe = await connection.newStream(ADMITTED_PROBE, { signal });
       await probe.close();
+      // The probe's answer can still be read after the peer has closed the connection.
+      if (!this.isConnected(peer)) throw new Error('the peer closed the connection');
     } catch (cause) {
       connection.abort(new Error('not admitted'));
       if (signal.aborted) throw this.unreachable(peer, cause, signal);
