@@ -1,18 +1,18 @@
-/** Guards that allow everything, for tests that are about something else. */
+/** Guards that allow everything, for tests that are about something else. Frozen, because test files share them. */
 
 export const isNeverErased = (): boolean => false;
 
 /** The parts of `AccountLogExchangePermissions` that concern placement and a segment's origin. */
-export const OPEN_LOG_GUARDS = {
+export const OPEN_LOG_GUARDS = Object.freeze({
   requirePlace: async () => {},
   mayStore: async () => undefined,
   isUnlisted: undefined,
-};
+});
 
-export const OPEN_BLOB_ACCESS = {
+export const OPEN_BLOB_ACCESS = Object.freeze({
   mayServe: () => ({ allowed: true }) as const,
   mayHold: () => ({ allowed: true }) as const,
   whyNotGiven: async () => undefined,
-};
+});
 
-export const OPEN_DIRECTORY_GUARDS = { isErased: isNeverErased, withNewLease: () => [] };
+export const OPEN_DIRECTORY_GUARDS = Object.freeze({ isErased: isNeverErased, withNewLease: () => [] });

@@ -438,7 +438,7 @@ describe('running a tool over collections', () => {
     const wide = Object.fromEntries(names.map((name) => [name, [1, 'A', 'x'.repeat(500)]]));
     const rejected = await make('sample_sheet', elements, { column_definitions, rows: wide });
     expect(rejected).toMatchObject({ status: 400, text: expect.stringContaining('the limit is 4194304') });
-  }, 60_000);
+  });
 
   it('an uploaded sample sheet stores nearly 4 MiB of rows', async () => {
     const { ana, core, history } = await setUp();

@@ -1,9 +1,11 @@
 /** Tests workflow inputs: options in the run form, values accepted in requests, and changes made by refactoring. */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { closeTestApis, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { openToolApi } from './tool-api.js';
 
 const select = (name: string, values: string[]) =>
@@ -40,7 +42,7 @@ async function run(path: string, request = {}): Promise<string> {
   expect(body).toMatchObject({ state: 'new' });
   await vi.waitFor(
     async () => expect((await anna.get(`/api/invocations/${body.id}`)).body.state).not.toBe('ready'),
-    20_000,
+    HANG_MS,
   );
   return body.id;
 }
@@ -138,7 +140,7 @@ it('fails an invocation whose input cannot be fetched', async () => {
       expect((await anna.get(`/api/invocations/${id}`)).body).toMatchObject({
         messages: [{ reason: 'dataset_failed' }],
       }),
-    20_000,
+    HANG_MS,
   );
 });
 

@@ -1,4 +1,5 @@
 /** Tests requests that name a subworkflow, and the options of listing, updating, importing and invoking workflows. */
+
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
@@ -6,6 +7,7 @@ import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { getInputConstraints } from '../../../../node/workflows/invocations/input-rules.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 let toolbox: Toolbox;
 let api: TestApi;
@@ -39,7 +41,7 @@ async function run(path: string, request = {}, user = anna) {
     const shown = await get(`/api/invocations/${body.id}`, user);
     expect(shown.state).not.toBe('ready');
     return shown;
-  }, 20_000);
+  }, HANG_MS);
 }
 
 describe('a subworkflow', () => {
