@@ -54,14 +54,10 @@ async function main(): Promise<number> {
   mkdirSync(logs, { recursive: true });
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort(signal));
 
-  const background: Promise<void>[] = [];
   for (const stage of selected) {
     if (interrupt.signal.aborted) break;
-    const done = run(stage, values.verbose);
-    if (stage.inBackground) background.push(done);
-    else await done;
+    await run(stage, values.verbose);
   }
-  await Promise.all(background);
 
   if (values.slowest) printSlowestFiles();
   printOmitted(stages.filter((stage) => !results.has(stage) && !values.after.split(',').includes(stage.group)));
@@ -100,7 +96,7 @@ async function run(stage: TestStage, isVerbose: boolean): Promise<void> {
   print(`${count.failed === 0 ? 'ok  ' : 'FAIL'}  ${stage.name}: ${formatCount(count)}, ${elapsed()}`);
   const lines = readFileSync(getLogFile(stage), 'utf8').trimEnd().split('\n');
   if (count.failed > 0) printFailure(stage, lines);
-  else if (stage.inBackground || lines.at(-1)?.endsWith(LEFTOVER_PROCESSES_MESSAGE)) print(`      ${lines.at(-1)}`);
+  else if (lines.at(-1)?.endsWith(LEFTOVER_PROCESSES_MESSAGE)) print(`      ${lines.at(-1)}`);
 }
 
 /**

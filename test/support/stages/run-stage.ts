@@ -4,14 +4,12 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { setPriority } from 'node:os';
+import { readdirSync, readFileSync } from 'node:fs';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import type { TestStage } from './stages.js';
 
 export const LEFTOVER_PROCESSES_MESSAGE = 'leftover processes were killed.';
 const MARK = 'GALAXY_TEST_RUN';
-const LOWEST_PRIORITY = 19;
 /** The time between SIGTERM and SIGKILL. */
 const GRACE_MS = 8000;
 
@@ -26,7 +24,6 @@ export function runStage(stage: TestStage, abort: AbortSignal, onOutput: (text: 
     env: { ...process.env, ...authorities, [MARK]: mark },
     detached: true,
   });
-  if (stage.inBackground) lowerPriority(child);
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', onOutput);
   let killTimer: NodeJS.Timeout | undefined;
   const terminate = () => {
@@ -49,18 +46,6 @@ export function runStage(stage: TestStage, abort: AbortSignal, onOutput: (text: 
       resolve(abort.aborted ? 1 : (code ?? 1));
     });
   });
-}
-
-/** Gives a stage the lowest CPU priority. */
-function lowerPriority({ pid }: ChildProcess): void {
-  if (pid === undefined) return;
-  try {
-    setPriority(pid, LOWEST_PRIORITY);
-    // Linux may divide CPU time among sessions first (autogroups), and each stage is its own session.
-    writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY));
-  } catch {
-    // This system has no autogroups, or the stage has ended already.
-  }
 }
 
 function signal(child: ChildProcess, name: NodeJS.Signals): void {

@@ -11,7 +11,7 @@ export interface TestStageCounts {
   failed: number;
   /** Names of the skipped tests. */
   skipped: string[];
-  /** The duration of each test file, without loading its imports. */
+  /** The time from the start of each file's first test to the end of its last. */
   files?: { path: string; ms: number }[];
 }
 

@@ -24,11 +24,6 @@ export interface TestStage {
    * time.
    */
   deadlineMinutes: number;
-  /**
-   * Whether the stage runs at the lowest priority, concurrently with later stages. Its last output line is shown as a
-   * summary.
-   */
-  inBackground?: boolean;
   /** Whether the stage downloads packages. All others talk only to loopback. */
   usesRegistry?: boolean;
   /** The names of the test files, if the stage runs only a part of its tier. */
@@ -89,7 +84,7 @@ export function listStages(scratch: string, commit: string): TestStage[] {
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
     stage('integration', 45, vitest('integration')),
     stage('core', 15, buildReleases('release 0.3.0', '0.3.0')),
-    { ...stage('core', 45, simulate('simulator', '1-2', '--workers 1')), inBackground: true },
+    stage('core', 15, simulate('simulator', '1-2')),
     stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),
     stage('node', 15, counting('BioBlend conformance', 'dist/test/conformance/bioblend.js')),
     stage('node', 15, vitest('package')),
