@@ -59,9 +59,8 @@ describe('the stages', () => {
 
   it('are each run once by .ci/run --all, and once by its parts together', () => {
     expect(calls.get('--all')).toEqual(select(['all']));
-    expect([...calls].filter(([flags]) => flags?.startsWith('--all ')).flatMap(([, names]) => names)).toEqual(
-      select(['all']),
-    );
+    const inParts = [...calls].filter(([flags]) => flags?.startsWith('--all ')).flatMap(([, names]) => names);
+    expect(inParts.sort()).toEqual(select(['all']).sort());
   });
 
   it('of .ci/run are those of npm test, all integration tests, and the core end-to-end tests', () => {
