@@ -292,11 +292,9 @@ export class JobDispatcher {
     } catch (error) {
       // No handler has the run. Requeue the job instead of retrying here, which would keep its slot from other jobs.
       if ((await accepted) !== false && !this.stopped && this.held.holds(item)) {
-        // A declared error, such as a full disk, ends when its cause is removed, and so does not count.
-        if (!isDomainError(error)) item.startFaults = (item.startFaults ?? 0) + 1;
         const step = decideNextDispatchStep(
           item,
-          isDomainError(error) ? { is: 'noted', start: 'failed' } : { is: 'faulted', count: item.startFaults ?? 0 },
+          isPassingError(error) ? { is: 'noted', start: 'failed' } : { is: 'faulted', count: countStartFault(item) },
         );
         if (accepted !== undefined && step.do === 'put back') await this.afterRun.forgive(item);
         this.afterRun.leaveInBackground(item, step);
@@ -365,7 +363,8 @@ export class JobDispatcher {
     this.events.moved(item, 'starting', why);
     const events = this.afterRun.eventsOf(item, { ...ready, spec });
     try {
-      if (!this.deps.executor.run(spec, events)) this.afterRun.notTaken(item);
+      if (this.deps.executor.run(spec, events)) item.startFaults = 0;
+      else this.afterRun.notTaken(item);
     } catch (error) {
       // A handler may have received the run, so it is killed before the job gets another attempt.
       events.lost(`it could not be sent to a job handler (${describeError(error)})`);
@@ -388,10 +387,10 @@ export class JobDispatcher {
       return entries.length > 0 ? 'recorded' : 'refused';
     } catch (error) {
       if (isDomainError(error, 'log/not-home')) return 'refused';
-      if (!this.stopped) {
-        const data = { job: item.job, reason: describeError(error) };
-        this.deps.logger.info(data, 'job not started: failed to record its start');
-      }
+      if (this.stopped) return 'failed';
+      if (!isPassingError(error)) throw error;
+      const data = { job: item.job, reason: describeError(error) };
+      this.deps.logger.info(data, 'job not started: failed to record its start');
       return 'failed';
     }
   }
@@ -410,4 +409,14 @@ export class JobDispatcher {
   resumeTaking(): void {
     this.intake.resume();
   }
+}
+
+/** Whether the error, such as a full disk, ends when its cause is removed, so that the job should wait. */
+function isPassingError(error: unknown): boolean {
+  return isOutOfSpaceError(error) || (isDomainError(error) && error.kind !== 'internal' && error.kind !== 'corrupt');
+}
+
+function countStartFault(item: TrackedJob): number {
+  item.startFaults = (item.startFaults ?? 0) + 1;
+  return item.startFaults;
 }

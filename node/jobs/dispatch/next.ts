@@ -98,7 +98,8 @@ function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): Jo
         ? { do: 'give', why: 'sent to a job handler' }
         : { do: 'put back', pause: event.start === 'failed', why: NOT_RECORDED };
     case 'faulted':
-      return event.count < START_FAULTS_MAX
+      // An upload keeps waiting, because its end would delete the only copy of its files.
+      return event.count < START_FAULTS_MAX || job.note.fetch !== undefined
         ? { do: 'put back', pause: true, why: 'the job could not be started because of an internal error; retrying' }
         : { do: 'end', as: 'error', why: NEVER_STARTED };
     case 'finished':

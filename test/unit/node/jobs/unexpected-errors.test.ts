@@ -1,6 +1,7 @@
 /** Tests that an unexpected error between submission and outcome neither loses a job nor runs it twice. */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { JobDispatcher } from '../../../../node/jobs/dispatch/dispatcher.js';
+import { type DispatchedJobState, decideNextDispatchStep } from '../../../../node/jobs/dispatch/next.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger, withTaskMonitor } from '../../../../protocol/runtime/logging/logger.js';
 import { TaskMonitor } from '../../../../protocol/runtime/logging/task-monitor.js';
@@ -83,6 +84,33 @@ it('fails a job whose start always meets an unexpected error, and says so', asyn
     message: expect.stringContaining('internal error'),
   });
   expect(fixture.fake.given).toEqual([]);
+});
+
+it('fails a job whose start can never be written to the log, and counts each failure', async () => {
+  const tasks = new TaskMonitor();
+  const fixture = await openFixture(tasks);
+  const { jobs, log } = fixture;
+  jobs.lock(true);
+  const { job } = await fixture.submit('true', { outputs: [] });
+  const append = log.append.bind(log);
+  log.append = (account, draft, ...more) =>
+    append(
+      account,
+      (view) => {
+        const entries = draft(view);
+        if (Array.isArray(entries) && entries.some(({ type }) => type === 'job.started')) throw new Error('unexpected');
+        return entries;
+      },
+      ...more,
+    );
+  jobs.lock(false);
+  expect(await fixture.ended(job)).toMatchObject({ message: expect.stringContaining('internal error') });
+  expect(tasks.failureTotals.get('starting a job')).toBe(8);
+});
+
+it('keeps an upload waiting after any number of unexpected errors, as no other node has its files', () => {
+  const upload = { attempt: 0, crashes: 0, note: { fetch: {} } } as DispatchedJobState;
+  expect(decideNextDispatchStep(upload, { is: 'faulted', count: 100 })).toMatchObject({ do: 'put back', pause: true });
 });
 
 it('kills a run whose handover to a handler failed, before the next attempt starts', async () => {
