@@ -118,11 +118,15 @@ export class JobEmailNotifier implements LifecycleService {
     const owner = view.get('account', account);
     const open = this.open.get(account) ?? new Set(unsent(view));
     this.open.set(account, open);
+    const forget = async (id: string) => {
+      await store.commit([{ ns: NODE_DATABASE_NAMESPACES.jobNotices, key: id, delete: true }]);
+      open.delete(id);
+    };
     for (const id of open) {
       const notice = view.get('jobNotice', id);
       if (notice === undefined || owner === undefined) continue;
       if (notice.sent) {
-        open.delete(id);
+        await forget(id);
         continue;
       }
       const jobs = notice.jobs.flatMap((id) => view.get('job', id) ?? []);
@@ -134,8 +138,7 @@ export class JobEmailNotifier implements LifecycleService {
       this.queued.add(id);
       await log.append(account, () => [{ type: 'notice.sent', payload: { id: notice.id } }]);
       this.queued.delete(id);
-      await store.commit([{ ns: NODE_DATABASE_NAMESPACES.jobNotices, key: notice.id, delete: true }]);
-      open.delete(id);
+      await forget(id);
     }
   }
 }
