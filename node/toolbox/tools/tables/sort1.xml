@@ -51,7 +51,7 @@ if ! {
   else
     ## A second sort would double the time. The orders are the same if no line was omitted and the keys strictly increase.
     tail -n +$first_line -- '$out_file1' 2>/dev/null | LC_ALL=C sort -C -u -t "\$(printf '\t')" $key_options &&
-    [ \$(wc -c < '$out_file1') -ge \$(wc -c < '$input') ] ;
+    [ \$(LC_ALL=C grep -ac '' '$out_file1') -ge \$(LC_ALL=C grep -ac '' '$input') ] ;
   fi ;
 } ; then
   echo "Ties are sorted by the whole line, and ascending text ignores case. Comment lines come first, and blank lines are omitted." ;

@@ -106,7 +106,9 @@ describe('the Info of a result', () => {
     ['a blank line', ';', /blank lines are omitted/],
   ])('of a large Sort with %s is found without a second sort', async (_, extra, note) => {
     const rows = Array.from({ length: 1100 }, (_, index) => `a|${'x'.repeat(1000)}|${index};`);
-    const { info } = await run('sort1', { column: 3, header_lines: 1 }, `h;${extra}${rows.join('')}`);
+    // The missing last line break makes the output as long as an input with one blank line.
+    const table = `h;${extra}${rows.join('')}`.slice(0, -1);
+    const { info } = await run('sort1', { column: 3, header_lines: 1 }, table);
     expect(info).toMatch(note);
   });
 
