@@ -28,7 +28,11 @@ import { buildSimToolWrapper, type SimTool } from './tools.js';
 
 export const CHEAP_PASSWORD_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 const LONG_RUNS = { share: 0.3, msMax: 30_000 };
-const DEFAULTS = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
+export const DEFAULT_NODE_OPTIONS = loadConfig(NODE_OPTIONS, {
+  environment: {},
+  environmentPrefix: 'NOTHING_',
+  flags: {},
+});
 
 export function initSimDataFolder(
   folder: string,
@@ -151,7 +155,7 @@ export class NodeMachine extends SimMachine {
   private async startNow(): Promise<void> {
     const process = await this.begin();
     const options: NodeOptions = {
-      ...DEFAULTS,
+      ...DEFAULT_NODE_OPTIONS,
       dataFolder: this.folder,
       name: this.institution,
       listen: `${this.address}:8080`,

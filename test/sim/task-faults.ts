@@ -3,6 +3,23 @@ import { TaskMonitor, type TrackedTask } from '../../protocol/runtime/logging/ta
 
 const INJECTED = 'the simulator injected an error';
 
+/** The tasks that run only after a rare event in a job's life, by that event. They have a scripted test of their own. */
+export const RARE_JOB_TASKS = {
+  lostRun: ['handling a lost run', 'requeueing a job'],
+  refusedRun: ['requeueing a job that no handler accepted'],
+  failedWrite: ['recording a job outcome'],
+  missingInput: ['fetching an input'],
+  chain: ['re-evaluating a waiting job'],
+  newRules: ['rerouting jobs', 'adopting jobs'],
+  purgedOutput: ['cancelling jobs whose outputs were deleted'],
+  slowHash: ['recording the digests of reference data'],
+  overtakenRun: ["removing a job's queue record"],
+  loan: ['delivering a job outcome'],
+  refusedLoan: ['releasing a job', 'reporting an abandoned job'],
+  reconnection: ['resending delivered job outcomes'],
+  cancellation: ['finding the lender of a cancelled job'],
+} as const;
+
 export class TaskFaults {
   /** The tasks that have begun a pass on this machine. */
   readonly seen = new Set<string>();
@@ -10,6 +27,8 @@ export class TaskFaults {
   readonly broken = new Set<string>();
   /** The tasks that were reported as failing, and then succeeded in the same process. */
   readonly resumed = new Set<string>();
+  /** The tasks that fail until they are reported. */
+  readonly failsUntilReported = new Set<string>();
   /** Whether every task of every process fails until it is reported. */
   failsEveryTask = false;
   /** The running process's loops whose last pass failed with an injected error, with their names. */
@@ -29,7 +48,8 @@ export class TaskFaults {
       onPass: (name) => {
         this.seen.add(name);
         if (monitor.listFailing().some((task) => task.name === name)) reported.add(name);
-        if (this.broken.has(name) || (this.failsEveryTask && !reported.has(name))) throw new Error(INJECTED);
+        const isToBeReported = (this.failsEveryTask || this.failsUntilReported.has(name)) && !reported.has(name);
+        if (this.broken.has(name) || isToBeReported) throw new Error(INJECTED);
       },
     });
     const track = monitor.track.bind(monitor);

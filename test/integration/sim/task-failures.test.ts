@@ -12,10 +12,11 @@ import { SimRandom } from '../../sim/random.js';
 import type { SimResearcher } from '../../sim/researcher.js';
 import { COMMON_OPTIONS, settleAndCheck } from '../../sim/simulation.js';
 import { CoordinatorPair } from '../../sim/standby/pair.js';
+import { RARE_JOB_TASKS } from '../../sim/task-faults.js';
 import { SimUserPopulation } from '../../sim/user-population.js';
 import { SimCluster } from '../../sim/world.js';
 
-/** The tasks that this scenario does not run. This list may only shrink: extend the scenario for a new task. */
+/** The tasks that no scripted scenario runs. This list may only shrink: extend the scenario for a new task. */
 const NOT_SIMULATED = [
   // These need a program, a service, a tool or an older version that the simulated network lacks.
   'fetch the location database',
@@ -31,28 +32,14 @@ const NOT_SIMULATED = [
   'update the dashboard',
   'watch a game day',
   // These start only after events that the scenario does not reliably cause.
-  'adopting jobs',
-  'cancelling jobs whose outputs were deleted',
-  'delivering a job outcome',
   'fetch a restricted log',
-  'fetching an input',
-  'finding the lender of a cancelled job',
-  'handling a lost run',
   'merge received entries',
-  're-evaluating a waiting job',
   'record entries pending for a new home',
-  'recording a job outcome',
-  'recording the digests of reference data',
-  'releasing a job',
-  "removing a job's queue record",
   'report an account to the restored directory',
-  'reporting an abandoned job',
-  'requeueing a job',
-  'requeueing a job that no handler accepted',
-  'rerouting jobs',
-  'resending delivered job outcomes',
   'sign the placement rule again',
 ];
+
+const LEFT_OUT = [...NOT_SIMULATED, ...Object.values(RARE_JOB_TASKS).flat()];
 
 const SEED = 'failing tasks';
 const TOOLS: NodeSetup = { tools: [{ id: 'caller', version: '1.0' }] };
@@ -73,7 +60,7 @@ function listTaskNames(): string[] {
   return [...new Set(calls.map(([, , name]) => name as string))].sort();
 }
 
-it('every background task is reported when it keeps failing, resumes, and loses no work', async () => {
+it('every background task is reported when it keeps failing, and then resumes and does its work', async () => {
   const world = await SimCluster.create({
     seed: SEED,
     nodes: 5,
@@ -156,12 +143,12 @@ it('every background task is reported when it keeps failing, resumes, and loses 
 
   const names = listTaskNames();
   const listNotResumed = () =>
-    names.filter((name) => !NOT_SIMULATED.includes(name) && !machines.some(({ tasks }) => tasks.resumed.has(name)));
+    names.filter((name) => !LEFT_OUT.includes(name) && !machines.some(({ tasks }) => tasks.resumed.has(name)));
   // Some tasks wait minutes between attempts.
   for (let minutes = 0; minutes < 10 && listNotResumed().length > 0; minutes++) await world.pass(60_000);
   expect.soft(listNotResumed()).toEqual([]);
   // A name that is not constant text would escape this test, and would be an unbounded metric label.
-  const known = [...NOT_SIMULATED, ...machines.flatMap(({ tasks }) => [...tasks.seen])];
+  const known = [...LEFT_OUT, ...machines.flatMap(({ tasks }) => [...tasks.seen])];
   expect.soft(known.filter((name) => !names.includes(name))).toEqual([]);
 
   for (const { tasks } of machines) tasks.failsEveryTask = false;
