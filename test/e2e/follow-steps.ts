@@ -1,11 +1,9 @@
 /**
  * An open page of Galaxy's client keeps working without user action when its node drains or crashes. Runs with real
- * processes and a browser, once with public node URLs (the page navigates to the new node) and once proxied through the
- * network's address (the page stays). The test records the page's messages, and fails if a sign-in form or an error
- * ever appears.
+ * processes and a browser, records the page's messages, and fails if a sign-in form or an error ever appears.
  */
 import type { Locator, Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect } from 'vitest';
+import { afterAll, beforeAll, expect } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, type SpawnedProgram, scratchFolder, spawnProgram } from '../support/processes.js';
@@ -55,27 +53,12 @@ const withBrowser = itWithPrograms('chromium');
 interface NetworkSetup {
   name: string;
   publicUrls: boolean;
+  /** The failed requests that are expected while a node drains or is down. */
   expected: ExpectedPageProblem[];
 }
 
-/** The two network set-ups, each with the failed requests that are expected while a node drains or is down. */
-const SETUPS: Record<string, NetworkSetup> = {
-  'at their own public URLs': {
-    name: 'follow',
-    publicUrls: true,
-    expected: [
-      { matches: /failed response: 410 GET /, because: 'the account has moved' },
-      { matches: /failed request: net::ERR_CONNECTION_(REFUSED|RESET) GET /, because: 'the node was killed' },
-      {
-        matches: /console error: .*\b(410|Network Error|Failed to fetch)\b/,
-        because: 'the client logs these failures',
-      },
-    ],
-  },
-  "behind the network's address": { name: 'proxied', publicUrls: false, expected: [] },
-};
-
-describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { name, publicUrls, expected }) => {
+/** Defines the steps of the scenario for one set-up of the network. */
+export function defineFollowSteps({ name, publicUrls, expected }: NetworkSetup): void {
   const scratch = scratchFolder('galaxy-follow-');
   /**
    * Whether to create a change that only the killed node has. Needs a page that reloads at the new node, and so shows
@@ -357,7 +340,7 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
     expect(shown.filter((line) => !line.startsWith('banner'))).toEqual([]);
     expect(browser.unexpected(expected)).toEqual([]);
   });
-});
+}
 
 function print(text: string): void {
   process.stderr.write(`${text}\n`);

@@ -3,21 +3,24 @@
  * that changed would not work, because they all run the same bundle.
  */
 
-/** The files that run for every change, with the area that each stands for. */
+/**
+ * The files that run for every change, with the area that each stands for. They start in this order, the slowest first,
+ * so that no worker runs alone at the end.
+ */
 export const CORE_E2E_FILES = {
-  compatibility: ['replay', 'replay-tools', 'upgrade-features'],
-  privacy: ['private-routes', 'isolation'],
-  results: ['workflow-semantics', 'workflow-run'],
-  uploads: ['uploads'],
-  tools: ['tool-shed'],
-  membership: ['members'],
-  drain: ['drain-signals'],
   'failover, in the web client': ['follow'],
-  sharing: ['sharing'],
-  placement: ['local-only'],
-  erasure: ['erase'],
   standby: ['standby'],
+  erasure: ['erase'],
+  membership: ['members'],
+  privacy: ['private-routes', 'isolation'],
+  compatibility: ['replay', 'replay-tools', 'upgrade-features'],
   backup: ['backup-drill'],
+  drain: ['drain-signals'],
+  results: ['workflow-semantics'],
+  placement: ['local-only'],
+  tools: ['tool-shed'],
+  uploads: ['uploads'],
+  sharing: ['sharing'],
 };
 
 /** The other files that test a single node, or a program without a network. */
@@ -43,6 +46,7 @@ export const NODE_E2E_FILES = [
   'visualize',
   'workflow-editor',
   'workflow-install',
+  'workflow-run',
   'workflows',
 ];
 
@@ -57,6 +61,7 @@ export const NETWORK_E2E_FILES = [
   'dashboard',
   'entrances',
   'fallback-routing',
+  'follow-proxied',
   'https',
   'institution',
   'namespaces',
