@@ -12,6 +12,7 @@ import type { AccountLog } from '../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
+import { deriveDatasetAccess } from '../data/sharing/derivation.js';
 
 /** Record kinds that describe the account itself and are not copied. */
 const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
@@ -59,8 +60,11 @@ export async function prepareAnonymousDataCopy(
     // Apply the target account's default access roles, as for data that its user creates.
     if (access?.length) {
       for (const id of histories) drafts.push({ type: 'history.updated', payload: { id, newAccess: [...access] } });
-      for (const { id } of view.list('dataset')) {
-        drafts.push({ type: 'dataset.updated', payload: { id: ids.get(id) ?? id, access: [...access] } });
+      const derivation = { kind: 'anonymous-takeover', user: to, defaults: access } as const;
+      for (const record of view.list('dataset')) {
+        const roles = deriveDatasetAccess(derivation, [{ view, record }], record.history) ?? [];
+        const payload = { id: record.id, access: roles.filter((role) => role !== from || !roles.includes(to)) };
+        drafts.push({ type: 'dataset.updated', payload: renamed(payload) });
       }
     }
     if (current)

@@ -109,6 +109,8 @@ export interface JobOutputDeclaration {
   tags?: string[];
   /** Datatype metadata that overrides the values detected from the content. */
   metadata?: JsonObject;
+  /** The dataset of which this output is a conversion. */
+  derivedFrom?: string;
 }
 
 export interface JobOutputCollectionDeclaration {
@@ -226,6 +228,8 @@ export interface UploadJobSubmission {
   items: UploadJobItem[];
   collections?: UploadCollectionSpec[];
   library?: LibraryUpload;
+  /** Set if the upload fetches a deferred dataset. Without `access`, the roles come from this account's datasets. */
+  deferredSource?: { derivedFrom: string; access?: string[] };
   /** Id of the request that submitted the upload, for logging. */
   request?: string | undefined;
 }

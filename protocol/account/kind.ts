@@ -22,8 +22,9 @@ export const anyJsonSchema: z.ZodType<JsonValue> = z
   .custom<JsonValue>(isJson, 'it is not a JSON value')
   .overwrite(deepCopyJson);
 export const jsonObject: z.ZodType<JsonObject> = z.record(z.string(), anyJsonSchema);
+export const ROLES_PER_PERMISSION_MAX = 100;
 /** Schema for a list of role ids. A user's private role has the account's id. */
-export const roleIdsSchema = z.array(entityId).max(100);
+export const roleIdsSchema = z.array(entityId).max(ROLES_PER_PERMISSION_MAX);
 
 /** Identifies the job run that produced a value. If runs conflict, the highest (epoch, attempt) wins. */
 export const jobEpochAndAttemptSchema = z.object({

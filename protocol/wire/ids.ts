@@ -186,6 +186,11 @@ function getIdPrefix(ms: number, nodeNumber: number): string {
   return ((BigInt(ms) << 15n) | BigInt(nodeNumber >> 3)).toString(16).padStart(14, '0');
 }
 
+/** Returns the time at which an id was issued, in ms since 1970. Meaningless for a derived id. */
+export function getTimeFromId(id: EntityId): number {
+  return ID_EPOCH_MS + Math.floor(Number.parseInt(id.slice(0, 11), 16) / 8);
+}
+
 /** Returns the number of the node that issued an id. Meaningless for a derived id. */
 export function getNodeNumberFromId(id: EntityId): number {
   return Number((BigInt(`0x${id}`) >> 5n) % BigInt(NODE_NUMBERS));

@@ -129,6 +129,7 @@ async function convert(
         label: record.name,
         extension: to,
         hidden: true,
+        derivedFrom: id,
         ...(genomeBuild === '?' ? {} : { genomeBuild }),
       },
     ],

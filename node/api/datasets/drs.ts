@@ -2,6 +2,7 @@
  * GA4GH Data Repository Service (DRS) 1.2: resolves a `drs_id` to a dataset's size, checksums and URL. As in Galaxy,
  * restricted datasets are not exposed, even to their owners.
  */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.js';
@@ -10,6 +11,7 @@ import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { findContainingLibrary } from '../../data/sharing/access.js';
+import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { GALAXY_VERSION } from '../../version.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -91,7 +93,7 @@ async function resolveObject(
 async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: FastifyReply) {
   const { id, view, facts } = await resolveObject(deps, request);
   const { record, purged, size } = facts;
-  if (record.access?.length) throw apiErrors('no-such', { what: 'public dataset', id });
+  if (getRequiredRoles(view, record).length > 0) throw apiErrors('no-such', { what: 'public dataset', id });
   if (purged) throw datasetErrors('purged', { name: record.name });
   let known = getKnownChecksums(facts).filter(({ path }) => path === undefined);
   if (known.length === 0) {

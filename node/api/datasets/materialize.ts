@@ -1,6 +1,9 @@
 /** Routes that materialise a deferred dataset by fetching its source into a new dataset in a history. */
+
 import { z } from 'zod';
+import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
+import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
@@ -12,28 +15,33 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
   const { datasets, histories, libraries, jobs } = deps;
 
   const found = async (caller: ApiCaller, source: 'hda' | 'ldda', id: string) => {
-    if (source === 'hda') return datasets.get(datasets.held(await histories.holderOf(caller, id), id), id);
-    const { view, dataset } = await libraries.dataset(caller, id);
-    return datasets.facts(view, dataset);
+    const view =
+      source === 'hda'
+        ? datasets.held(await histories.holderOf(caller, id), id)
+        : (await libraries.dataset(caller, id)).view;
+    return { view, facts: datasets.get(view, id) };
   };
 
   /** Submits the fetch job and returns it as a task, whose state the client polls by the job id. */
   const materialize = async (
     caller: ApiCaller & { account: string },
-    history: string,
+    { id: history, newAccess: defaults }: HistoryRecord,
     source: 'hda' | 'ldda',
     id: string,
   ) => {
-    const facts = await found(caller, source, id);
+    const { view, facts } = await found(caller, source, id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
     const item = toDeferredDownloadItem({ ...facts.record, genomeBuild: facts.genomeBuild }, facts.content);
     if (item === undefined) throw datasetErrors('not-deferred', { name, state: facts.state });
     const tags = [...facts.tags];
+    const derivation = { kind: 'materialisation', user: caller.account, defaults } as const;
+    const access = deriveDatasetAccess(derivation, [{ view, record: facts.record }], history);
     const { job } = await jobs.submitFetch(caller.account, {
       history,
       tool: '__DATA_FETCH__',
       items: [{ ...item, tags }],
+      deferredSource: { derivedFrom: id, ...(access && { access }) },
       request: caller.request,
     });
     return { id: job, ignored: false, name: 'materialize', queue: '' };
@@ -43,13 +51,13 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
     const caller = requireSignedInUser(request);
     const { source, content } = parseRequestInput(body, request.body);
     const history = await histories.target(caller.view, entityIdParam(request.params));
-    return materialize(caller, history.id, source, content);
+    return materialize(caller, history, source, content);
   });
 
   app.post('/api/histories/:history/contents/datasets/:id/materialize', async (request) => {
     const caller = requireSignedInUser(request);
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
     datasets.get(caller.view, entityIdParam(request.params), history.id);
-    return materialize(caller, history.id, 'hda', entityIdParam(request.params));
+    return materialize(caller, history, 'hda', entityIdParam(request.params));
   });
 };

@@ -26,7 +26,6 @@ import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
   buildNewCollectionDrafts,
   type CollectionElementTree,
@@ -286,7 +285,8 @@ export class DatasetCollectionService {
     const at = clock.now();
     let hid = now.nextHid(history);
     const sharesJob = source.account === now.account;
-    const roles = sharesJob ? undefined : now.get('history', history)?.newAccess;
+    const defaults = sharesJob ? undefined : now.get('history', history)?.newAccess;
+    const derivation = { kind: 'collection-copy', user: now.account, defaults } as const;
     const links = new CopiedItemToJobLinker(source, { account: now.account, history, mayRead });
     function* member({
       identifier,
@@ -307,9 +307,9 @@ export class DatasetCollectionService {
         return dataset;
       }
       const copy = ids.next();
-      const draft = buildDatasetCopyDraft(source, record, { id: copy, history, hid, at, sharesJob });
+      const draft = buildDatasetCopyDraft(source, record, { id: copy, history, hid, at, sharesJob, derivation });
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
-      const { payload } = applyDefaultAccess(links.dataset(record, draft), roles);
+      const { payload } = links.dataset(record, draft);
       if (request.genomeBuild !== undefined) payload.genomeBuild = request.genomeBuild;
       yield* splitLongFileLists([{ ...draft, payload: { ...payload, ...tagged, visible: false, name: identifier } }]);
       hid += 1;

@@ -5,7 +5,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
-import { getRequiredRoles } from '../sharing/restrictions.js';
+import { type DatasetDerivation, deriveDatasetAccess } from '../sharing/derivation.js';
 import { getKnownChecksums } from './checksums.js';
 
 /**
@@ -15,7 +15,7 @@ import { getKnownChecksums } from './checksums.js';
 export function buildDatasetCopyDraft(
   source: AccountView,
   dataset: DatasetRecord,
-  to: { id: string; history: string; hid: number; at: number; sharesJob: boolean },
+  to: { id: string; history: string; hid: number; at: number; sharesJob: boolean; derivation: DatasetDerivation },
 ): DraftLogEntry | undefined {
   const content = getDatasetContent(source, dataset);
   const decided = content
@@ -25,8 +25,9 @@ export function buildDatasetCopyDraft(
       : undefined;
   if (decided === undefined) return undefined;
   const { genomeBuild, info, annotation, tags, visible, deleted } = dataset;
-  const roles = getRequiredRoles(source, dataset);
-  const access = roles.length > 0 ? [...roles] : dataset.access;
+  // Programs written against 0.3.0 name no derivation.
+  const derivation = to.derivation ?? { kind: 'dataset-copy', user: source.account, defaults: undefined };
+  const access = deriveDatasetAccess(derivation, [{ view: source, record: dataset }], to.history) ?? dataset.access;
   return createDraftEntry('dataset.created', {
     id: to.id,
     history: to.history,

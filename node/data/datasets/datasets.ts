@@ -18,7 +18,6 @@ import { requireMutableHistory } from '../histories/mutable.js';
 import { getViewAsDatasetOwner } from '../libraries/library-view.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
   buildDatasetDeletionDrafts,
   generateHistoryBulkEditSteps,
@@ -273,13 +272,13 @@ export class Datasets {
         hid: now.nextHid(history),
         at: this.deps.clock.now(),
         sharesJob: holder.account === account,
+        derivation: { kind: 'dataset-copy', user: account, defaults: now.get('history', history)?.newAccess },
       });
       if (draft === undefined) {
         throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
       }
       const links = new CopiedItemToJobLinker(holder, { account, history, mayRead });
-      const linked = applyDefaultAccess(links.dataset(original, draft), now.get('history', history)?.newAccess);
-      return [...splitLongFileLists([linked]), ...links.jobDrafts(now)];
+      return [...splitLongFileLists([links.dataset(original, draft)]), ...links.jobDrafts(now)];
     });
     return this.get(view, copy);
   }

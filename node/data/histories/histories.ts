@@ -19,7 +19,6 @@ import type { LibraryDatasetCopyRestrictor } from '../sharing/copy-restrictions.
 import { AccessCheckedItemLookup } from '../sharing/item-access.js';
 import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { type HistoryWithOwner, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
-import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { ItemSharingService } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
@@ -202,7 +201,7 @@ export class Histories {
         ...(genomeBuild ? { genomeBuild } : {}),
       });
     const reader = options.reader ?? { view: await this.deps.log.view(account), admin: false };
-    const copies = generateHistoryItemCopySteps(source, {
+    const target = {
       mayRead: this.items.readableBy(reader, source.view),
       account,
       history: id,
@@ -210,14 +209,13 @@ export class Histories {
       community: this.community,
       at: this.deps.clock.now(),
       nextId: () => this.deps.ids.next(),
-    });
+    };
     const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'copying a history',
       makes: { kind: 'history', id },
       *steps(now) {
         yield creation(now);
-        const roles = now.get('account', account)?.newAccess;
-        for (const step of copies) yield step && applyDefaultAccess(step, roles);
+        yield* generateHistoryItemCopySteps(source, { ...target, defaults: now.get('account', account)?.newAccess });
       },
     });
     return requireOwnHistory(view, id);

@@ -26,6 +26,8 @@ const ITEMS_MAX = 10_000;
 export interface HistoryCopyTarget {
   account: string;
   history: string;
+  /** The default access roles of the new history. */
+  defaults: readonly string[] | undefined;
   includeDeleted: boolean;
   community: UserDataAccessSettings;
   /** Checks which source records the copying user may read; see `HistoryItemCopyTarget`. */
@@ -40,7 +42,7 @@ export interface HistoryCopyTarget {
  */
 export function* generateHistoryItemCopySteps(
   source: HistoryWithOwner,
-  { account, history, includeDeleted, community, mayRead, at, nextId }: HistoryCopyTarget,
+  { account, history, defaults, includeDeleted, community, mayRead, at, nextId }: HistoryCopyTarget,
 ): Iterable<BulkChangeDraftLogEntry | undefined> {
   const sharesJob = source.account === account;
   const links = new CopiedItemToJobLinker(source.view, { account, history, mayRead });
@@ -64,6 +66,7 @@ export function* generateHistoryItemCopySteps(
       hid: isInOtherHistory(dataset) ? nextHid++ : getHistoryItemNumber(dataset),
       at,
       sharesJob,
+      derivation: { kind: 'history-copy', user: account, defaults },
     });
     if (copy === undefined) continue;
     copies.set(dataset.id, String(copy.payload.id));

@@ -7,7 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { applyDefaultAccess } from '../sharing/restrictions.js';
+import type { DatasetDerivation } from '../sharing/derivation.js';
 import { dataLibraryErrors } from './errors.js';
 import { getViewAsDatasetOwner } from './library-view.js';
 import type { DataLibraryAccountLog } from './library-writer.js';
@@ -18,6 +18,12 @@ export interface DatasetCopySource {
   record: DatasetRecord;
   /** Checks which records of `view` the copying user may read. */
   mayRead?: ReadPermissionCheck | undefined;
+}
+
+interface DatasetCopyTarget extends Partial<Pick<DatasetDerivation, 'kind' | 'user'>> {
+  log: DataLibraryAccountLog;
+  account: string;
+  sharesJobs: boolean;
 }
 
 export const LIBRARY_DATASETS_PER_COPY_MAX = 10_000;
@@ -37,7 +43,7 @@ export function getNewLibraryDatasetFields({ modify, manage }: LibraryFolderReco
  */
 export async function appendDatasetCopies(
   deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
-  { log, account, sharesJobs }: { log: DataLibraryAccountLog; account: string; sharesJobs: boolean },
+  { log, account, sharesJobs, kind = 'library-import', user = account }: DatasetCopyTarget,
   history: string,
   sources: readonly DatasetCopySource[],
   fields: JsonObject,
@@ -47,21 +53,21 @@ export async function appendDatasetCopies(
   const ids = sources.map(() => deps.ids.next());
   const { view } = await log.append(account, (now) => {
     const first = now.nextHid(history);
+    const derivation = { kind, user, defaults: now.get('history', history)?.newAccess };
     const linksByOwner = new Map<string, CopiedItemToJobLinker>();
     const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
       const source = getViewAsDatasetOwner(shown, record.id);
       const links =
         linksByOwner.get(source.account) ?? new CopiedItemToJobLinker(source, { account, history, mayRead });
       linksByOwner.set(source.account, links);
-      const to = { id: ids[index] as string, history, hid: first + index, at: deps.clock.now() };
+      const to = { id: ids[index] as string, history, hid: first + index, at: deps.clock.now(), derivation };
       const draft = record.purged
         ? undefined
         : buildDatasetCopyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
       if (draft === undefined) throw dataLibraryErrors('not-ready', { name: record.name });
       // The copy of a hidden or deleted dataset is visible.
       const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
-      const copy = { type: draft.type, payload: { ...payload, ...fields } };
-      return applyDefaultAccess(links.dataset(record, copy), now.get('history', history)?.newAccess);
+      return links.dataset(record, { type: draft.type, payload: { ...payload, ...fields } });
     });
     return [...drafts, ...[...linksByOwner.values()].flatMap((links) => [...links.jobDrafts(now)])];
   });

@@ -372,7 +372,14 @@ export class DataLibraryService {
     // jobs.
     const sharesJobs = this.writer.logFor(owner, adder) === owner.account;
     const target = { log: this.writer.adding(owner, adder), account: owner.account, sharesJobs };
-    return appendDatasetCopies(this.deps, target, folder.id, given, getNewLibraryDatasetFields(folder, message));
+    const derivation = { kind: 'library-addition', user: adder ?? owner.account } as const;
+    return appendDatasetCopies(
+      this.deps,
+      { ...target, ...derivation },
+      folder.id,
+      given,
+      getNewLibraryDatasetFields(folder, message),
+    );
   }
 
   /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */
@@ -411,22 +418,15 @@ export class DataLibraryService {
    */
   copyDatasets(
     reader: { account: string } & Partial<UserRequestingDataAccess>,
-    { view, library }: LibraryWithAccountView,
+    { view }: LibraryWithAccountView,
     datasets: readonly DatasetRecord[],
     history: string,
   ): Promise<DatasetRecord[]> {
     const { account } = reader;
     const mayRead = createReadPermissionCheck({ view: undefined, admin: false, ...reader }, view, this.deps.community);
     const sources = datasets.map((record) => ({ view, record, mayRead }));
-    // Copies from a restricted library are private, so that copying does not make the data public.
-    const target = { log: this.deps.log, account, sharesJobs: true };
-    return appendDatasetCopies(
-      this.deps,
-      target,
-      history,
-      sources,
-      library.access?.length ? { access: [account] } : {},
-    );
+    const target = { log: this.deps.log, account, sharesJobs: true, kind: 'library-import' } as const;
+    return appendDatasetCopies(this.deps, target, history, sources, {});
   }
 
   private rejectLocalOnly(source: AccountView | undefined, library: AccountView): void {

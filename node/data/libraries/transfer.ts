@@ -76,6 +76,7 @@ export function* generateLibraryCopyLogEntries(
         hid: getHistoryItemNumber(dataset),
         at: dataset.createdAt,
         sharesJob: false,
+        derivation: { kind: 'library-transfer', user: to, defaults: undefined } as const,
       };
       const copy = dataset.purged ? undefined : buildDatasetCopyDraft(from, dataset, place);
       if (copy === undefined && (dataset.purged || dataset.deleted)) continue;

@@ -5,7 +5,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
-import { applyDefaultAccess } from '../sharing/restrictions.js';
+import { applyDefaultAccess } from '../sharing/derivation.js';
 import {
   buildItemImportDrafts,
   type DiscardedDataPolicy,

@@ -1,7 +1,7 @@
 /**
- * Propagates a dataset's restriction to its copies. In Galaxy, copies share one set of permissions. In this project
- * each copy has its own record, possibly in the log of a library's creator on another node. Copies in other users'
- * histories belong to those users and are not changed.
+ * Propagates a dataset's restriction to its copies, downloads and conversions. In Galaxy, copies share one set of
+ * permissions. In this project each copy has its own record, possibly in the log of a library's creator on another
+ * node. Copies in other users' histories belong to those users and are not changed.
  */
 
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
@@ -16,6 +16,7 @@ import { datasetErrors } from '../datasets/errors.js';
 import { DataLibraryFinder, type MultiAccountLibraryServices } from '../libraries/library-finder.js';
 import { DataLibraryLogWriter } from '../libraries/library-writer.js';
 import { findContainingLibrary } from './access.js';
+import { findContentSources } from './content-sources.js';
 import type { OtherNodeSharedItemAccess } from './owners.js';
 import {
   buildAccessRestrictionDraft,
@@ -173,7 +174,7 @@ function descendants(view: AccountView, original: string, accept: (copy: Dataset
 }
 
 interface CopyIndex {
-  /** The ids of the direct copies of each dataset. */
+  /** The ids of the direct copies, downloads and conversions of each dataset. */
   copies: Map<string, Set<string>>;
   /** How many datasets of each history or library folder have been scanned to build `copies`. */
   counts: Map<string, number>;
@@ -193,8 +194,10 @@ function* indexCopies(view: AccountView, kinds: readonly ('history' | 'libraryFo
       yield;
       const record = view.get('dataset', id);
       if (record !== undefined) count += 1;
-      if (record?.copiedFrom === undefined) continue;
-      index.copies.set(record.copiedFrom, (index.copies.get(record.copiedFrom) ?? new Set<string>()).add(id));
+      if (record === undefined) continue;
+      for (const original of record.copiedFrom === undefined ? findContentSources(view, record) : [record.copiedFrom]) {
+        index.copies.set(original, (index.copies.get(original) ?? new Set<string>()).add(id));
+      }
     }
     index.counts.set(container, count);
   }

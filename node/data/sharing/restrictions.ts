@@ -1,24 +1,36 @@
 /** Interprets the roles in a dataset's `access`. All functions are pure. */
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import { findContentSources } from './content-sources.js';
 
 /** Maximum number of `copiedFrom` links followed from a copy to its originals. */
 export const COPIED_FROM_CHAIN_LENGTH_MAX = 100;
 
 /**
  * Returns the roles that are all required to read a dataset. A copy without its own roles inherits its original's,
- * because 0.2.0 did not update existing copies when the original was restricted.
+ * because 0.2.0 did not update existing copies when the original was restricted. A download or conversion also requires
+ * the current roles of a source in its history, unless the owner set its own on purpose.
  */
-export function getRequiredRoles(
-  view: AccountView,
-  record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-): readonly string[] {
-  let at: typeof record | undefined = record;
-  for (let depth = 0; at !== undefined && depth < COPIED_FROM_CHAIN_LENGTH_MAX; depth += 1) {
-    if (at.access !== undefined) return at.access;
-    at = at.copiedFrom === undefined ? undefined : view.get('dataset', at.copiedFrom);
+export function getRequiredRoles(view: AccountView, record: Partial<DatasetRecord>): readonly string[] {
+  const originals = listRoleOriginals(view, record);
+  if (originals.length === 0) return record.access ?? [];
+  const roles = new Set(record.access);
+  const depths = new Map(originals.map((original) => [original.id, { original, depth: 1 }]));
+  for (const { original, depth } of depths.values()) {
+    for (const role of original.access ?? []) roles.add(role);
+    for (const next of depth < COPIED_FROM_CHAIN_LENGTH_MAX ? listRoleOriginals(view, original) : []) {
+      if (!depths.has(next.id)) depths.set(next.id, { original: next, depth: depth + 1 });
+    }
   }
-  return [];
+  return [...roles];
+}
+
+function listRoleOriginals(view: AccountView, record: Partial<DatasetRecord>): DatasetRecord[] {
+  const { access, copiedFrom, grants, history } = record;
+  const original = access === undefined && copiedFrom !== undefined ? view.get('dataset', copiedFrom) : undefined;
+  const sources = grants === true ? [] : findContentSources(view, record).map((id) => view.get('dataset', id));
+  // Publishing a history removes the roles of its own datasets only, so a source elsewhere must not keep one closed.
+  return [original, ...sources.filter((source) => source?.history === history)].filter((one) => one !== undefined);
 }
 
 /**
@@ -45,14 +57,4 @@ export function isSameRoles(a: readonly string[], b: readonly string[]): boolean
 /** Builds the log entry that sets a dataset's access roles without counting as an explicit grant of access. */
 export function buildAccessRestrictionDraft(id: string, access: readonly string[]): DraftLogEntry {
   return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
-}
-
-/** Applies default permissions to the entry of an imported history or dataset. A dataset keeps its other roles. */
-export function applyDefaultAccess(draft: DraftLogEntry, roles: readonly string[] | undefined): DraftLogEntry {
-  const { type, payload } = draft;
-  if (!roles?.length) return draft;
-  if (type === 'history.created') return { type, payload: { ...payload, newAccess: [...roles] } };
-  if (type !== 'dataset.created') return draft;
-  const inherited = Array.isArray(payload.access) ? payload.access : [];
-  return { type, payload: { ...payload, access: [...new Set([...inherited, ...roles])] } };
 }

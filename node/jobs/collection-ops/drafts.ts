@@ -2,6 +2,7 @@
  * Converts the result of a collection operation to account log entries. Ids are derived from the job and each element's
  * position, so two nodes that run the same operation do not create duplicates.
  */
+
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
@@ -17,6 +18,7 @@ import {
   type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
+import { buildAddedRoleDrafts } from '../../data/sharing/derivation.js';
 import { deriveDiscoveredDatasetId } from '../outputs/discovered-list.js';
 import { computeJobResultDigest } from '../rules/ranked-outcome.js';
 import {
@@ -57,6 +59,7 @@ export function buildCollectionOpLogEntries(
   let hid = now.nextHid(job.history);
   let reserved = { next: 0, end: 0 };
   let copies = 0;
+  const derivation = { kind: 'collection-operation', user: now.account, defaults: undefined } as const;
   const copied = ({ dataset, tags, note }: CollectionOpLeafElement, key: string): string => {
     const id = deriveDiscoveredDatasetId(job.id, key);
     copies += 1;
@@ -70,6 +73,7 @@ export function buildCollectionOpLogEntries(
       hid: existing?.hid ?? (reserved.next < reserved.end ? reserved.next++ : hid++),
       at: by.endedAt,
       sharesJob: true,
+      derivation,
     });
     if (draft === undefined)
       throw invalidCollectionOpError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);
@@ -118,6 +122,10 @@ export function buildCollectionOpLogEntries(
       if (value !== undefined) update[field] = value as JsonValue;
     }
     drafts.push({ type: 'dataset.updated', payload: update });
+    // The dataset may have been restricted, or put into its collection, after this job was submitted.
+    const record = now.get('dataset', id);
+    if (record)
+      drafts.push(...buildAddedRoleDrafts(derivation.kind, { view: now, record }, [{ view: now, record: dataset }]));
   }
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
   // elements.

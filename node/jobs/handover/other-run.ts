@@ -30,7 +30,8 @@ import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { splitLongFileLists } from '../../data/datasets/content-files.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import { remapJobItemIds } from '../../data/provenance/job-references.js';
-import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
+import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
+import { COPIED_FROM_CHAIN_LENGTH_MAX } from '../../data/sharing/restrictions.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import {
   type DiscoveredDataset,
@@ -63,7 +64,7 @@ export function buildDuplicateJobRunLogDrafts(
   let hid = view.nextHid(job.history);
   const datasets = outputs.map(({ id, name, ...output }) => {
     const original = view.get('dataset', id);
-    const access = original && getRequiredRoles(view, original);
+    const sources = original ? [{ view, record: original }] : [];
     return createDraftEntry('dataset.created', {
       ...base,
       ...output,
@@ -75,7 +76,11 @@ export function buildDuplicateJobRunLogDrafts(
       genomeBuild: original?.genomeBuild,
       tags: original?.tags,
       deleted: original?.deleted,
-      access: access?.length ? [...access] : undefined,
+      access: deriveDatasetAccess(
+        { kind: 'second-run', user: view.account, defaults: undefined },
+        sources,
+        job.history,
+      ),
     });
   });
   const collections = Object.entries(job.outputCollections ?? {}).flatMap(([output, id]) => {

@@ -37,7 +37,7 @@ import {
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { isLentJobOutcomeStale } from '../rules/fence.js';
 import { assignOutcomeRank, isJobOutcomeOutranked } from '../rules/ranked-outcome.js';
-import { addInheritedDatasetPermissions } from '../submit/new-access.js';
+import { addInheritedDatasetPermissions, buildLateRestrictionDrafts } from '../submit/new-access.js';
 import { buildFailedOutputUnhideEntries } from './failed-outputs.js';
 import { REMOTE_JOB_RECLAIM_DELAY_MS_MAX } from './remote-runs.js';
 
@@ -425,6 +425,7 @@ export function buildOutcomeEntries(
   const made = isJobOutcomeOutranked(outcome, job?.outcome)
     ? []
     : [
+        ...(job ? buildLateRestrictionDrafts(view, job) : []),
         ...addInheritedDatasetPermissions(view, buildDiscoveredOutputEntries(view, outcome, found)),
         ...(job && outcome.state === 'error' ? buildFailedOutputUnhideEntries(job) : []),
       ];

@@ -250,8 +250,9 @@ export function planConversion(
   const item = isDeferredDatasetDownload(conversion) ? toDeferredDownloadItem(record, source.content) : undefined;
   if (item) {
     const items = [{ ...item, isHidden: true }];
+    const deferredSource = { derivedFrom: record.id };
     return {
-      ...planUploadJob({ history: record.history, tool: FETCH, items }, identity, hid, now, node),
+      ...planUploadJob({ history: record.history, tool: FETCH, items, deferredSource }, identity, hid, now, node),
       fetch: items,
     };
   }
@@ -268,6 +269,7 @@ export function planConversion(
         label: record.name,
         extension: to,
         hidden: true,
+        derivedFrom: record.id,
         ...(genomeBuild === '?' ? {} : { genomeBuild }),
       },
     ],

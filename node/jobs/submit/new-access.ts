@@ -4,46 +4,101 @@
  */
 
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { isUploadJob } from '../../data/datasets/job-state.js';
+import {
+  buildAddedRoleDrafts,
+  type DatasetDerivationKind,
+  type DerivationSource,
+  deriveDatasetAccess,
+} from '../../data/sharing/derivation.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 
-type Job = Partial<Pick<JobRecord, 'inputs' | 'library'>>;
+type Job = Partial<Pick<JobRecord, 'tool' | 'inputs' | 'library' | 'copiedFrom'>>;
 
-/** Adds access restrictions to the drafts that create datasets. Existing datasets retain their settings. */
+/** Adds access restrictions to the drafts that create datasets. An existing dataset only gains roles. */
 export function addInheritedDatasetPermissions(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
   const submitted = new Map<unknown, Job>();
   for (const { type, payload } of drafts) {
     if (type === 'job.submitted') submitted.set(payload.id, payload as Job);
   }
-  const known = new Map<string, readonly string[]>();
-  return drafts.map((draft) => {
+  const sourcesOf = createJobSourceLookup(view);
+  return drafts.flatMap((draft) => {
     const { type, payload } = draft;
     if (type !== 'dataset.created' || payload.access !== undefined) return draft;
-    if (view.get('dataset', String(payload.id))) return draft;
-    const { inputs = {}, library }: Job = submitted.get(payload.job) ?? view.get('job', String(payload.job)) ?? {};
-    if (library) {
-      const ofSubfolder = library.subfolders?.[String(payload.history)];
-      return { ...draft, payload: { ...payload, ...library.datasets, ...ofSubfolder } as JsonObject };
+    const job: Job = submitted.get(payload.job) ?? view.get('job', String(payload.job)) ?? {};
+    const existing = view.get('dataset', String(payload.id));
+    if (existing) {
+      const isReplaced = existing.job !== payload.job;
+      return isReplaced
+        ? [...buildAddedRoleDrafts('replaced-output', { view, record: existing }, sourcesOf(job)), draft]
+        : draft;
     }
-    const inherited = new Set(
-      Object.values(inputs).flatMap((refs) => refs.flatMap((ref) => accessOf(view, ref, known))),
+    const history = String(payload.history);
+    if (job.library) {
+      const ofSubfolder = job.library.subfolders?.[history];
+      return { ...draft, payload: { ...payload, ...job.library.datasets, ...ofSubfolder } as JsonObject };
+    }
+    const linked = typeof payload.derivedFrom === 'string' ? view.get('dataset', payload.derivedFrom) : undefined;
+    const access = deriveDatasetAccess(
+      { kind: getDerivationKind(job, payload), user: view.account, defaults: view.get('history', history)?.newAccess },
+      linked ? [{ view, record: linked }, ...sourcesOf(job)] : sourcesOf(job),
+      history,
     );
-    const access = inherited.size > 0 ? [...inherited] : view.get('history', String(payload.history))?.newAccess;
-    return access === undefined ? draft : { ...draft, payload: { ...payload, access: [...access] } as JsonObject };
+    return access === undefined ? draft : { ...draft, payload: { ...payload, access } };
   });
 }
 
-function accessOf(
-  view: AccountView,
-  { kind, id }: JobRecord['inputs'][string][number],
-  known: Map<string, readonly string[]>,
-) {
-  const before = known.get(id);
-  if (before) return before;
-  const collection = kind === 'collection' ? view.get('collection', id) : undefined;
-  const datasets = collection ? [...iterateCollectionDatasets(view, collection)] : [view.get('dataset', id)];
-  const access = [...new Set(datasets.flatMap((dataset) => (dataset ? getRequiredRoles(view, dataset) : [])))];
-  known.set(id, access);
-  return access;
+/**
+ * Builds the entries that give a finishing job's outputs the roles that its inputs gained after its submission. An
+ * output whose roles the user has cleared or granted in the meantime is not changed.
+ */
+export function buildLateRestrictionDrafts(view: AccountView, job: JobRecord): DraftLogEntry[] {
+  const sources = createJobSourceLookup(view)(job);
+  return Object.values(job.outputs).flatMap((id) => {
+    const output = view.get('dataset', id);
+    const isChosen = output?.grants === true || (output?.grants === false && output.access?.length === 0);
+    return output === undefined || isChosen
+      ? []
+      : buildAddedRoleDrafts('tool-output', { view, record: output }, sources);
+  });
+}
+
+function getDerivationKind({ tool = '', copiedFrom }: Job, { derivedFrom, output }: JsonObject): DatasetDerivationKind {
+  if (isUploadJob({ tool })) return derivedFrom === undefined ? 'upload' : 'deferred-download';
+  if (derivedFrom !== undefined) return 'conversion';
+  if (copiedFrom !== undefined) return 'cached-output';
+  return output === undefined ? 'discovered-output' : 'tool-output';
+}
+
+/**
+ * Creates a lookup of the datasets that a job's outputs are made from: its inputs, and the outputs that it takes from
+ * the job cache. Datasets of one history with the same roles are listed once, because a job may have thousands of both
+ * inputs and outputs.
+ */
+function createJobSourceLookup(view: AccountView): (job: Job) => readonly DerivationSource[] {
+  const known = new Map<Job | string, DerivationSource[]>();
+  const distinct = (key: Job | string, list: () => Iterable<DatasetRecord | undefined>) => {
+    if (!known.has(key)) {
+      const sources = new Map<string, DerivationSource>();
+      for (const record of list()) {
+        if (record) sources.set(`${record.history} ${getRequiredRoles(view, record)}`, { view, record });
+      }
+      known.set(key, [...sources.values()]);
+    }
+    return known.get(key) as DerivationSource[];
+  };
+  const datasetsOf = ({ kind, id }: JobRecord['inputs'][string][number]) => {
+    const collection = kind === 'collection' ? view.get('collection', id) : undefined;
+    if (collection === undefined) return [view.get('dataset', id)];
+    return distinct(id, () => iterateCollectionDatasets(view, collection)).map(({ record }) => record);
+  };
+  return (job) =>
+    distinct(job, () => {
+      const cached = job.copiedFrom === undefined ? undefined : view.get('job', job.copiedFrom);
+      const outputs = Object.values(cached?.outputs ?? {}).map((id) => view.get('dataset', id));
+      const inputs = Object.values(job.inputs ?? {}).flat();
+      return [...inputs.flatMap(datasetsOf), ...outputs];
+    });
 }

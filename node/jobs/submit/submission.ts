@@ -89,6 +89,7 @@ export function planSubmission(
     name: output.label,
     extension: output.extension,
     ...(output.genomeBuild === undefined ? {} : { genomeBuild: output.genomeBuild }),
+    ...(output.derivedFrom === undefined ? {} : { derivedFrom: output.derivedFrom }),
     ...(output.hidden || around.has(output.name) ? { visible: false } : {}),
     ...tagged(submission.tags, output.tags),
   }));
@@ -268,6 +269,7 @@ export function planUploadJob(
       ...(item.history === undefined ? {} : { history: item.history }),
       ...(item.isHidden ? { visible: false } : {}),
       ...(item.uuid === undefined ? {} : { uuid: item.uuid }),
+      ...fetch.deferredSource,
     };
     return [{ output: uploadOutputName(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
   });

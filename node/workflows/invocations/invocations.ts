@@ -10,7 +10,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { ModelStoreImportTarget } from '../../data/model-store/import.js';
 import type { ParsedModelStore } from '../../data/model-store/read.js';
-import { applyDefaultAccess } from '../../data/sharing/restrictions.js';
+import { applyDefaultAccess } from '../../data/sharing/derivation.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
 import { buildInvocationImportDrafts, type WorkflowVersionRefWithDrafts } from './import.js';

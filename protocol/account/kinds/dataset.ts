@@ -58,6 +58,8 @@ const created = z.object({
   copiedFrom: entityId.optional(),
   /** The start of the chain of copies, if `copiedFrom` is itself a copy. */
   firstOriginal: entityId.optional(),
+  /** The dataset of which this one is a download or conversion. Absent up to 0.3.0. */
+  derivedFrom: entityId.optional(),
   /** Whether `copiedFrom` is a library dataset. */
   isFromLibrary: z.boolean().optional(),
   /**

@@ -156,7 +156,8 @@ it('a collection has the worst state of its elements', () => {
 });
 
 it('a copy is a valid entry with either the content or the job that will produce it', () => {
-  const to = { id: '00000000000000d9', history: '00000000000000b2', hid: 8, at: 99, sharesJob: true };
+  const derivation = { kind: 'dataset-copy', user: JOB, defaults: undefined } as const;
+  const to = { id: '00000000000000d9', history: '00000000000000b2', hid: 8, at: 99, sharesJob: true, derivation };
   const finished = buildDatasetCopyDraft(
     viewOf(jobWith(outcome('ok', { out: content }))),
     { ...dataset, tags: ['t'] },

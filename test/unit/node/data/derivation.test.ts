@@ -1,0 +1,151 @@
+/** Tests the roles that new datasets inherit, with the entries that the node plans and those that 0.3.0 stored. */
+import { afterAll, describe, expect, it } from 'vitest';
+import { buildOutcomeEntries } from '../../../../node/jobs/handover/outbox.js';
+import type { JobSubmission } from '../../../../node/jobs/job.js';
+import { getRequiredConversions, planConversion } from '../../../../node/jobs/submit/conversions.js';
+import { addInheritedDatasetPermissions } from '../../../../node/jobs/submit/new-access.js';
+import { planFailedJobReplacement } from '../../../../node/jobs/submit/replacement.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { JobRecord } from '../../../../protocol/account/records.js';
+import { deriveEntityId } from '../../../../protocol/wire/ids.js';
+import { closeTestApis, fakeToolbox, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+
+const api = await openTestApi();
+const [ada, root] = [await api.user('ada'), await api.user('root', { admin: true })];
+afterAll(closeTestApis);
+
+async function setUp() {
+  const publish = async (user = ada) => {
+    const { id } = (await user.post('/api/histories', { name: 'Open' })).body;
+    await user.put(`/api/histories/${id}/publish`);
+    return id;
+  };
+  const history = await publish();
+  const view = await api.core.log.view(ada.account);
+  const write = (drafts: DraftLogEntry[]) => api.core.log.append(ada.account, () => drafts);
+  const elements = [{ src: 'url', url: `https://data.example/${history}.txt`, deferred: true, ext: 'txt' }];
+  const targets = [{ destination: { type: 'hdas' }, elements }];
+  const deferred = (await ada.post('/api/tools/fetch', { history_id: history, targets })).body.outputs[0].id;
+  const permit = async (id: string, action: string, user: TestUser = ada) =>
+    expect((await user.put(`/api/datasets/${id}/permissions`, { action })).status).toBe(200);
+  const status = async (id = '') => (await api.anonymous.get(`/api/datasets/${id}`)).status;
+  const submission = (input: string): JobSubmission => ({
+    tool: 'cat1',
+    toolVersion: '1.0.0',
+    history,
+    state: { input1: { src: 'hda', id: input } },
+    inputs: { input1: [{ kind: 'dataset', id: input }] },
+    outputs: [{ name: 'out', label: 'result', extension: 'txt', hidden: false }],
+  });
+  /** Plans the download that `cat1` needs, or a conversion of the same dataset. 0.3.0 wrote no `derivedFrom`. */
+  const convert = async (tool: string, isOld: boolean) => {
+    const deps = { toolbox: fakeToolbox([]), blobs: api.core.blobs, tables: { table: () => undefined } };
+    const [wanted] = getRequiredConversions(deps, view, { ...submission(deferred), params: {}, createdAt: 0 });
+    const planned = planConversion({ ...wanted!, tool }, deps, view.nextHid(history), Date.now(), 'node');
+    if (isOld) for (const { payload } of planned.drafts) delete payload.derivedFrom;
+    await write(addInheritedDatasetPermissions(view, planned.drafts));
+    return Object.values(planned.submitted.outputs)[0] as string;
+  };
+  const paste = async () => (await ada.paste(history, 'ACGT\n')).body.outputs[0].id;
+  const submit = async (job: JobSubmission) => (await api.jobs.submit(ada.account, [job]))[0]!;
+  const helpers = { publish, write, permit, status, submission, convert, paste, submit };
+  return { ...api, ...helpers, ada, root, history, view, deferred };
+}
+
+describe.each([
+  ['download', '__DATA_FETCH__', false],
+  ['download of 0.3.0', '__DATA_FETCH__', true],
+  ['conversion', 'CONVERTER_fasta_to_len', false],
+  ['conversion of 0.3.0', 'CONVERTER_fasta_to_len', true],
+])('a hidden %s', (_, tool, isOld) => {
+  it('is restricted like its source, also in a copy of the history', async () => {
+    const { ada, history, deferred, permit, convert, status, view } = await setUp();
+    await permit(deferred, 'make_private');
+    const hidden = await convert(tool, isOld);
+    expect(await status(hidden)).toBe(403);
+    const copy = (await ada.post('/api/histories', { history_id: history })).body.id;
+    expect(view.items(copy).datasets.map(({ access }) => access)).toEqual([[ada.account], [ada.account]]);
+    await permit(hidden, 'remove_restrictions');
+    expect([await status(hidden), await status(deferred)]).toEqual([200, 403]);
+  });
+
+  it('gets the roles that a node of 0.3.0 adds to its source later', async () => {
+    const { ada, deferred, write, convert, status, paste } = await setUp();
+    const [hidden, unrelated] = [await convert(tool, isOld), await paste()];
+    expect(await status(hidden)).toBe(200);
+    await write([{ type: 'dataset.updated', payload: { id: deferred, access: [ada.account], grants: true } }]);
+    expect([await status(hidden), await status(unrelated)]).toEqual([403, 200]);
+  });
+
+  it('stores the roles that are added later, so that a node of 0.3.0 applies them', async () => {
+    const { ada, deferred, permit, convert, view } = await setUp();
+    const hidden = await convert(tool, isOld);
+    await permit(deferred, 'make_private');
+    expect(view.get('dataset', hidden)?.access).toEqual([ada.account]);
+  });
+});
+
+it('a materialised dataset gets the earlier and later roles of the deferred one', async () => {
+  const { ada, deferred, permit, publish, status, view } = await setUp();
+  const materialise = async () => {
+    const body = { source: 'hda', content: deferred };
+    const { id } = (await ada.post(`/api/histories/${await publish()}/materialize`, body)).body;
+    return view.get('job', id)?.outputs.output0;
+  };
+  const early = await materialise();
+  expect(await status(early)).toBe(200);
+  await permit(deferred, 'make_private');
+  expect([await status(early), await status(await materialise())]).toEqual([403, 403]);
+});
+
+it('every way out of a restricted library makes the new dataset private', async () => {
+  const { ada, root, deferred, publish, status, core } = await setUp();
+  const createLibrary = async (name: string) => (await root.post('/api/libraries', { name })).body;
+  const [closed, open] = [await createLibrary('closed'), await createLibrary('open')];
+  const add = async (folder: string, id: string) =>
+    (await root.post(`/api/folders/${folder}/contents`, { from_hda_id: id })).body.id;
+  const content = await add(closed.root_folder_id, deferred);
+  const roles = { action: 'set_permissions', 'access_ids[]': [ada.account, root.account] };
+  expect((await root.post(`/api/libraries/${closed.id}/permissions`, roles)).status).toBe(200);
+  const history = await publish();
+  const copy = async (source: string) =>
+    (await ada.post(`/api/histories/${history}/contents`, { source, content })).body.id;
+  const job = (await ada.post(`/api/histories/${history}/materialize`, { source: 'ldda', content })).body.id;
+  const own = await publish(root);
+  const run = { history_id: own, tool_id: 'cat1', inputs: { input1: { src: 'hda', id: content } } };
+  const made = [
+    await copy('library'),
+    await copy('hda'),
+    (await core.log.view(ada.account)).get('job', job)?.outputs.output0,
+    await add(open.root_folder_id, content),
+    (await root.post('/api/tools', run)).body.outputs[0].id,
+  ];
+  expect(await Promise.all(made.map(status))).toEqual([403, 403, 403, 403, 403]);
+});
+
+describe('an output', () => {
+  it('that replaces a failed one is restricted like the new input, and so are the results that waited', async () => {
+    const { ada, jobs, core, view, paste, permit, submission, submit, write, status } = await setUp();
+    const [open, secret] = [await paste(), await paste()];
+    await permit(secret, 'make_private');
+    const failed = await submit(submission(open));
+    const waiting = await submit(submission(failed.outputs.out as string));
+    await jobs.finish(ada.account, failed.job, { out: '' }, { message: 'It failed.' });
+    const job = core.ids.next();
+    const identity = { job, output: (name: string) => deriveEntityId(job, name) };
+    const planned = planFailedJobReplacement(view, failed.job, submission(secret), identity, 9, Date.now());
+    await write(addInheritedDatasetPermissions(view, planned.drafts));
+    const outcome = (view.get('job', failed.job) as JobRecord).outcome!;
+    await write(buildOutcomeEntries(view, { ...outcome, id: waiting.job, state: 'ok' }, undefined));
+    expect([await status(failed.outputs.out), await status(waiting.outputs.out)]).toEqual([403, 403]);
+  });
+
+  it('from the job cache is restricted like the output that it reuses', async () => {
+    const { paste, permit, submission, submit, status } = await setUp();
+    const job = submission(await paste());
+    const first = await submit(job);
+    await permit(first.outputs.out as string, 'make_private');
+    const [cached, fresh] = [await submit({ ...job, copiedFrom: first.job }), await submit(job)];
+    expect([await status(cached.outputs.out), await status(fresh.outputs.out)]).toEqual([403, 200]);
+  });
+});
