@@ -5,7 +5,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
-import { applyDefaultAccess } from '../sharing/derivation.js';
+import { applyArchiveAccess } from '../sharing/derivation.js';
 import {
   buildItemImportDrafts,
   type DiscardedDataPolicy,
@@ -40,7 +40,7 @@ export class HistoryImports {
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
         for (const draft of generateHistoryImport(store, { ...options, history: id, now, nextId: () => ids.next() })) {
-          yield draft && applyDefaultAccess(draft, access);
+          yield draft && applyArchiveAccess(draft, access);
         }
         yield* buildHistoryImportJobDrafts(job, id, now, options.node);
       },
@@ -64,7 +64,7 @@ export class HistoryImports {
     await log.append(account, (before) => {
       requireMutable(requireOwnHistory(before, history));
       imported = buildItemImportDrafts(store, { ...target, firstHid: before.nextHid(history) });
-      return imported.drafts.map((draft) => applyDefaultAccess(draft, requireOwnHistory(before, history).newAccess));
+      return imported.drafts.map((draft) => applyArchiveAccess(draft, requireOwnHistory(before, history).newAccess));
     });
     return imported ?? { datasets: [], collections: [] };
   }

@@ -7,7 +7,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { findContainingLibrary } from './access.js';
-import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
+import { applyDefaultAccess, buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 
 /**
  * Every way in which a dataset is made, with its use of the default roles: `added` to the inherited roles, or, as for
@@ -101,13 +101,8 @@ export function buildAddedRoleDrafts(
 }
 
 /** Applies default permissions to the entry of a history or dataset from an archive. */
-export function applyDefaultAccess(draft: DraftLogEntry, roles: readonly string[] | undefined): DraftLogEntry {
-  const { type, payload } = draft;
-  if (!roles?.length) return draft;
-  if (type === 'history.created') return { type, payload: { ...payload, newAccess: [...roles] } };
-  if (type !== 'dataset.created') return draft;
-  const defaults = [...((payload.access ?? []) as string[]), ...roles];
+export function applyArchiveAccess(draft: DraftLogEntry, defaults: readonly string[] | undefined): DraftLogEntry {
   // Without a source, the roles never depend on the user.
-  const access = deriveDatasetAccess({ kind: 'archive-import', user: '', defaults }, [], String(payload.history));
-  return { type, payload: { ...payload, access: access ?? [] } };
+  const derivation = { kind: 'archive-import', user: '', defaults } as const;
+  return applyDefaultAccess(draft, deriveDatasetAccess(derivation, [], ''));
 }

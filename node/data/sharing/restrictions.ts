@@ -58,3 +58,13 @@ export function isSameRoles(a: readonly string[], b: readonly string[]): boolean
 export function buildAccessRestrictionDraft(id: string, access: readonly string[]): DraftLogEntry {
   return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
 }
+
+/** Applies default permissions to the entry of an imported history or dataset. A dataset keeps its other roles. */
+export function applyDefaultAccess(draft: DraftLogEntry, roles: readonly string[] | undefined): DraftLogEntry {
+  const { type, payload } = draft;
+  if (!roles?.length) return draft;
+  if (type === 'history.created') return { type, payload: { ...payload, newAccess: [...roles] } };
+  if (type !== 'dataset.created') return draft;
+  const inherited = Array.isArray(payload.access) ? payload.access : [];
+  return { type, payload: { ...payload, access: [...new Set([...inherited, ...roles])] } };
+}

@@ -10,7 +10,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { ModelStoreImportTarget } from '../../data/model-store/import.js';
 import type { ParsedModelStore } from '../../data/model-store/read.js';
-import { applyDefaultAccess } from '../../data/sharing/derivation.js';
+import { applyArchiveAccess } from '../../data/sharing/derivation.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
 import { buildInvocationImportDrafts, type WorkflowVersionRefWithDrafts } from './import.js';
@@ -106,7 +106,7 @@ export class Invocations {
         keep(before, definition),
       );
       imported = planned.invocations;
-      return planned.drafts.map((draft) => applyDefaultAccess(draft, before.get('history', history)?.newAccess));
+      return planned.drafts.map((draft) => applyArchiveAccess(draft, before.get('history', history)?.newAccess));
     });
     return imported.flatMap((id) => view.get('invocation', id) ?? []);
   }

@@ -13,7 +13,7 @@ const sources = new Map(
 
 /** Matches the entry type anywhere but in a comparison, a type argument or a comment. */
 const CREATION = /(?<![=!]== |<|`)'dataset\.created'/;
-const DERIVATION = /\b(deriveDatasetAccess|addInheritedDatasetPermissions|applyDefaultAccess)\(/;
+const DERIVATION = /\b(deriveDatasetAccess|addInheritedDatasetPermissions|applyArchiveAccess)\(/;
 
 /** The files that build datasets without roles, with the functions whose callers must derive them. */
 const UNFINISHED_BUILDERS: Record<string, string[]> = {
