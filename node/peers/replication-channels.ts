@@ -105,7 +105,11 @@ export class ReplicationTransport
     this.fetcher = new BlobFetcher({
       host: deps.host,
       fastLane: deps.fastLane,
-      blobs: deps.blobs,
+      // A node fetches only what its users or jobs need. Other nodes' replicas arrive by push.
+      blobs: {
+        size: (id) => deps.blobs.size(id),
+        partial: (id, manifest) => deps.blobs.partial(id, manifest, { isOwn: true }),
+      },
       clock: deps.clock,
       log: deps.log,
       onWrongBytes: ({ peer, id, chunk }) =>

@@ -26,6 +26,7 @@ import type {
   BlobRefWithLastKeptTime,
   BlobStore,
   DamagedBlob,
+  IncomingBlobOptions,
   InFlightBlobReaderCallback,
   OwnFileFacts,
   PartialBlob,
@@ -273,8 +274,8 @@ class FileBlobStore implements BlobStore {
     return this.track(this.intake.adopt(file, signal, onNamed, own));
   }
 
-  partial(id: BlobId, manifestBytes: Uint8Array, { isCold = false } = {}): Promise<PartialBlob> {
-    return this.track(this.openPartial(id, manifestBytes, isCold));
+  partial(id: BlobId, manifestBytes: Uint8Array, options: IncomingBlobOptions = {}): Promise<PartialBlob> {
+    return this.track(this.openPartial(id, manifestBytes, options));
   }
 
   quarantine(id: BlobId, reason: string): Promise<void> {
@@ -330,22 +331,28 @@ class FileBlobStore implements BlobStore {
     await this.deps.backlog.stop();
   }
 
-  private async openPartial(id: BlobId, manifestBytes: Uint8Array, isCold: boolean): Promise<PartialBlob> {
+  private async openPartial(
+    id: BlobId,
+    manifestBytes: Uint8Array,
+    { isCold, isOwn }: IncomingBlobOptions,
+  ): Promise<PartialBlob> {
     if (this.stopped) throw blobErrors('stopped');
     const manifest = verifyManifest(id, manifestBytes);
     this.deps.offsite?.assertThere();
     if (this.has(id)) throw blobErrors('exists', { blob: id });
     if (this.partials.has(id)) throw blobErrors('busy', { blob: id });
     this.partials.set(id, undefined);
+    const reserve = (bytes: number) => this.reserveIncoming(bytes, isOwn ? 'own' : 'copy');
     let reservation: DiskSpaceReservation | undefined;
     try {
-      if (manifest.size <= SMALL_BLOB_BYTES_MAX) return await this.openSmall(id, manifest, manifestBytes);
+      if (manifest.size <= SMALL_BLOB_BYTES_MAX)
+        return this.openSmall(id, manifest, manifestBytes, await reserve(manifest.size));
       const paths: PartialBlobPaths =
         manifest.chunks.length <= 1
           ? { data: this.deps.shelf.tempFile(), bitmap: undefined }
           : { data: join(this.options.folder, 'partial', `${id}.data`), bitmap: this.bitmapPath(id) };
       const progress = await readSavedChunkBitmap(paths, manifest);
-      reservation = await this.reserveCopy(manifest.size - countReceivedBytes(progress, manifest.size));
+      reservation = await reserve(manifest.size - countReceivedBytes(progress, manifest.size));
       const { disk, shelf } = this.deps;
       const direct = isCold && manifest.size >= DIRECT_BYTES_MIN ? this.direct : undefined;
       const partial = new PartialBlobFile(
@@ -366,8 +373,12 @@ class FileBlobStore implements BlobStore {
     }
   }
 
-  private async openSmall(id: BlobId, manifest: BlobManifest, manifestBytes: Uint8Array): Promise<PartialBlob> {
-    const reservation = await this.reserveCopy(manifest.size);
+  private openSmall(
+    id: BlobId,
+    manifest: BlobManifest,
+    manifestBytes: Uint8Array,
+    reservation: DiskSpaceReservation,
+  ): PartialBlob {
     const closed = () => {
       reservation.release();
       this.partials.delete(id);
@@ -382,18 +393,18 @@ class FileBlobStore implements BlobStore {
     return partial;
   }
 
-  /** Reserves space for a replica. If space is short, deletes idle partial fetches, oldest first. */
-  private async reserveCopy(bytes: number): Promise<DiskSpaceReservation> {
+  /** Reserves space for a blob from a peer. If space is short, deletes idle partial fetches, oldest first. */
+  private async reserveIncoming(bytes: number, kind: 'own' | 'copy'): Promise<DiskSpaceReservation> {
     try {
-      return this.space.reserve(bytes, 'copy');
+      return this.space.reserve(bytes, kind);
     } catch (error) {
       if (!isDomainError(error, 'blobs/no-space')) throw error;
       for (const file of await this.idlePartials()) {
         await rm(file, { force: true });
         await rm(file.replace(/\.data$/, '.chunks'), { force: true });
-        if (this.space.roomForCopies() >= bytes) break;
+        if ((kind === 'own' ? this.space.room() : this.space.roomForCopies()) >= bytes) break;
       }
-      return this.space.reserve(bytes, 'copy');
+      return this.space.reserve(bytes, kind);
     }
   }
 

@@ -51,6 +51,13 @@ export interface PartialBlob {
   release(): Promise<void>;
 }
 
+export interface IncomingBlobOptions {
+  /** Whether no local reader is waiting for the blob. */
+  isCold?: boolean;
+  /** Whether this node needs the blob itself. Only the disk then limits it, not the space offered for replicas. */
+  isOwn?: boolean;
+}
+
 /** Read access to a blob while it is still being fetched. */
 export interface InFlightBlobReader {
   /**
@@ -126,10 +133,10 @@ export interface BlobStore extends LifecycleService {
    */
   read(id: BlobId, range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
   /**
-   * Reserves space and starts receiving a blob. `isCold` means that no local reader is waiting for it.
+   * Reserves space and starts receiving a blob.
    * @throws `blobs/exists`, `blobs/busy` (already being received), `blobs/no-space`, `blobs/bad-manifest`
    */
-  partial(id: BlobId, manifestBytes: Uint8Array, options?: { isCold?: boolean }): Promise<PartialBlob>;
+  partial(id: BlobId, manifestBytes: Uint8Array, options?: IncomingBlobOptions): Promise<PartialBlob>;
   /**
    * Whether the blob's file is present and intact (integrity.ts). A damaged file is quarantined so that it can be
    * fetched again. Callers share one check, so `signal` should abort only at shutdown. Not available with a bucket.
