@@ -190,7 +190,7 @@ async function createServices(
   if (sharedFolder !== null) await rejectDataFolderOverlap(options['uploads.fileSources'], sharedFolder);
 
   const untracked = (): number => domain.jobs.uploadsLeft + domain.jobs.undelivered;
-  const { ledger, replication, secondHolder } = createReplication(core, untracked);
+  const { ledger, replication, secondHolder } = createReplication(core, untracked, () => domain.missingFiles);
   // Services that write are added after this one and so stop before it, which lets their last changes reach the peers.
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>

@@ -28,6 +28,7 @@ import {
   type DoctorCheckResult,
 } from './findings.js';
 import { checkJobIsolation } from './isolation.js';
+import { checkLostFiles } from './lost-files.js';
 import {
   checkCertificate,
   checkClock,
@@ -75,6 +76,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
         : createDoctorOkResult('This node is standalone.');
     },
     peers: () => network && assessPeerConnections(report?.peers ?? []),
+    'lost files': () => report && checkLostFiles(folder.path),
     'fast lane': () => diagnosis?.fastLane && assessFastChannel(diagnosis.fastLane),
     'public URL': () =>
       network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),

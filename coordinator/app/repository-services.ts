@@ -10,6 +10,7 @@ import { AccountEraser, type AccountErasureHooks, getUnerasedBackupInfo } from '
 import { deriveUsagePseudonymKey } from '../../protocol/ops/usage/rows.js';
 import { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import { createLocalOnlyNeedsQuery } from '../../protocol/placement/needs-query.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { NodeAccountLogAndBlobFetcher } from '../peers/sources.js';
@@ -17,6 +18,7 @@ import { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
+import { LocalOnlyNeedSurvey } from '../repository/local-needs.js';
 import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepositoryOptions } from '../repository/repository.js';
@@ -206,8 +208,16 @@ export function createBlobCleanupAndRepair(
     },
   });
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));
+  const ask = createLocalOnlyNeedsQuery(services.host);
+  base.blobRules.use(ask);
+  const localNeeds = new LocalOnlyNeedSurvey({
+    policy: base.placement,
+    members: () => registry.list().map(({ record }) => record),
+    ask,
+    log: base.log,
+  });
   const judges = new UnreferencedBlobChecker(
-    { accounts: () => repository.accounts, reports, clock: new JumpResistantClock(clock) },
+    { accounts: () => repository.accounts, reports, localNeeds, clock: new JumpResistantClock(clock) },
     grace,
   );
   const maintenance = createBlobDeletionAndScrub(base, repository, judges, {
@@ -215,7 +225,7 @@ export function createBlobCleanupAndRepair(
     isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
     isBusy: () => rebuild.isBusy,
   });
-  return { reports, judges, ...maintenance };
+  return { reports, localNeeds, judges, ...maintenance };
 }
 
 /** Creates the blob deletion and scrub services, which also run on a standby. */
@@ -264,8 +274,14 @@ export function createAccountErasureServices(
   {
     repository,
     reports,
+    localNeeds,
     usage,
-  }: { repository: CoordinatorDataRepository; reports: NodeToCoordinatorLogWatermarks; usage: UsageStatisticsService },
+  }: {
+    repository: CoordinatorDataRepository;
+    reports: NodeToCoordinatorLogWatermarks;
+    localNeeds: LocalOnlyNeedSurvey;
+    usage: UsageStatisticsService;
+  },
 ): CoordinatorAccountErasureService {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
   const log = () => repository.accounts;
@@ -279,6 +295,7 @@ export function createAccountErasureServices(
     registry,
     repository,
     reports,
+    localNeeds,
     clock,
     signer: key,
     untouched: () => getUnerasedBackupInfo(folder),

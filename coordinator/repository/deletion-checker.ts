@@ -1,8 +1,10 @@
 /**
  * Decides which blobs are no longer referenced anywhere in the network, for the repository and for holders that ask.
- * The repository has every account log, and each member reports up to what time it has delivered its entries.
+ * Each member reports up to what time it has delivered its entries to the repository. Local-only accounts deliver
+ * none, so their nodes are asked.
  */
 import type { BlobRefWithLastKeptTime } from '../../protocol/blobs/blob.js';
+import { BLOB_DELETION_BLOCKERS_LISTED_MAX } from '../../protocol/calls/deletion.js';
 import {
   type BlobDeletionDecision,
   type BlobDeletionDecisionInputs,
@@ -12,11 +14,14 @@ import {
 } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import type { LocalOnlyNeedSurvey } from './local-needs.js';
 import type { NodeToCoordinatorLogWatermarks } from './reports.js';
 
 export interface UnreferencedBlobCheckerDeps {
   accounts: () => Pick<AccountLog, 'needs'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
+  /** Programs written against 0.3.0 may omit it. */
+  localNeeds: Pick<LocalOnlyNeedSurvey, 'of'>;
   clock: FutureTimestampClampingClock;
 }
 
@@ -45,7 +50,15 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
         decideBlobDeletion(clampFutureTimestamps({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), context),
       );
     }
-    return decisions;
+    const free = blobs.filter((_, index) => decisions[index]?.may === 'go').map(({ blob }) => blob);
+    const { awaited, silent } = (await this.deps.localNeeds?.of(free)) ?? { awaited: new Set(), silent: [] };
+    return decisions.map((decision, index): BlobDeletionDecision => {
+      if (awaited.has(blobs[index]?.blob ?? '')) return { may: 'stay', because: 'needed' };
+      if (silent.length === 0 || (decision.may === 'stay' && decision.because !== 'reports')) return decision;
+      // The silent members come first, so that every blob's blockers remain a prefix of one list.
+      const of = new Set([...silent, ...(decision.may === 'go' ? [] : decision.of)]);
+      return { may: 'stay', because: 'reports', of: [...of].slice(0, BLOB_DELETION_BLOCKERS_LISTED_MAX) };
+    });
   }
 
   async mayGo({ blob }: BlobRefWithLastKeptTime): Promise<boolean> {

@@ -35,6 +35,7 @@ import {
   hasMemberLeft,
   isVersionTooOldForErasure,
 } from './erasure-rules.js';
+import type { LocalOnlyNeedSurvey } from './local-needs.js';
 import { countLogEntriesAtCoordinator } from './log-gaps.js';
 import type { NodeToCoordinatorLogWatermarks } from './reports.js';
 import type { CoordinatorDataRepository } from './repository.js';
@@ -58,6 +59,8 @@ export interface CoordinatorAccountErasureDeps {
   registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
   repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
+  /** Programs written against 0.3.0 may omit it. */
+  localNeeds: Pick<LocalOnlyNeedSurvey, 'of' | 'listOlderMembers'>;
   signer: Signer;
   untouched: () => BackupsSurvivingErasure;
   onProgress: () => void;
@@ -155,7 +158,16 @@ export class CoordinatorAccountErasureService {
       return storeId === undefined ? undefined : { storeId, until: Number.MAX_SAFE_INTEGER };
     });
     const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_AFTER_PURGE_MS_MAX);
-    return isReported ? this.deps.files.unshared(account, after) : null;
+    if (!isReported) return null;
+    // An empty page ends the list, so skip the pages of which local-only accounts await every file.
+    for (let cursor = after; ; ) {
+      const page = await this.deps.files.unshared(account, cursor);
+      const needs = await this.deps.localNeeds?.of(page);
+      if (needs?.silent.length) return null;
+      const free = page.filter((blob) => !needs?.awaited.has(blob));
+      if (free.length > 0 || page.length === 0) return free;
+      cursor = page.at(-1);
+    }
   }
 
   /** Returns the erasure status of every member, since any of them may have fetched the log or a file. */
@@ -163,11 +175,12 @@ export class CoordinatorAccountErasureService {
     const { registry, signer, untouched } = this.deps;
     const { stage, round } = this.requireErasure(account);
     const confirmations = await this.confirmations(account);
+    const older = stage === 'erased' ? undefined : this.deps.localNeeds?.listOlderMembers();
     const nodes = registry.list().map(({ record, presence }): HolderAccountErasureStatus => {
       const { peerId, name, last } = record;
       const confirmed = confirmations.get(peerId);
       const current = confirmed?.round === round && confirmed.nodeStore === last?.storeId ? confirmed.stage : undefined;
-      const state = getHolderErasureState(record, current, presence === 'alive');
+      const state = older?.has(peerId) ? 'older-version' : getHolderErasureState(record, current, presence === 'alive');
       return { peerId, name, state, untouched: confirmed?.untouched ?? null };
     });
     const standby = this.deps.standby();

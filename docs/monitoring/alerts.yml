@@ -80,6 +80,18 @@ groups:
           action: >-
             Check the disk, and start any offline holders. On a standalone node, restore the files from a backup.
 
+      - alert: GalaxyFilesLost
+        expr: galaxy_lost_files > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has lost {{ $value }} files"
+          description: >-
+            No holder has a copy of files that users of this node need.
+          action: >-
+            Run "galaxy-node doctor" to list the datasets, and tell their owners.
+
       - alert: GalaxyBackupOld
         expr: time() - galaxy_backup_last_success_timestamp_seconds > 2 * 86400
         for: 1h

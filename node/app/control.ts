@@ -5,6 +5,7 @@ import { createConfigControlHandlers } from '../../protocol/runtime/config/live-
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleControlCommands } from '../commands/bundles.js';
 import { createJobCliCommandHandlers } from '../commands/jobs.js';
+import { findLostFiles } from '../commands/lost-files.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
@@ -19,6 +20,7 @@ import type { NodeAdminOverviewService } from '../status/overview.js';
 import { formatNodeStatus } from '../status/status-text.js';
 import type { NodeCore } from './core.js';
 import { createJoinNetworkCommandHandler } from './join-command.js';
+import { isServedBy } from './missing-files.js';
 import type { NodeFeatureServices } from './services.js';
 
 export interface NodeControlCommandDeps {
@@ -84,6 +86,11 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       await toolbox.reload();
       return { tools: toolbox.tools().length, problems: toolbox.problems() };
     },
+    'lost-files': (_args, _progress, signal) =>
+      findLostFiles(
+        { log: core.log, store, blobs, missingFiles: domain.missingFiles, isServed: isServedBy(core) },
+        signal,
+      ),
     diagnosis: async () => neighbours.now.facts()?.diagnosis ?? null,
     overview: async () => deps.overview.report(),
     status: async () => {

@@ -10,6 +10,7 @@ import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
+import type { NetworkDataReplicationClient } from '../network/network-client.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
 import { WorkflowToolAndDataVersionPinner } from '../workflows/invocations/requirements.js';
 import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
@@ -21,7 +22,11 @@ import { getJobIsolationOptions } from './isolation-options.js';
 import { getJobLimits, loadJobRules, logJobRoutingProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
 
-export async function createJobManager(core: NodeCore, tools: ToolServices): Promise<JobManager> {
+export async function createJobManager(
+  core: NodeCore,
+  tools: ToolServices,
+  fetchBlob: NetworkDataReplicationClient['bringBlob'] = (...request) => core.neighbours.now.bringBlob(...request),
+): Promise<JobManager> {
   const { options, live, lifecycle, folder, key, store, ids, log, blobs, accounts, membership, neighbours } = core;
   const { clock, logger } = core.runtime;
   const { toolbox, tables, programs, dataManagers } = tools;
@@ -73,8 +78,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
           gaveUp: (...message) => neighbours.now.jobCalls.gaveUp(...message),
         },
         requireRoom: (account) => accounts.usage.requireRoom(account),
-        bringBlob: (_account, blob, signal, from, size) =>
-          neighbours.now.bringBlob(blob, signal, undefined, from, size),
+        bringBlob: (_account, blob, signal, from, size) => fetchBlob(blob, signal, undefined, from, size),
         clock,
         logger,
         ids,
@@ -94,6 +98,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
 interface JobServicesDeps {
   jobs: JobManager;
   bringBlob: FetchAccountBlob;
+  missingFiles: { isLost(blob: string): boolean };
   /**
    * Returns the service that e-mails users about their jobs. It is built later because it must start after the mail
    * service.
@@ -102,7 +107,11 @@ interface JobServicesDeps {
 }
 
 /** Builds the services that submit, watch or cancel jobs through the job manager. */
-export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, bringBlob, notices }: JobServicesDeps) {
+export function createJobServices(
+  core: NodeCore,
+  tools: ToolServices,
+  { jobs, bringBlob, missingFiles, notices }: JobServicesDeps,
+) {
   const { options, lifecycle, key, log, blobs, accounts, guests: leases } = core;
   const { clock, logger } = core.runtime;
   const { toolbox, tables, capabilities } = tools;
@@ -158,7 +167,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   const unwanted = lifecycle.add('unwanted jobs', new DeletedOutputsJobCanceller({ log, leases, jobs, clock, logger }));
   // History polls compare activity times with log entry times, which may be ahead of the wall clock.
   const activity = new UnloggedJobStateChangeTracker(
-    { jobs, clock: { now: () => log.times.next() }, times: log.times },
+    { jobs, clock: { now: () => log.times.next() }, times: log.times, missingFiles },
     key.peerId,
     options['api.strictGalaxy'],
   );

@@ -3,11 +3,13 @@ import { type BlobOwnerAccount, dataPlacementCalls } from '../../protocol/calls/
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { DataPlacementRuleExchange } from '../../protocol/placement/exchange.js';
+import { createLocalOnlyNeedsQuery } from '../../protocol/placement/needs-query.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
-import { callPeer } from '../../protocol/wire/rpc.js';
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
+import { callPeer, defineRpcHandler } from '../../protocol/wire/rpc.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { LocalOnlyFileConfirmationPruner } from '../network/placement/local-files.js';
 import { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
@@ -33,12 +35,15 @@ export function createBlobRules(
 ): BlobPlacementRules {
   const { store, placement: policy } = core;
   policy.use({ members: network.members, statusOf: (peer) => network.peers.status(peer), standby: undefined });
-  return new BlobPlacementRules({
+  const rules = new BlobPlacementRules({
     policy,
     store,
     askOwners: (blobs) => queryBlobOwners(network, blobs),
     producersOf: (blob) => domain.jobs.across.producersOf(blob),
+    isServed: (account) => isRoleGroupQuotaLogId(account) || core.guests.current(account) !== undefined,
   });
+  rules.use(createLocalOnlyNeedsQuery(network.host));
+  return rules;
 }
 
 export function createDataPlacementServices(
@@ -56,10 +61,26 @@ export function createDataPlacementServices(
   const { host, peers, lanes } = network;
   const storeOf = (peer: string) => (peer === record.coordinator ? repository.current : peers.status(peer))?.storeId;
   const eviction = createEviction(deps, blobRules);
+  const localFiles = new LocalOnlyFileConfirmationPruner({
+    blobRules,
+    store,
+    log,
+    blobs: core.blobs,
+    leases: core.guests,
+    ledger,
+    onReviewed: (blobs) => blobReplicator.changed(blobs),
+    clock,
+    logger,
+  });
+  const needs = defineRpcHandler(dataPlacementCalls.needs, async ({ blobs }, { peer }) =>
+    peer === record.coordinator
+      ? localFiles.prepareDeletion(blobs)
+      : { ...(await localFiles.findNeeds(blobs)), held: [] },
+  );
   const exchange = new DataPlacementRuleExchange({
     host,
     rules: policy.rules,
-    answers: eviction.answers(),
+    answers: [needs, ...eviction.answers()],
     clock,
     log: logger,
   });
@@ -80,8 +101,6 @@ export function createDataPlacementServices(
       maySendTo: options['replication.maySendTo'],
     })),
   );
-  const onReviewed = (blobs: string[]) => blobReplicator.changed(blobs);
-  const localFiles = new LocalOnlyFileConfirmationPruner({ blobRules, store, log, ledger, onReviewed, clock, logger });
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],
@@ -110,7 +129,7 @@ async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string
 
 function createEviction({ core, domain }: JoinedNodeServicesDeps, blobRules: BlobPlacementRules): LocalOnlyDataEvictor {
   const { store, log, blobs, evicted, guests } = core;
-  const { jobs, judges, usage } = domain;
+  const { jobs, judges, usage, missingFiles } = domain;
   const node = {
     whyBusy: (account: string) => {
       if (guests.current(account) !== undefined) return 'this node still serves the account';
@@ -120,6 +139,7 @@ function createEviction({ core, domain }: JoinedNodeServicesDeps, blobRules: Blo
     },
     isNeeded: (blob: string) => judges.isNeeded(blob),
     release: (some: readonly string[]) => judges.release(some),
+    recheck: (some: readonly string[]) => missingFiles.recheckSoon(some),
     forget: async (account: string) => {
       await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));
       await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));

@@ -48,8 +48,9 @@ export function createMemberReplication(
   const repository = new RepositoryStore({ ledger });
   const blobRules = createBlobRules(deps, network);
   const isAsked = () => atWork.isAskedNow();
+  const onMissed = (blob: string) => deps.domain.missingFiles.suspect(blob);
   const blobReplicator = new BlobReplicator(
-    { blobs, ledger, lane: network.lanes, holders, isAsked, blobRules, clock, random, logger },
+    { blobs, ledger, lane: network.lanes, holders, isAsked, onMissed, blobRules, clock, random, logger },
     live.follow(() => ({
       maySendTo: options['replication.maySendTo'],
       copies: options['replication.copies'],

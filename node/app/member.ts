@@ -9,6 +9,7 @@ import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { UserDirectory } from '../accounts/directory.js';
@@ -29,7 +30,9 @@ import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { PossibleFileHolders } from '../network/replication/file-search.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import { isHolderReachable } from '../network/replication/holders.js';
 import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
@@ -252,6 +255,33 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     runWithTimeout(this.deps.core.runtime.clock, LIBP2P_PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
       queryDeletableBlobs({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );
+
+  get fileHolders(): PossibleFileHolders {
+    const { lanes, peers, registration } = this.network;
+    const list = () => {
+      const { coordinator } = this.deps.record;
+      const nodes = peers.list().filter(({ peer, kind }) => {
+        const state = peers.status(peer)?.state;
+        return kind === 'node' && state !== 'drained' && state !== 'joined';
+      });
+      return [
+        // Without a registration, the member list may be incomplete, and peers may deny having what they withhold.
+        {
+          peer: coordinator,
+          name: COORDINATOR_STORAGE_FAILURE_DOMAIN,
+          isRepository: true,
+          isReachable: registration.registered,
+        },
+        ...nodes.map((node) => ({
+          peer: node.peer,
+          name: node.domain,
+          isRepository: false,
+          isReachable: isHolderReachable(node),
+        })),
+      ];
+    };
+    return { list, have: (...query) => lanes.have(...query) };
+  }
 
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
     const { lanes: lane, peers: holders } = this.network;

@@ -20,7 +20,11 @@ import type { JoinedNodeServicesDeps } from './member-peers.js';
 import type { NodeFeatureServices } from './services.js';
 import type { NodeHttpUrlsAndActivity } from './site.js';
 
-export function createReplication(core: NodeCore, uploadsLeft: () => JobManager['uploadsLeft']) {
+export function createReplication(
+  core: NodeCore,
+  uploadsLeft: () => JobManager['uploadsLeft'],
+  missingFiles?: () => NodeFeatureServices['missingFiles'],
+) {
   const { options, live, lifecycle, store, log, blobs, neighbours } = core;
   const { clock, logger } = core.runtime;
   const ledger = lifecycle.add('ledger', new ReplicationLedger({ store, clock }, { storeId: core.info.storeId }));
@@ -39,6 +43,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
         foreignAtRisk: (...args) => neighbours.now.logReplicator.foreignAtRisk(...args),
         isForeignSafe: (...args) => neighbours.now.logReplicator.isForeignSafe(...args),
         uploadsLeft,
+        missingFiles,
       },
       live.follow(() => ({ copies: options['replication.copies'] })),
     ),

@@ -30,6 +30,7 @@ import {
 } from './data-services.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
+import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
 import { createToolServices } from './tool-services.js';
 import { createNodeUsageStatisticsService } from './usage.js';
 
@@ -48,18 +49,21 @@ export type NodeFeatureServices = Awaited<ReturnType<typeof createNodeFeatureSer
 export async function createNodeFeatureServices({ core, ledger, siteUrl, isDeletionPaused }: NodeFeatureServicesDeps) {
   const { ids, log, blobs, accounts, lifecycle, neighbours } = core;
   const { clock, logger } = core.runtime;
+  const missingFiles = createMissingFileTracker(core, ledger);
+  const fetchBlob = createExplainedFetch(core, missingFiles);
   const bringBlob: FetchAccountBlob = (_account, blob, signal, onComing, size) =>
-    neighbours.now.bringBlob(blob, signal, onComing, undefined, size);
+    fetchBlob(blob, signal, onComing, undefined, size);
 
   // The usage tables stop after the jobs, so that they read the jobs' last entries.
   const usage = lifecycle.add('usage tables', createNodeUsageStatisticsService(core));
   const tools = await createToolServices(core);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
-  const jobs = await createJobManager(core, tools);
+  const jobs = await createJobManager(core, tools, fetchBlob);
   const notices = (): JobEmailNotifier => accountServices.notices;
   const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
     jobs,
     bringBlob,
+    missingFiles,
     notices,
   });
   const { openId, ...accountServices } = await createSignInAndNotifyServices(core, siteUrl);
@@ -87,6 +91,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     scheduler,
     workflowNeeds,
     activity,
+    missingFiles,
     ...accountServices,
     ...maintenance,
     ...historyServices,

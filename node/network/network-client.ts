@@ -36,6 +36,7 @@ import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
 import type { OutsideInstitutionCopyEraser } from './placement/outside-copies.js';
 import type { ReplicationSendStats } from './replication/blob-replicator.js';
 import { SwitchableHolderList } from './replication/current-holders.js';
+import type { PossibleFileHolders } from './replication/file-search.js';
 import type { ReplicaHolderList } from './replication/holders.js';
 import type { AccountLogReplicator } from './replication/log-replicator.js';
 
@@ -79,6 +80,8 @@ export interface NetworkDataReplicationClient {
   ): Promise<void>;
   /** Queries the other holders and returns whether any of them has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
+  /** The holders to search for a missing file. Absent on a standalone node. */
+  readonly fileHolders?: PossibleFileHolders;
   readonly mayDelete: NetworkBlobDeletionCheck;
   /** Exchanges tools and reference data with other members. Absent on a standalone node. */
   readonly bundles?: ToolAndDataBundleService | undefined;

@@ -60,6 +60,10 @@ export function findNodeHealthIssues(
   const { network, copies, scrub, peers } = report;
   const found: NodeHealthIssue[] = [];
   const note = (level: NodeHealthIssue['level'], what: string, hint: string) => found.push({ level, what, mend: hint });
+  if (copies.lost?.objects) {
+    const what = `Lost, because no holder has a copy: ${pluralise(copies.lost.objects, 'file')}.`;
+    note('problem', what, '`galaxy-node doctor` lists the datasets.');
+  }
   for (const fault of inputs.unready.map((reason) => FAULTS[reason])) if (fault) note('problem', ...fault);
   for (const task of report.failingTasks ?? [])
     note('problem', formatFailingTask(task), 'The node retries. If this lasts, read the log.');

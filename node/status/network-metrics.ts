@@ -59,6 +59,11 @@ export function registerNetworkMetrics(metrics: Metrics, { neighbours, replicati
     "Size of this node's files that have enough copies.",
     () => copies()?.safe.bytes,
   );
+  metrics.gauge(
+    'galaxy_lost_files',
+    "Files of this node's users that no holder has. Also reported by a standalone node.",
+    () => replication.recentStatus(STATUS_AGE_MS).lost?.objects,
+  );
   metrics.gauge('galaxy_copies_at_risk_files', 'Files that have too few copies.', () => copies()?.atRisk.blobs);
   metrics.gauge(
     'galaxy_copies_at_risk_bytes',

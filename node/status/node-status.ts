@@ -117,6 +117,8 @@ export interface NodeStatusReport {
     accepted: { objects: number; bytes: number };
     safe: { objects: number; bytes: number };
     atRisk: { objects: number; bytes: number; oldestAgeMs: number };
+    /** The files of this node's users that no holder has. `atRisk` includes them. */
+    lost?: { objects: number; bytes: number };
     /** Number of account changes (names, jobs, tags) with fewer than `wanted` copies on other holders. */
     logEntriesAtRisk: number;
     /**
@@ -205,6 +207,7 @@ export class NodeStatusReporter {
           bytes: copies.atRisk.bytes,
           oldestAgeMs: copies.atRisk.oldestAgeMs,
         },
+        ...(copies.lost && { lost: copies.lost }),
         logEntriesAtRisk: copies.logAtRisk,
         ...(network && secondHolder && { hasSecondHolder: secondHolder.isAvailable(account) }),
       },

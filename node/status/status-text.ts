@@ -63,6 +63,8 @@ export function formatNodeStatus(
     else if (copies.hasSecondHolder === false)
       lines.push('No other holder responds: new changes are on this node only.');
   }
+  if (copies.lost?.objects)
+    lines.push(`Lost: ${files(copies.lost)}; no holder has a copy. \`galaxy-node doctor\` lists the datasets.`);
   lines.push(
     `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${pluralise(jobs.slots, 'slot')}`,
     ...(jobs.bounds === undefined

@@ -62,6 +62,8 @@ export class UserDataLocationDescriber {
   private async describe(view: AccountView, dataset: DatasetRecord): Promise<string> {
     const { identity, networkName, isHome } = this.deps;
     if (!hasFiles(view, dataset)) return 'This dataset has no stored content.';
+    if ((await this.deps.replication.durability(view, dataset)).state === 'lost')
+      return 'A file of this dataset is lost: no node has an intact copy.';
     if (networkName() === undefined) {
       return `This dataset has 1 copy, at ${identity.name}. This node is not part of a network.`;
     }
@@ -88,9 +90,11 @@ export class UserDataLocationDescriber {
     const found = await Promise.all(stored.map((dataset) => this.copiesOf(view, dataset)));
     const counts = found.map(({ places }) => places.length);
     const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
-    const atRisk = found.filter(({ isSafe }) => !isSafe).length;
-    const state =
-      atRisk === 0 ? 'All of it was safe.' : `At risk: ${atRisk} of ${pluralise(stored.length, 'dataset')}.`;
+    const lost = found.filter(({ isLost }) => isLost).length;
+    const atRisk = found.filter(({ isSafe }) => !isSafe).length - lost;
+    const share = (label: string, count: number) =>
+      count === 0 ? [] : [`${label}: ${count} of ${pluralise(stored.length, 'dataset')}.`];
+    const state = [...share('Lost', lost), ...share('At risk', atRisk)].join(' ') || 'All of it was safe.';
     return `When this page was opened, ${subject} had ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
   }
 
@@ -114,7 +118,12 @@ export class UserDataLocationDescriber {
       const holder = findHolder(this.deps.holders, peer);
       return holder?.serving && (holder.absence === undefined || holder.absence === 'away');
     });
-    return { places: [...own, ...others.map(({ name }) => name).sort()], isSafe: state === 'safe', wanted: copies };
+    return {
+      places: [...own, ...others.map(({ name }) => name).sort()],
+      isSafe: state === 'safe',
+      isLost: state === 'lost',
+      wanted: copies,
+    };
   }
 }
 

@@ -56,6 +56,7 @@ const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(DATA_PLACEM
 const count = z.number().int().nonnegative();
 const owner = z.object({ account: entityId, origin: peerId.optional() });
 export type BlobOwnerAccount = z.output<typeof owner>;
+export type LocalOnlyBlobNeeds = z.output<typeof dataPlacementCalls.needs.response>;
 
 export const dataPlacementCalls = {
   /**
@@ -74,6 +75,16 @@ export const dataPlacementCalls = {
     name: 'owners',
     request: z.object({ blobs }),
     response: z.object({ owners: z.array(z.array(owner).max(OWNERS_PER_BLOB_MAX)).max(DATA_PLACEMENT_BLOBS_PAGE_MAX) }),
+  }),
+  /**
+   * Asks a node which of the blobs its institution's local-only accounts need: it lacks the `awaited` ones, and stores
+   * the `held` ones. Only the coordinator gets `held`, and asks before it lets any holder delete the blobs.
+   */
+  needs: defineCall({
+    protocol,
+    name: 'needs',
+    request: z.object({ blobs }),
+    response: z.object({ awaited: blobs, held: blobs }),
   }),
   /** Erases files of a local-only account. `shared` counts those that stay because another account has them too. */
   evictFiles: defineCall({

@@ -3,7 +3,12 @@
  * content is one blob, so otherwise the strictest owner would block replication of everyone's empty files. A node that
  * holds a blob without its owner's log asks the repository for the owners.
  */
-import { type BlobOwnerAccount, DATA_PLACEMENT_BLOBS_PAGE_MAX, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
+import {
+  type BlobOwnerAccount,
+  DATA_PLACEMENT_BLOBS_PAGE_MAX,
+  type LocalOnlyBlobNeeds,
+  OWNERS_PER_BLOB_MAX,
+} from '../calls/placement.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../log/namespaces.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
 import type { DataPlacementPolicy } from './policy.js';
@@ -27,7 +32,12 @@ export interface BlobPlacementRulesDeps {
    * Lists the accounts whose jobs produced the blob on this node. Their homes fetch it before any log references it.
    */
   producersOf: ((blob: string) => AsyncIterable<string>) | undefined;
+  /** Whether this node replicates the account's files, as its home does. Absent on the repository. */
+  isServed?: (account: string) => boolean;
 }
+
+/** Asks a node which of the blobs its institution's local-only accounts need. */
+export type LocalOnlyNeedsQuery = (peer: string, blobs: string[]) => Promise<LocalOnlyBlobNeeds>;
 
 const UNKNOWN_OWNER: BlobPlacementRule = {
   localTo: undefined,
@@ -40,9 +50,15 @@ export class BlobPlacementRules {
   /** The next owner query, which collects blobs while the previous one is in progress. */
   private nextQuery: { blobs: string[]; owners: Promise<BlobOwnerAccount[][]> } | undefined;
   private lastQuery: Promise<unknown> = Promise.resolve();
+  private askNeeds: LocalOnlyNeedsQuery | undefined;
 
   constructor(private readonly deps: BlobPlacementRulesDeps) {
     this.policy = deps.policy;
+  }
+
+  /** Supplies the query for `whyNotGiven`, once this process has a network host. */
+  use(askNeeds: LocalOnlyNeedsQuery): void {
+    this.askNeeds = askNeeds;
   }
 
   /**
@@ -50,18 +66,24 @@ export class BlobPlacementRules {
    * placement rules, only one is returned.
    */
   async localOwners(blob: string): Promise<BlobOwnerAccount[]> {
-    const { policy, store } = this.deps;
-    const [needing, former] = [new Map<string, BlobOwnerAccount>(), new Map<string, BlobOwnerAccount>()];
+    return (await this.findOwners(blob)).known;
+  }
+
+  /** Returns the result of `localOwners`, and the accounts served by this node that need the blob. */
+  private async findOwners(blob: string): Promise<Record<'known' | 'served', BlobOwnerAccount[]>> {
+    const { policy, store, isServed } = this.deps;
+    const needing = new Map<string, BlobOwnerAccount>();
+    const former = new Map<string, BlobOwnerAccount>();
+    const served = new Map<string, BlobOwnerAccount>();
     for await (const [key, endedAt] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, keyRangeUnder(blob))) {
       const [, account = ''] = key.split('/');
       await policy.learn(account);
       const origin = policy.originOf(account);
-      (endedAt.length === 0 ? needing : former).set(policy.isLocalOnly(account) ? account : (origin ?? ''), {
-        account,
-        origin,
-      });
+      const rules = policy.isLocalOnly(account) ? account : (origin ?? '');
+      (endedAt.length === 0 ? needing : former).set(rules, { account, origin });
+      if (endedAt.length === 0 && isServed?.(account)) served.set(rules, { account, origin });
     }
-    return [...(needing.size > 0 ? needing : former).values()];
+    return { known: [...(needing.size > 0 ? needing : former).values()], served: [...served.values()] };
   }
 
   /** Serves `askOwners` on the repository. The least restricted owners come first, since the list is truncated. */
@@ -104,13 +126,19 @@ export class BlobPlacementRules {
     return (await owners)[index] ?? [];
   }
 
-  /** Returns the placement rule of each blob. The map is empty in a network without rules. */
+  /**
+   * Returns the rule by which this node replicates each blob. The map is empty in a network without rules. A blob that
+   * this node serves only for local-only accounts is local even if an account elsewhere has it too, because that
+   * account's copies end with it.
+   */
   async of(blobs: readonly string[]): Promise<Map<string, BlobPlacementRule>> {
     const rules = new Map<string, BlobPlacementRule>();
     if (this.policy.isUnused) return rules;
     const unknown: string[] = [];
     for (const blob of blobs) {
-      const owners = await this.localOwners(blob);
+      const { known, served } = await this.findOwners(blob);
+      const isLocal = served.length > 0 && served.every(({ account }) => this.policy.isLocalHere(account));
+      const owners = isLocal ? served : known;
       if (owners.length === 0) unknown.push(blob);
       rules.set(blob, owners.length > 0 ? this.ruleFor(owners) : UNKNOWN_OWNER);
     }
@@ -139,7 +167,17 @@ export class BlobPlacementRules {
       if (this.policy.mayPlace(account, peer)) return undefined;
     }
     const all = await this.ownersOf(blob).catch(() => owners);
-    return this.ruleFor(all).whyNot(peer);
+    const refusal = this.ruleFor(all).whyNot(peer);
+    return refusal !== undefined && (await this.isAwaitedBy(peer, blob)) ? undefined : refusal;
+  }
+
+  /** Whether a local-only account at the peer has imported the blob, which the repository's list of owners omits. */
+  private async isAwaitedBy(peer: string, blob: string): Promise<boolean> {
+    const { policy } = this;
+    if (peer === policy.self || !policy.listLocalOnlyInstitutions().get(policy.institutionOfPeer(peer) ?? ''))
+      return false;
+    const needs = await this.askNeeds?.(peer, [blob]).catch(() => undefined);
+    return needs?.awaited.includes(blob) ?? false;
   }
 
   ruleFor(owners: readonly BlobOwnerAccount[]): BlobPlacementRule {

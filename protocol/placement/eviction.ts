@@ -74,6 +74,8 @@ export interface LocalOnlyDataEvictorDeps {
         whyBusy(account: string): string | undefined;
         isNeeded(blob: string): Promise<boolean>;
         release(blobs: readonly string[]): Promise<void>;
+        /** Checks the copies of files that other holders may have erased before they knew of this node's imports. */
+        recheck?(blobs: readonly string[]): void;
         forget(account: string): Promise<void>;
       }
     | undefined;
@@ -142,6 +144,7 @@ export class LocalOnlyDataEvictor {
     const isOther = (owner: { account: string }) => owner.account !== account;
     const owners = await blobRules.allOwners(ids);
     const unshared = ids.filter((_, index) => !owners[index]?.some(isOther));
+    node?.recheck?.(ids.filter((_, index) => owners[index]?.some(isOther)));
     await node?.release(unshared);
     for (const blob of unshared) {
       const mayDelete = async () => !(await blobRules.localOwners(blob)).some(isOther) && !(await node?.isNeeded(blob));

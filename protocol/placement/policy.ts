@@ -173,6 +173,17 @@ export class DataPlacementPolicy {
     return false;
   }
 
+  /** Lists the institutions that have had a local-only account, each with whether it still has one. */
+  listLocalOnlyInstitutions(): Map<string, boolean> {
+    const found = new Map<string, boolean>();
+    for (const account of this.rules.accounts.keys()) {
+      if (this.deps.isErased(account) || this.ruleOf(account) === undefined) continue;
+      const { institution, isLocalOnly } = this.factsOf(account);
+      if (institution !== undefined && !found.get(institution)) found.set(institution, isLocalOnly);
+    }
+    return found;
+  }
+
   factsOf(owner: AccountWithOptionalOriginNode): DataOwnerPlacementRules {
     const rule = this.ruleOf(owner);
     const institution = this.institutionOfPeer(this.originOf(owner) ?? rule?.signer);

@@ -70,6 +70,8 @@ tests:
       - { series: 'galaxy_jobs_ended_total{instance="quiet",outcome="error"}', values: 0+0.1x70 }
       - { series: 'galaxy_jobs{instance="crowded",state="queued"}', values: 80x70 }
       - { series: 'galaxy_jobs{instance="crowded",state="waiting"}', values: 15x70 }
+      - { series: 'galaxy_lost_files{instance="bereft"}', values: 2x70 }
+      - { series: 'galaxy_lost_files{instance="steady"}', values: 0x70 }
       - { series: 'galaxy_jobs_limit{instance="crowded"}', values: 100x70 }
       - { series: 'galaxy_disk_available_bytes{instance="filling"}', values: 1000-1x70 }
       - { series: 'galaxy_disk_size_bytes{instance="filling"}', values: 10000x70 }
@@ -81,6 +83,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="GalaxyCopiesAtRisk",instance="risky"}', value: 1 }
           - { labels: '{alertname="GalaxyFilesDamaged",instance="rotten"}', value: 1 }
+          - { labels: '{alertname="GalaxyFilesLost",instance="bereft"}', value: 1 }
           - { labels: '{alertname="GalaxyRequestsFailing",instance="failing"}', value: 1 }
           - { labels: '{alertname="GalaxyJobsFailing",instance="broken"}', value: 1 }
           - { labels: '{alertname="GalaxyQueueNearlyFull",instance="crowded"}', value: 1 }

@@ -23,6 +23,9 @@ export type HDADetailed = components['schemas']['HDADetailed'];
 /** Datatype-specific metadata fields, such as `metadata_columns`. */
 type MetadataFields = { [field: `metadata_${string}`]: JsonValue };
 
+const LOST_INFO =
+  'A file of this dataset is lost: no node has an intact copy. Upload the same content again to repair it, or ask the administrator whether a backup has it.';
+
 export function getDatasetApiPath(facts: ComputedDatasetState): string {
   return `/api/histories/${facts.record.history}/contents/${facts.id}`;
 }
@@ -40,7 +43,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
     type_id: `dataset-${facts.id}`,
     extension: escapeActiveMarkup(facts.extension),
     genome_build: facts.genomeBuild,
-    state: facts.state,
+    state: facts.isLost ? 'error' : facts.state,
     deleted: facts.deleted,
     purged: facts.purged,
     visible: facts.visible,
@@ -97,10 +100,8 @@ export function serializeDatasetDetails(
           file_type: path,
           download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
         })),
-      misc_blurb: escapeActiveMarkup(
-        facts.staysAt ? `stored only at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts)),
-      ),
-      misc_info: escapeActiveMarkup(facts.info),
+      misc_blurb: escapeActiveMarkup(blurbOf(facts)),
+      misc_info: escapeActiveMarkup(facts.isLost ? LOST_INFO : facts.info),
       peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
       permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
       rerunnable: facts.job !== undefined && !isUploadJob(facts.job),
@@ -130,7 +131,9 @@ function getLibraryOriginalId({ record }: ComputedDatasetState): string | null {
 }
 
 function blurbOf(facts: ComputedDatasetState): string | null {
-  return facts.state === 'queued' || facts.state === 'running' ? facts.state : null;
+  if (facts.isLost) return 'lost';
+  if (facts.staysAt) return `stored only at ${facts.staysAt}`;
+  return facts.content?.blurb ?? (facts.state === 'queued' || facts.state === 'running' ? facts.state : null);
 }
 
 /** Renders a dataset's peek as an HTML table. All content is escaped, because the client inserts it as HTML. */

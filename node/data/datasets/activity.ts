@@ -20,7 +20,12 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
   });
 
   constructor(
-    private readonly deps: { jobs: JobStateSource; clock: Pick<Clock, 'now'>; times?: { readonly ceiling?: number } },
+    private readonly deps: {
+      jobs: JobStateSource;
+      clock: Pick<Clock, 'now'>;
+      times?: { readonly ceiling?: number };
+      missingFiles?: { isLost(blob: string): boolean };
+    },
     /** PeerId of this node. */
     readonly node?: string,
     readonly isStrictGalaxy = false,
@@ -35,6 +40,10 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
 
   local(job: string): InMemoryActiveJobState | undefined {
     return this.deps.jobs.local(job);
+  }
+
+  isLost(blob: string): boolean {
+    return this.deps.missingFiles?.isLost(blob) ?? false;
   }
 
   touchedAt(job: string): number {

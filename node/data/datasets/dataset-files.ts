@@ -4,6 +4,7 @@
  */
 import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
 import type { BlobStore, InFlightBlobReaderCallback } from '../../../protocol/blobs/blob.js';
+import { explainFetchFailure } from '../../../protocol/blobs/fetch-failure.js';
 import { type BlobReadRequest, ReadThroughBlobReader } from '../../../protocol/blobs/read-through.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -61,7 +62,8 @@ export class DatasetContentReader {
 
   /**
    * Returns the file's local path, first fetching it from another holder if necessary.
-   * @throws `datasets/elsewhere`, `file-sources/linked-elsewhere`, `file-sources/linked-changed`
+   * @throws `datasets/lost`, `datasets/no-space`, `datasets/withheld`, `datasets/not-sent`, `datasets/elsewhere`,
+   * `file-sources/linked-elsewhere`, `file-sources/linked-changed`
    */
   async bring(
     { id, linked }: DatasetPrimaryFile,
@@ -74,7 +76,7 @@ export class DatasetContentReader {
       try {
         await runWithTimeout(clock, ms, signal, (limit) => bringBlob(account, id, limit));
       } catch (cause) {
-        throw datasetErrors('elsewhere', { name }, { cause });
+        throw toDatasetError(name, cause);
       }
       if (!blobs.has(id)) throw datasetErrors('elsewhere', { name });
     }
@@ -104,7 +106,7 @@ export class DatasetContentReader {
       signal,
       fetch: (limit, onComing) => bringBlob(account, id, limit, onComing, size),
     };
-    const unavailable = (cause: unknown) => datasetErrors('elsewhere', { name }, { cause });
+    const unavailable = (cause: unknown) => toDatasetError(name, cause);
     await through.open(reading).catch((cause: unknown) => Promise.reject(unavailable(cause)));
     return async function* (range = { start: 0, end: size }) {
       try {
@@ -130,6 +132,11 @@ export class DatasetContentReader {
     if (links === undefined) throw fileSourceErrors('linked-elsewhere', { name, node: nodeName });
     return links;
   }
+}
+
+function toDatasetError(name: string, cause: unknown): Error {
+  const { is = 'elsewhere', reason = '' } = explainFetchFailure(cause) ?? {};
+  return datasetErrors(is, { name, reason }, { cause });
 }
 
 async function* emptyStream(): AsyncIterable<Uint8Array> {}

@@ -108,6 +108,26 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The content of "{name}" is not on this node and could not be fetched.',
     mend: 'Try again in a moment. The content becomes available once a node with a copy is reachable.',
   },
+  lost: {
+    kind: 'not-found',
+    say: 'The content of "{name}" is lost: no node has an intact copy.',
+    mend: 'Upload the same content again, or ask the administrator whether a backup has it.',
+  },
+  'no-space': {
+    kind: 'no-space',
+    say: 'The content of "{name}" is at another node, and cannot be fetched: {reason}.',
+    mend: 'Ask the administrator to free disk space.',
+  },
+  withheld: {
+    kind: 'forbidden',
+    say: 'The content of "{name}" may not be stored on this node: {reason}.',
+    mend: "Use a node that the placement rules allow, or ask an administrator of the owner's institution.",
+  },
+  'not-sent': {
+    kind: 'unavailable',
+    say: 'The content of "{name}" is not on this node and could not be fetched: {reason}.',
+    mend: 'If this lasts, tell the administrator.',
+  },
   'too-many-checksums': {
     kind: 'too-many',
     say: 'This node already has the maximum of {max} checksum calculations pending.',

@@ -56,6 +56,8 @@ export interface LiveJobStates {
   local(job: string): InMemoryActiveJobState | undefined;
   /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
   touchedAt(job: string): number;
+  /** Whether no holder has the file. */
+  isLost?(blob: string): boolean;
   /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
   follow?(account: string, follower: LiveJobStateListener): void;
 }
@@ -83,6 +85,8 @@ export interface ComputedDatasetState {
   info: string;
   /** Display name of the node that has the dataset's linked file, if that is not this node. */
   staysAt: string | undefined;
+  /** Whether one of the dataset's files is lost. `state` ignores this, because the file can come back. */
+  isLost?: boolean | undefined;
   metadata: JsonObject;
   job: JobRecord | undefined;
   deleted: boolean;
@@ -192,6 +196,7 @@ export function getComputedDatasetState(
     size: content?.size ?? 0,
     info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
     staysAt,
+    isLost: !record.purged && content?.files.some(({ blob }) => activity.isLost?.(blob)),
     metadata: getMergedMetadata(content, record),
     job,
     deleted: record.purged || (record.deleted ?? false),

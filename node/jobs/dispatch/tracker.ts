@@ -25,6 +25,7 @@ import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
 import { createExpressionToolEvaluator } from './expression-job.js';
+import { FetchNotices } from './fetch-notices.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
@@ -53,11 +54,11 @@ export interface JobStateChange {
 
 /** Number of jobs that are routed again before yielding to the event loop. */
 const REROUTE_BATCH_SIZE = 200;
-const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
 
 export class JobTracker {
   readonly dispatcher: JobDispatcher;
   readonly early: JobStartWriteCoalescer;
+  private readonly fetchNotices = new FetchNotices();
   readonly needs: JobsAwaitingToolsOrData;
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
@@ -490,7 +491,8 @@ export class JobTracker {
           logger.debug({ blob, err: error }, 'failed to fetch a job input, will retry');
           for (const job of this.waiters.of('blob', blob)) {
             const item = this.table.get(job);
-            if (item && !item.isHindered) this.move(item, item.phase, `${item.reason}; ${NO_COPY}`, true);
+            const reason = item && this.fetchNotices.update(item, blob, error);
+            if (item && reason !== undefined) this.move(item, item.phase, reason, true);
           }
           return getExponentialDelayMs(misses++, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
         }

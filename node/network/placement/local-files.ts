@@ -1,8 +1,10 @@
 /**
  * Drops ledger confirmations that no longer count because a file became, or stopped being, local-only. Copies of a
  * local-only file count only within its institution, and those of other files only outside this one. A file's status
- * changes with its account's, or when another user stores the same content.
+ * changes with its account's, when another user stores the same content, or when such a user arrives or leaves.
+ * Also tells the coordinator which files local-only accounts need, before it has the copies outside deleted.
  */
+import type { LocalOnlyBlobNeeds } from '../../../protocol/calls/placement.js';
 import { listBlobIdsInAccountLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
@@ -11,7 +13,8 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { ReplicationLedger } from '../replication/ledger.js';
+import type { HeldAccountLeases } from '../../accounts/held-leases.js';
+import type { BlobTrackedForReplication, ReplicationLedger } from '../replication/ledger.js';
 import { getReferencedBlobs } from '../replication/replication.js';
 
 const RETRY_MS = 5000;
@@ -20,7 +23,10 @@ const REVIEW_BATCH_SIZE = 500;
 export interface LocalOnlyFileConfirmationPrunerDeps {
   blobRules: BlobPlacementRules;
   store: KeyValueStore;
-  log: Pick<AccountLog, 'onApplied'>;
+  log: Pick<AccountLog, 'onApplied' | 'needs'>;
+  blobs: { has(blob: string): boolean };
+  /** Programs written against 0.3.0 may omit it. */
+  leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
   /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
@@ -32,6 +38,8 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   /** The serial number of the placement rule under which each account's files were last reviewed. */
   private readonly reviewed = new Map<string, number | undefined>();
   private readonly waiting = new Set<string>();
+  /** The accounts that have arrived at this node or left it since the last review. */
+  private readonly moved = new Set<string>();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
@@ -42,7 +50,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { blobRules, log, ledger, clock } = this.deps;
+    const { blobRules, log, ledger, leases, clock } = this.deps;
     const { policy } = blobRules;
     this.releases.push(
       policy.rules.onChange(() => this.wakeup.wake()),
@@ -52,6 +60,12 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
           this.add(entries.flatMap((entry) => getReferencedBlobs(entry).map(({ blob }) => blob)));
       }),
     );
+    const release = leases?.onChange((account) => {
+      if (!policy.hasLocalOnly) return;
+      this.moved.add(account);
+      this.wakeup.wake();
+    });
+    if (release) this.releases.push(release);
     this.background.repeat('review the copies of local-only files', {
       clock,
       wakeup: this.wakeup,
@@ -64,6 +78,32 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     await this.background.stop();
+  }
+
+  /** Returns which of the blobs are needed by accounts whose logs the repository may lack. */
+  async findNeeds(some: readonly string[]): Promise<LocalOnlyBlobNeeds> {
+    const { blobRules, log, leases, blobs } = this.deps;
+    const { policy } = blobRules;
+    // The log of an account that is no longer local-only may be stale on this node, unless this is its home.
+    const isUnreported = (account: string) =>
+      policy.isLocalHere(account) || (policy.ruleOf(account) !== undefined && leases.current(account) !== undefined);
+    const needs: LocalOnlyBlobNeeds = { awaited: [], held: [] };
+    for (const blob of new Set(some)) {
+      const accounts = [...(await log.needs.of(blob)).neededBy];
+      for (const account of accounts) await policy.learn(account);
+      if (accounts.some(isUnreported)) needs[blobs.has(blob) ? 'held' : 'awaited'].push(blob);
+    }
+    return needs;
+  }
+
+  /** Like `findNeeds`, for blobs that holders outside the institution may delete next. Their copies stop counting first. */
+  async prepareDeletion(some: readonly string[]): Promise<LocalOnlyBlobNeeds> {
+    const needs = await this.findNeeds(some);
+    const { policy } = this.deps.blobRules;
+    const own = policy.institutionOfPeer(policy.self);
+    const tracked = await this.deps.ledger.find([...needs.awaited, ...needs.held]);
+    await this.keepOnly(tracked, (_blob, institution) => institution === own);
+    return needs;
   }
 
   private add(blobs: readonly string[]): void {
@@ -80,6 +120,15 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       for await (const blob of listBlobIdsInAccountLog(this.deps.store, account)) this.waiting.add(blob);
       this.reviewed.set(account, serial);
     }
+    for (const account of [...this.moved]) {
+      this.moved.delete(account);
+      try {
+        for await (const blob of listBlobIdsInAccountLog(this.deps.store, account)) this.waiting.add(blob);
+      } catch (error) {
+        this.moved.add(account);
+        throw error;
+      }
+    }
     const blobs = [...this.waiting];
     this.waiting.clear();
     try {
@@ -92,16 +141,28 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   private async review(blobs: string[]): Promise<void> {
-    const { blobRules, ledger, onReviewed } = this.deps;
+    const { blobRules, ledger } = this.deps;
     const { policy } = blobRules;
     const own = policy.institutionOfPeer(policy.self);
     const tracked = await ledger.find(blobs);
+    const rules = await blobRules.of([...tracked.keys()]);
+    await this.keepOnly(tracked, (blob, institution) => {
+      const localTo = rules.get(blob)?.localTo;
+      return localTo === undefined ? institution !== own : institution === localTo;
+    });
+  }
+
+  /** Drops the confirmations for which `counts` is false. */
+  private async keepOnly(
+    tracked: ReadonlyMap<string, BlobTrackedForReplication>,
+    counts: (blob: string, institution: string | undefined) => boolean,
+  ): Promise<void> {
+    const { blobRules, ledger, onReviewed } = this.deps;
     const stale = new Map<string, string[]>();
-    for (const [blob, { localTo }] of await blobRules.of([...tracked.keys()])) {
-      for (const { peer } of tracked.get(blob)?.confirmations ?? []) {
-        const institution = policy.institutionOfPeer(peer);
-        const counts = localTo === undefined ? institution !== own : institution === localTo;
-        if (!counts) stale.set(peer, [...(stale.get(peer) ?? []), blob]);
+    for (const [blob, { confirmations }] of tracked) {
+      for (const { peer } of confirmations) {
+        if (!counts(blob, blobRules.policy.institutionOfPeer(peer)))
+          stale.set(peer, [...(stale.get(peer) ?? []), blob]);
       }
     }
     for (const [peer, some] of stale) await ledger.lapse(peer, undefined, some);

@@ -55,7 +55,7 @@ export interface OutsideInstitutionErasureStatus {
 export interface OutsideInstitutionCopyEraserDeps {
   policy: DataPlacementPolicy;
   store: KeyValueStore;
-  log: Pick<AccountLog, 'vector' | 'needs'>;
+  log: Pick<AccountLog, 'vector'>;
   holders: ReplicaHolderList;
   /** Returns the PeerIds of all current and former members, and of the repository. */
   everybody(): string[];
@@ -200,9 +200,8 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
       const page = files.splice(0, DATA_PLACEMENT_BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
       const heldThere = held.map((blob) => ({ blob }));
-      await fetchBlobsConcurrently(heldThere, signal, async ({ blob }, stop) => {
-        if ((await log.needs.of(blob)).neededBy.has(account)) await fetchFrom(peer, blob, stop);
-      });
+      // Fetch purged files too: an import that the repository does not know of may need them.
+      await fetchBlobsConcurrently(heldThere, signal, ({ blob }, stop) => fetchFrom(peer, blob, stop));
       heldFiles += held.length;
       sharedFiles += (await evictFiles(peer, account, page, signal)).shared;
     }

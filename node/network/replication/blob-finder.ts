@@ -55,6 +55,8 @@ export interface MissingBlobHolderFinderDeps {
   isWanted: (blob: BlobId) => boolean | Promise<boolean>;
   /** Called with blobs whose query or fetch has finished, so that the replicator checks them again. */
   onFound: (blobs: readonly BlobId[]) => void;
+  /** Called with a blob that could not be fetched. */
+  onMissed?: ((blob: BlobId) => void) | undefined;
 }
 
 export class MissingBlobHolderFinder {
@@ -226,6 +228,7 @@ export class MissingBlobHolderFinder {
       } catch (error) {
         if (signal.aborted) return;
         refund?.();
+        this.deps.onMissed?.(blob);
         const failures = (this.backoffs.get(blob)?.failures ?? 0) + 1;
         const until = this.deps.clock.monotonic() + getJitteredBackoffMs(failures, this.deps.random.float());
         this.backoffs.set(blob, { failures, until, repairBytes });

@@ -121,6 +121,8 @@ export class BlobReplicator implements LifecycleService {
       blobRules: Pick<BlobPlacementRules, 'of' | 'policy'>;
       /** Whether users are currently sending requests to this node. Programs written against 0.2.0 may omit it. */
       isAsked: () => boolean;
+      /** Called with a blob that could not be fetched. */
+      onMissed?: (blob: BlobId) => void;
       clock: Clock;
       random: Random;
       logger: Logger;

@@ -22,12 +22,16 @@ import {
   type ReplicaHolderList,
 } from './holders.js';
 import { getConfirmedFailureDomains, type ReplicationLedger, type SafeAndAtRiskBlobTotals } from './ledger.js';
+import type { MissingFileTracker } from './missing-files.js';
 
 export { getReferencedBlobs };
 
 export interface DatasetDurability {
-  /** The dataset's durability. `safe` means that `copies` other holders have both its content and its log entries. */
-  state: 'accepted' | 'safe' | 'at-risk';
+  /**
+   * The dataset's durability. `safe` means that `copies` other holders have both its content and its log entries,
+   * and `lost` that no holder has one of its files.
+   */
+  state: 'accepted' | 'safe' | 'at-risk' | 'lost';
   /** The other holders that have a confirmed copy of every file of the dataset. */
   holders: { peer: string; name: string; confirmedAt: number }[];
   copies: number;
@@ -40,6 +44,8 @@ export interface ReplicationStatus extends SafeAndAtRiskBlobTotals {
    * not tracked yet.
    */
   logAtRisk: number;
+  /** The files that no holder has. `atRisk` includes them. */
+  lost?: { objects: number; bytes: number };
   paused: boolean;
 }
 
@@ -75,6 +81,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
        * results. Programs written against 0.2.0 may omit it.
        */
       uploadsLeft: () => number;
+      missingFiles?: () => Pick<MissingFileTracker, 'isLost' | 'countLost'>;
     },
     private readonly options: { copies: number },
   ) {
@@ -135,7 +142,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     const { copies } = this.options;
     const count = this.countFor(copies);
     count.atRisk.blobs += this.deps.uploadsLeft?.() ?? 0;
-    const status = { ...count, copies, paused: this.deps.paused() };
+    const status = { ...count, lost: this.countLost(), copies, paused: this.deps.paused() };
     this.last = { status, atMs: this.deps.clock.monotonic() };
     return status;
   }
@@ -158,7 +165,16 @@ export class ReplicationDurabilityTracker implements LifecycleService {
   onlyHere(): { changes: number; objects: number; bytes: number } {
     const domainOf = createServingFailureDomainLookup(this.deps.holders);
     const { blobs, bytes } = this.deps.ledger.count(1, this.blobDomains()).atRisk;
-    return { changes: this.logAtRisk(1, domainOf), objects: blobs, bytes };
+    const lost = this.countLost();
+    return {
+      changes: this.logAtRisk(1, domainOf),
+      objects: Math.max(0, blobs - lost.objects),
+      bytes: Math.max(0, bytes - lost.bytes),
+    };
+  }
+
+  private countLost(): { objects: number; bytes: number } {
+    return this.deps.missingFiles?.().countLost() ?? { objects: 0, bytes: 0 };
   }
 
   /**
@@ -199,6 +215,9 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     const content = getDatasetContent(view, dataset);
     const copies = this.options.copies;
     if (content === undefined) return { state: 'accepted', holders: [], copies };
+    const missing = this.deps.missingFiles?.();
+    if (!dataset.purged && content.files.some(({ blob }) => missing?.isLost(blob)))
+      return { state: 'lost', holders: [], copies };
     const domainOf = createServingFailureDomainLookup(this.deps.holders);
     const found = await this.deps.ledger.find(content.files.map(({ blob }) => blob));
     let common: Map<string, number> | undefined;

@@ -4,6 +4,7 @@ import { posix } from 'node:path';
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { explainFetchFailure } from '../../../protocol/blobs/fetch-failure.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
 import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
@@ -51,7 +52,11 @@ export class WorkflowStepDatasetValueReader {
     }
     if (!this.cache.has(file.id)) {
       if (!(await hasIntactBlob(this.blobs, file.id))) {
-        await Promise.all([this.bringBlob(file.id, file.size), this.fetchGroupOf(id)]);
+        await Promise.all([this.bringBlob(file.id, file.size), this.fetchGroupOf(id)]).catch((error: unknown) => {
+          if (explainFetchFailure(error)?.is !== 'lost') throw error;
+          const reason = `the dataset "${dataset?.record.name ?? id}" is lost, because no node has an intact copy`;
+          throw invocationErrors('cannot-run', { reason }, { cause: error });
+        });
       }
       const chunks: Uint8Array[] = [];
       for await (const chunk of this.blobs.read(file.id)) chunks.push(chunk);

@@ -32,6 +32,8 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
   if (copies.hasSecondHolder === false && !copies.paused) {
     sentence += ' No other node is accepting copies, so new changes are on this machine only.';
   }
+  if (copies.lost?.objects)
+    sentence = `Lost, because no node has a copy: ${formatCount(copies.lost.objects, 'file')}. ${sentence}`;
   setText('safety-say', sentence);
   for (const id of ['safety-bar', 'safety-figures', 'safety-words']) setVisible(id, Boolean(joined));
   renderIfChanged('safety-bar', [safe.bytes, atRisk.bytes], () => {
@@ -71,6 +73,7 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
 const STATES = {
   safe: ['good', 'safe'],
   'at-risk': ['wait', 'at risk'],
+  lost: ['bad', 'lost'],
   accepted: ['', 'no data yet'],
   linked: ['wait', 'linked, no copy'],
 };
@@ -82,7 +85,8 @@ function drawDatasets({ name, items }, joined) {
   setVisible('mine', items.length > 0);
   renderIfChanged('mine-rows', [items, joined], () =>
     items.map(({ id, hid, name: title, bytes: size, state, holders, copies, staysAt }) => {
-      const [kind, word] = staysAt ? STATES.linked : joined || state === 'accepted' ? STATES[state] : ['', 'saved'];
+      const isNowhere = state === 'accepted' || state === 'lost';
+      const [kind, word] = staysAt ? STATES.linked : joined || isNowhere ? STATES[state] : ['', 'saved'];
       // Omit the count if the files have enough copies and only the dataset's log entries are still at risk.
       const have =
         state === 'at-risk' && joined && !staysAt && holders.length < copies ? ` (${holders.length} of ${copies})` : '';
@@ -92,7 +96,7 @@ function drawDatasets({ name, items }, joined) {
         createElement('td', createElement('a', title, { href: `/datasets/${id}` }), { className: 'name' }),
         createElement('td', state === 'accepted' ? '–' : formatBytes(size), { className: 'number' }),
         createElement('td', [createStatusDot(kind), word + have], { className: 'state' }),
-        createElement('td', at || (state === 'accepted' ? '–' : 'this node only')),
+        createElement('td', at || (isNowhere ? '–' : 'this node only')),
       ]);
     }),
   );

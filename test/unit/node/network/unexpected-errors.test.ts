@@ -9,6 +9,7 @@ import { p2pHostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
 import { keyValueStoreErrors } from '../../../../protocol/runtime/store/store-errors.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
+import { omitGuards } from '../../../support/omitted-guards.js';
 
 it("bugs and failures of the store are unexpected, unlike a peer's absence, silence or full disk", () => {
   const normal = [
@@ -77,8 +78,17 @@ describe('an unexpected error in the middle of a pass', () => {
         return new Map(blobs.map((blob) => [blob, { localTo: 'Freiburg' }]));
       },
     } as unknown as BlobPlacementRules;
-    const log = { onApplied: () => () => {} };
-    const deps = { blobRules, store, log, ledger, onReviewed: () => {}, clock, logger: silentLogger };
+    const log = { onApplied: () => () => {}, ...omitGuards('needs') };
+    const deps = {
+      ...omitGuards('blobs', 'leases'),
+      blobRules,
+      store,
+      log,
+      ledger,
+      onReviewed: () => {},
+      clock,
+      logger: silentLogger,
+    };
     const pruner = new LocalOnlyFileConfirmationPruner(deps);
     service = pruner;
     await pruner.start();

@@ -64,7 +64,10 @@ async function member(name: string, account: string) {
   let isCutOff = false;
   let busySince: number | undefined;
   let lookUps = 0;
-  const coordinator = new UnreferencedBlobChecker({ accounts: () => repository.log, reports, clock }, { graceMs });
+  const coordinator = new UnreferencedBlobChecker(
+    { ...omitGuards('localNeeds'), accounts: () => repository.log, reports, clock },
+    { graceMs },
+  );
   const judges = new NodeBlobDeletionPolicy(
     {
       ...omitGuards('isLocalOnly'),

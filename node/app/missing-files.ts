@@ -1,0 +1,49 @@
+/** Builds the tracker of missing files, and the function through which users' requests and jobs fetch files. */
+import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
+import type { NetworkDataReplicationClient } from '../network/network-client.js';
+import type { PossibleFileHolders } from '../network/replication/file-search.js';
+import type { ReplicationLedger } from '../network/replication/ledger.js';
+import { MissingFileTracker } from '../network/replication/missing-files.js';
+import type { NodeCore } from './core.js';
+
+/** Returns a check for the logs whose files this node answers for: its users', and its institution's libraries'. */
+export function isServedBy({ guests, institutions }: NodeCore): (account: string) => boolean {
+  return (account) =>
+    isRoleGroupQuotaLogId(account) ? account === institutions.id : guests.current(account) !== undefined;
+}
+
+export function createMissingFileTracker(core: NodeCore, ledger: ReplicationLedger): MissingFileTracker {
+  const { lifecycle, log, blobs, membership, neighbours } = core;
+  const { clock, logger } = core.runtime;
+  const isServed = isServedBy(core);
+  // A member whose network client has not started must not mistake itself for the only holder.
+  const unconnected: PossibleFileHolders = {
+    list: () =>
+      membership.record === undefined
+        ? []
+        : [{ peer: '', name: 'the network', isRepository: false, isReachable: false }],
+    have: () => Promise.reject(new Error('this node has no connection to query')),
+  };
+  return lifecycle.add(
+    'missing files',
+    new MissingFileTracker({
+      blobs,
+      ledger,
+      holders: () => neighbours.now.fileHolders ?? unconnected,
+      isNeeded: async (blob) => [...(await log.needs.of(blob)).neededBy].some(isServed),
+      clock,
+      logger,
+    }),
+  );
+}
+
+/** Returns a fetch whose error names the cause. A fetch `from` a given peer is not extended to other holders. */
+export function createExplainedFetch(
+  { neighbours }: NodeCore,
+  missingFiles: MissingFileTracker,
+): NetworkDataReplicationClient['bringBlob'] {
+  return (blob, signal, onComing, from, size) => {
+    const fetch = (peer?: string) => neighbours.now.bringBlob(blob, signal, onComing, peer, size);
+    return from === undefined ? missingFiles.bring(blob, signal, fetch) : fetch(from);
+  };
+}

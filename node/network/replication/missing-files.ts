@@ -1,0 +1,214 @@
+/**
+ * Finds out why a file cannot be fetched, and tracks the lost files of this node's accounts. The state is in memory: a
+ * lost file has no confirmation in the ledger, so after a restart the replicator misses it again. No verdict is final,
+ * because a restored node or an upload of the same content brings the file back.
+ */
+import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
+import { explainFetchFailure, fetchFailureErrors } from '../../../protocol/blobs/fetch-failure.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { describeError, getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { type FileSearchDeps, type FileWhereabouts, type PossibleFileHolders, searchForFiles } from './file-search.js';
+import type { ReplicationLedger } from './ledger.js';
+
+export const FILE_SEARCH_BATCH_SIZE = 4096;
+/** Maximum number of files in each of the tracker's collections. `doctor` counts lost files beyond it. */
+const TRACKED_MAX = 200_000;
+/** How long the result of a search answers further failures to fetch the same file. */
+const FRESH_MS = 5000;
+/** How long a failed fetch waits for the search, before it fails with its own error. */
+const VERDICT_WAIT_MS = 4000;
+const SWEEP_MS = 30_000;
+const SEARCH_AGAIN_MS = 10 * 60_000;
+/** Delay of `recheckSoon`, by which this node's entries have reached the repository and no holder erases any more. */
+const RECHECK_DELAY_MS = 15_000;
+const NAMED_MAX = 3;
+
+export interface MissingFileTrackerDeps {
+  blobs: Pick<BlobStore, 'has' | 'damaged' | 'onAdded'>;
+  ledger: FileSearchDeps['ledger'] & Pick<ReplicationLedger, 'onChange'>;
+  holders: () => PossibleFileHolders;
+  /** Whether an account that this node serves needs the blob. */
+  isNeeded(blob: BlobId): Promise<boolean>;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class MissingFileTracker implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  private readonly searched = new Listeners();
+  private readonly suspects = new Set<BlobId>();
+  /** The blobs of `recheckSoon`, with the time at which each becomes a suspect. */
+  private readonly doubted = new Map<BlobId, number>();
+  private readonly verdicts = new Map<BlobId, { found: FileWhereabouts; at: number }>();
+  /** The lost files that this node's accounts need, with their sizes. */
+  private readonly lost = new Map<BlobId, number>();
+  private lostBytes = 0;
+  private sweptAt = Number.NEGATIVE_INFINITY;
+  private readonly releases: (() => void)[] = [];
+
+  constructor(private readonly deps: MissingFileTrackerDeps) {
+    this.background = new BackgroundTasks({ log: deps.logger });
+    this.wakeup = new WakeupSignal(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const { blobs, ledger, clock } = this.deps;
+    this.releases.push(
+      blobs.onAdded(({ blob }) => this.forget(blob)),
+      ledger.onChange((change) => {
+        if (this.lost.size > 0) for (const blob of change.blobs) if (this.lost.has(blob)) this.queue(blob);
+      }),
+    );
+    this.background.repeat('search for missing files', {
+      clock,
+      wakeup: this.wakeup,
+      pass: (signal) => this.searchDue(signal),
+    });
+  }
+
+  async stop(): Promise<void> {
+    for (const release of this.releases.splice(0)) release();
+    await this.background.stop();
+  }
+
+  isLost(blob: BlobId): boolean {
+    return this.lost.has(blob);
+  }
+
+  countLost(): { objects: number; bytes: number } {
+    return { objects: this.lost.size, bytes: this.lostBytes };
+  }
+
+  /** Schedules a search for a blob that could not be fetched, unless one has just ended. */
+  suspect(blob: BlobId): void {
+    const at = this.verdicts.get(blob)?.at ?? Number.NEGATIVE_INFINITY;
+    if (this.deps.clock.monotonic() - at >= FRESH_MS) this.queue(blob);
+  }
+
+  /** Schedules a check of the blobs' confirmed copies, some of which may be deleted about now. */
+  recheckSoon(blobs: readonly BlobId[]): void {
+    const at = this.deps.clock.monotonic() + RECHECK_DELAY_MS;
+    for (const blob of blobs) if (this.doubted.size < TRACKED_MAX) this.doubted.set(blob, at);
+  }
+
+  /**
+   * Runs `fetch` for a user or a job. If it fails, searches all holders, and runs it again `from` one that has the blob.
+   * @throws `fetch/lost`, `fetch/not-sent`, or the error of `fetch` if that names the cause or the search takes too long
+   */
+  async bring(blob: BlobId, signal: AbortSignal, fetch: (from?: string) => Promise<void>): Promise<void> {
+    try {
+      await fetch();
+    } catch (cause) {
+      this.throwIfLocal(blob, signal, cause);
+      const found = await this.locate(blob, signal);
+      if (this.deps.blobs.has(blob)) return;
+      if (found === undefined) throw cause;
+      if (found.is === 'lost') throw fetchFailureErrors('lost', { blob }, { cause });
+      if (found.is === 'unknown') {
+        const reason = `no node that responds has a copy, and there is no response from ${formatNames(found.silent)}`;
+        throw fetchFailureErrors('not-sent', { blob, reason }, { cause });
+      }
+      await fetch(found.by[0]?.peer).catch((again: unknown) => {
+        this.throwIfLocal(blob, signal, again);
+        const names = formatNames(found.by.map(({ name }) => name));
+        const reason = getErrorMessage(again).includes('blobs/not-allowed')
+          ? `placement rules keep ${names} from sending the file to this node`
+          : `the transfer of the file from ${names} failed`;
+        throw fetchFailureErrors('not-sent', { blob, reason }, { cause: again });
+      });
+    }
+  }
+
+  /** Searches for up to `FILE_SEARCH_BATCH_SIZE` blobs now, and records the results. */
+  async search(some: readonly BlobId[], signal: AbortSignal): Promise<Map<BlobId, FileWhereabouts>> {
+    const { blobs, ledger, holders, isNeeded, clock, logger } = this.deps;
+    const results = await searchForFiles({ holders: holders(), ledger, clock }, some, signal);
+    const tracked = await ledger.find(some.filter((blob) => results.get(blob)?.is !== 'held'));
+    const before = this.lost.size;
+    for (const [blob, found] of results) {
+      // A lost file stays lost while a holder is silent, or its state would follow every restart in the network.
+      const isMissing = found.is === 'lost' || (found.is === 'unknown' && this.lost.has(blob));
+      const isLost = isMissing && (await isNeeded(blob));
+      const verdict: FileWhereabouts = isMissing ? { is: 'lost' } : found;
+      this.forget(blob);
+      results.set(blob, verdict);
+      if (blobs.has(blob)) results.delete(blob);
+      else if (this.verdicts.size < TRACKED_MAX) {
+        this.verdicts.set(blob, { found: verdict, at: clock.monotonic() });
+        if (!isLost) continue;
+        const size = tracked.get(blob)?.size ?? 0;
+        this.lost.set(blob, size);
+        this.lostBytes += size;
+      }
+    }
+    if (this.lost.size > before)
+      logger.error({ files: this.lost.size }, 'files are lost; `galaxy-node doctor` lists their datasets');
+    return results;
+  }
+
+  /** Rethrows the error of a fetch if the holders are not its cause. */
+  private throwIfLocal(blob: BlobId, signal: AbortSignal, error: unknown): void {
+    const failure = explainFetchFailure(error);
+    if (failure?.is === 'no-space')
+      this.deps.logger.warn({ blob, reason: describeError(error) }, 'no space for a file that a user needs');
+    if (signal.aborted || failure !== undefined) throw error;
+  }
+
+  private async locate(blob: BlobId, signal: AbortSignal): Promise<FileWhereabouts | undefined> {
+    this.suspect(blob);
+    const isSearched = async (limit: AbortSignal) => {
+      while (this.suspects.has(blob)) await this.searched.next(limit);
+    };
+    await runWithTimeout(this.deps.clock, VERDICT_WAIT_MS, signal, isSearched).catch(() => signal.throwIfAborted());
+    return this.verdicts.get(blob)?.found;
+  }
+
+  private queue(blob: BlobId): void {
+    if (this.suspects.size < TRACKED_MAX) this.suspects.add(blob);
+    this.wakeup.wake();
+  }
+
+  private forget(blob: BlobId): void {
+    this.lostBytes -= this.lost.get(blob) ?? 0;
+    this.lost.delete(blob);
+    this.verdicts.delete(blob);
+  }
+
+  private async searchDue(signal: AbortSignal): Promise<NextPass> {
+    if (this.deps.clock.monotonic() - this.sweptAt >= SWEEP_MS) await this.sweep();
+    const batch: BlobId[] = [];
+    for (const blob of this.suspects) if (batch.push(blob) === FILE_SEARCH_BATCH_SIZE) break;
+    if (batch.length === 0) return SWEEP_MS;
+    await this.search(batch, signal);
+    for (const blob of batch) this.suspects.delete(blob);
+    this.searched.tell();
+    return 'again';
+  }
+
+  /** Forgets the files that were purged or whose account has left, and queues the searches that are due. */
+  private async sweep(): Promise<void> {
+    const { blobs, isNeeded, clock } = this.deps;
+    const now = clock.monotonic();
+    for (const [blob, { at }] of [...this.verdicts]) {
+      const isOld = now - at >= SEARCH_AGAIN_MS;
+      if (this.lost.has(blob) ? blobs.has(blob) || !(await isNeeded(blob)) : isOld) this.forget(blob);
+      else if (isOld) this.queue(blob);
+    }
+    for (const { id } of blobs.damaged()) if (!this.verdicts.has(id) && (await isNeeded(id))) this.queue(id);
+    for (const [blob, at] of this.doubted) if (at <= now && this.doubted.delete(blob)) this.queue(blob);
+    this.sweptAt = now;
+  }
+}
+
+function formatNames(names: readonly string[]): string {
+  const unique = [...new Set(names)];
+  const more = unique.length > NAMED_MAX ? ` and ${unique.length - NAMED_MAX} more` : '';
+  return `${unique.slice(0, NAMED_MAX).join(', ')}${more}`;
+}

@@ -1,0 +1,82 @@
+import { describe, expect, it } from 'vitest';
+import type { PeerState } from '../../../coordinator/members/peer.js';
+import { UnreferencedBlobChecker } from '../../../coordinator/repository/deletion-checker.js';
+import { LocalOnlyNeedSurvey } from '../../../coordinator/repository/local-needs.js';
+import type { LocalOnlyBlobNeeds } from '../../../protocol/calls/placement.js';
+import { DAY_MS } from '../../../protocol/deletion/decision.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+
+/** A member without `needs` does not respond. */
+type Member = { name: string; needs?: Partial<LocalOnlyBlobNeeds>; state?: PeerState; version?: string };
+
+/** Melbourne and Perth have local-only accounts, and Lyon once had one. */
+function createSurvey(...members: Member[]): LocalOnlyNeedSurvey {
+  const institutions = new Map(Object.entries({ Melbourne: true, Perth: true, Lyon: false }));
+  return new LocalOnlyNeedSurvey({
+    policy: { listLocalOnlyInstitutions: () => institutions },
+    members: () => members.map((one, index) => ({ peerId: String(index), state: 'serving', version: '0.4.0', ...one })),
+    ask: async (peer, blobs) => {
+      const { needs } = members[Number(peer)] as Member;
+      if (needs === undefined) throw new Error('no response');
+      const among = (some: string[] = []) => some.filter((blob) => blobs.includes(blob));
+      return { awaited: among(needs.awaited), held: among(needs.held) };
+    },
+    log: silentLogger,
+  });
+}
+
+describe('the survey of local-only needs', () => {
+  it('keeps a file until its institution has it on every node that needs it, or on two', async () => {
+    const survey = createSurvey(
+      { name: 'Melbourne', needs: { awaited: ['nowhere', 'once', 'twice'] } },
+      { name: 'Melbourne', needs: { held: ['once', 'twice', 'everywhere'] } },
+      { name: 'Melbourne', needs: { held: ['twice'] } },
+      { name: 'Perth', needs: { held: ['nowhere', 'once'] } },
+    );
+    const unneeded = Array.from({ length: 700 }, (_, index) => `unneeded ${index}`);
+    expect(await survey.of([...unneeded, 'nowhere', 'once', 'twice', 'everywhere'])).toEqual({
+      awaited: new Set(['nowhere', 'once']),
+      silent: [],
+    });
+  });
+
+  it.each<[string, Member, string[]]>([
+    ['a silent node', { name: 'Melbourne' }, ['Melbourne']],
+    ['a silent node whose account is no longer local-only', { name: 'Lyon' }, ['Lyon']],
+    ['a node of 0.3.0', { name: 'Melbourne', version: '0.3.0', needs: {} }, ['Melbourne']],
+    ['no node of 0.3.0 without a local-only account', { name: 'Lyon', version: '0.3.0' }, []],
+    ['no node of 0.2.0, which cannot hold one', { name: 'Melbourne', version: '0.2.0' }, []],
+    ['no revoked node', { name: 'Melbourne', state: 'revoked' }, []],
+    ['no node of another institution', { name: 'Uppsala' }, []],
+  ])('waits for %s', async (_what, member, silent) => {
+    expect((await createSurvey(member).of(['file'])).silent).toEqual(silent);
+  });
+});
+
+describe('the cleanup of purged files', () => {
+  const now = 10 * DAY_MS;
+  const judge = (...members: Member[]) => {
+    const log = { needs: { of: async () => ({ neededBy: new Set(), endedAt: undefined }) } } as unknown as AccountLog;
+    const reports = { list: () => [{ name: 'Uppsala', until: 5 * DAY_MS }] };
+    const deps = { accounts: () => log, reports, localNeeds: createSurvey(...members), clock: { now: () => now } };
+    return new UnreferencedBlobChecker(deps, { graceMs: DAY_MS }).judge([
+      { blob: 'imported', keptAt: 0 },
+      { blob: 'other', keptAt: 0 },
+      { blob: 'unreported', keptAt: 6 * DAY_MS },
+    ]);
+  };
+
+  it('spares a file that a local-only account awaits', async () => {
+    expect(await judge({ name: 'Melbourne', needs: { awaited: ['imported'] } })).toEqual([
+      { may: 'stay', because: 'needed' },
+      { may: 'go' },
+      { may: 'stay', because: 'reports', of: ['Uppsala'] },
+    ]);
+  });
+
+  it('names the silent node first among those that hold it up', async () => {
+    const held = (...of: string[]) => ({ may: 'stay', because: 'reports', of });
+    expect(await judge({ name: 'Perth' })).toEqual([held('Perth'), held('Perth'), held('Perth', 'Uppsala')]);
+  });
+});
