@@ -243,7 +243,9 @@ export class JobManager implements JobService, LifecycleService {
         if (record.outcome || record.cancelled || item?.phase === 'ending') return [];
         const drafts: DraftLogEntry[] = [
           { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
-          ...Object.values(record.outputs).map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
+          ...Object.values(record.outputs)
+            .filter((id) => !view.get('dataset', id)?.deleted)
+            .map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
         ];
         // The job tracker kills the run when the `job.cancelled` entry is applied.
         if (dispatcher.holds(job)) return drafts;

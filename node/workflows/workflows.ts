@@ -119,7 +119,7 @@ export class Workflows {
     const { record, versions } = this.get(view, id);
     const number = version ?? versions.length - 1;
     const chosen = versions[number];
-    if (chosen === undefined)
+    if (chosen === undefined || chosen.isWithheld)
       throw workflowErrors('not-found', { what: 'version of that workflow', id: String(number) });
     const definition = loadWorkflowDefinition(view, chosen.id);
     return {

@@ -3,7 +3,7 @@
 import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
-import type { JsonObject } from './entry.js';
+import type { HybridTimeWriterStamp, JsonObject } from './entry.js';
 import type { HistoryItemSummariesByKind } from './item-summary.js';
 import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
@@ -70,6 +70,12 @@ export interface AccountView {
   historiesWithCollisions(): Iterable<string>;
   /** Change tracking for this view. Not available on temporary views. */
   readonly changes?: AccountViewChangeFeed;
+  /** Returns when a field or one of its keys was last written, or else when the record was created. */
+  stampOf?(kind: AccountRecordKind, id: string, field?: string, key?: string): HybridTimeWriterStamp | undefined;
+  /** The complete view, if this one is for a reader other than the owner. */
+  readonly unfiltered?: AccountView;
+  /** Whether the reader may know that a record exists. Available with `unfiltered`. */
+  isListed?(kind: AccountRecordKind, id: string): boolean;
 }
 
 /**

@@ -251,6 +251,13 @@ export class MaterialisedAccountView implements AccountView {
     return dependents.filter((name) => name.startsWith('dataset/')).map((name) => name.slice('dataset/'.length));
   }
 
+  stampOf(kind: AccountRecordKind, id: string, field?: string, key?: string): HybridTimeWriterStamp | undefined {
+    if (this.successor) return this.successor.stampOf(kind, id, field, key);
+    const record = this.storedOf(kind, id);
+    if (field === undefined) return record?.created;
+    return (key === undefined ? record?.last[field] : record?.keys[field]?.[key])?.[0];
+  }
+
   storedOf(kind: string, id: string): StampedAccountRecord | undefined {
     return this.slot(kind, id)?.record;
   }

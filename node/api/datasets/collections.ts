@@ -119,11 +119,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const facts = parent === outer ? whole : collections.within(view, outer, parent);
     // Omit the elements of nested collections; the client requests them when the user opens one.
     const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
-    return new LazyJsonList(elements, (one) => {
-      const element = serializeCollectionElement(one, outer, facts.record.sheet);
-      const isRestricted = one.dataset && !deps.histories.items.mayRead(request.caller, view, one.dataset.record);
-      return isRestricted ? { ...element, object: { ...element.object, accessible: false } } : element;
-    });
+    return new LazyJsonList(elements, (one) => serializeCollectionElement(one, outer, facts.record.sheet));
   });
 
   app.get('/api/dataset_collections/:id/attributes', async (request) => {

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
+import { withDeferredSource } from '../../data/datasets/copies.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
@@ -32,7 +33,10 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
     const { view, facts } = await found(caller, source, id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
-    const item = toDeferredDownloadItem({ ...facts.record, genomeBuild: facts.genomeBuild }, facts.content);
+    const item = toDeferredDownloadItem(
+      { ...facts.record, genomeBuild: facts.genomeBuild },
+      withDeferredSource(view, id, facts.content),
+    );
     if (item === undefined) throw datasetErrors('not-deferred', { name, state: facts.state });
     const tags = [...facts.tags];
     const derivation = { kind: 'materialisation', user: caller.account, defaults } as const;

@@ -10,6 +10,7 @@ import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
+import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
@@ -152,7 +153,7 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     const { view } = await histories.readableOrNotFound(reader, id);
     const { export: name } = parseRequestInput(exportParams, request.params);
     const wanted = decodeExportId(
-      name === 'latest' ? (histories.exports.last(view, id)?.name ?? nameOf(id, {})) : name,
+      name === 'latest' ? (histories.exports.last(getOwnerView(view), id)?.name ?? nameOf(id, {})) : name,
     );
     if (wanted.of !== 'history' || wanted.history !== id) throw historyErrors('no-export', { id: name });
     const mayRead = view.account === reader.view?.account ? undefined : histories.items.readableBy(reader, view);

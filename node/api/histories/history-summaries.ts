@@ -7,6 +7,7 @@ import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datase
 import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { datasetUpdateSchema, toDatasetChange } from '../datasets/datasets.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -64,7 +65,7 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
       }
       if (types[index] === 'WorkflowInvocation') {
         const isHere = view.get('invocation', id)?.history === record.id;
-        return isHere ? [summarizeInvocationJobs(invocations.get(view, id), jobs)] : [];
+        return isHere ? [summarizeInvocationJobs(invocations.get(getOwnerView(view), id), jobs)] : [];
       }
       return view.get('collection', id)?.history === record.id ? [statesOfJobs(await collections.read(view, id))] : [];
     };
@@ -92,7 +93,7 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
     await new EventLoopYielder('finding citations').each(
       iterateHistoryRecords(view, record.id, 'dataset'),
       (dataset) => {
-        const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
+        const job = dataset.job === undefined || dataset.isWithheld ? undefined : view.get('job', dataset.job);
         if (job) used.set(JSON.stringify([job.tool, job.toolVersion]), job);
       },
     );

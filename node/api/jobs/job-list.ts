@@ -8,6 +8,7 @@ import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
 import { compareJobsNewestFirst, refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
 import { applyOffsetAndLimit, parseTimestampToMs } from '../../data/histories/query.js';
+import { getOwnerView } from '../../data/sharing/owner-view.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import { getAllInvocationJobs, getExistingStepJobs } from '../../workflows/invocations/progress.js';
@@ -125,7 +126,8 @@ async function findSharedHistoryOwner(
   if (id === undefined || user_id || invocation_id || workflow_id || caller.admin || caller.view?.get('history', id))
     return undefined;
   try {
-    return (await histories.readable(caller, id)).view;
+    // Only the owner's view has the job index. The list checks each job, and shows none of its text.
+    return getOwnerView((await histories.readable(caller, id)).view);
   } catch (error) {
     if (isDomainError(error, 'histories/not-accessible') || isDomainError(error, 'histories/not-found'))
       return undefined;

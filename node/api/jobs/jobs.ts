@@ -17,6 +17,7 @@ import {
   normalizeJobInputs,
 } from '../../data/datasets/same-inputs.js';
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
+import { ReaderView } from '../../data/sharing/reader-view.js';
 import { buildJobErrorReport } from '../../jobs/error-report.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
 import { deriveDiscoveredDatasetId, readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
@@ -85,12 +86,18 @@ type Uses =
   | 'seekTools'
   | 'namesOfNodesWith';
 
+function mayReadConsole(view: AccountView, job: string): boolean {
+  return !(view instanceof ReaderView) || view.mayReadConsole(job);
+}
+
 export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
   const factsOf = (view: AccountView, id: string): JobWithAccountAndLiveState => {
     const record = view.get('job', id);
     if (record === undefined) throw apiErrors('not-found', { what: 'job', id });
-    return { view, record, local: jobs.local(id) };
+    const local = jobs.local(id);
+    // The reason why a job waits can name an input and quote its error.
+    return { view, record, local: local && (mayReadConsole(view, id) ? local : { state: local.state, reason: '' }) };
   };
   /** Loads the job in the request path if the caller may read it, including another user's job. */
   const facts = async (request: FastifyRequest): Promise<JobWithAccountAndLiveState> => {
@@ -110,14 +117,12 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   /** Reads a running job's output. Empty unless the caller may read all inputs, because the output can quote them. */
   const liveLog = async (
-    { caller }: FastifyRequest,
     { view, record }: Pick<JobWithAccountAndLiveState, 'view' | 'record'>,
     log: 'stdout' | 'stderr',
     range: { position: number; length: number },
   ): Promise<string> => {
-    const mayRead = histories.items.readableBy(caller, view);
-    const inputs = Object.values(factsOf(view, record.id).record.inputs).flat();
-    if (!inputs.every(({ kind, id }) => mayRead(kind === 'collection' ? 'elements' : kind, id))) return '';
+    // Parts of a log cannot be searched for URLs, and a data source may print its own.
+    if (!mayReadConsole(view, record.id) || (view.unfiltered && 'URL' in record.params)) return '';
     return (await jobs.liveLog?.(record.id, log, range)) ?? '';
   };
 
@@ -240,7 +245,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const partOf = async (log: 'stdout' | 'stderr') => {
       const position = query[`${log}_position`];
       const range = { position: position ?? 0, length: Math.min(query[`${log}_length`] ?? PART_MAX, PART_MAX) };
-      if (outcome === undefined) return liveLog(request, found, log, range);
+      if (outcome === undefined) return liveLog(found, log, range);
       // Without a position, return the excerpt that the job details show.
       if (position === undefined) return log === 'stdout' ? outcome.stdout : getDisplayedStderr(outcome);
       const blob = outcome[`${log}Blob`];
@@ -266,7 +271,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         return reply.send(Readable.from(deps.blobs.read(blob)));
       }
       const all = { position: 0, length: Number.POSITIVE_INFINITY };
-      return reply.send(record.outcome?.[name] ?? (await liveLog(request, { view, record }, name, all)));
+      return reply.send(record.outcome?.[name] ?? (await liveLog({ view, record }, name, all)));
     });
   }
 

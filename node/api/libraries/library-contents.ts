@@ -78,7 +78,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const walk = (folder: Pick<LibraryFolderRecord, 'id'>, path: string) => {
       add('folder', toApiLibraryFolderId(folder.id), path || '/');
       for (const inner of children.get(folder.id) ?? []) if (!inner.deleted) walk(inner, `${path}/${inner.name}`);
-      for (const dataset of view.items(folder.id).datasets) {
+      for (const dataset of libraries.viewFor(caller, view).items(folder.id).datasets) {
         if (!dataset.deleted && libraries.mayRead(caller, view, dataset)) {
           add('file', dataset.id, `${path}/${dataset.name}`);
         }
@@ -161,7 +161,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/libraries/:library/contents/:id', async (request) => {
     const { folder, place } = await item(request);
-    if (place === undefined) return getLibraryFolderDetails(folder);
+    if (place === undefined) return getLibraryFolderDetails(folder, libraries.viewFor(request.caller, folder.view));
     const facts = datasets.facts(place.view, place.dataset);
     const shown = {
       ...serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts)),

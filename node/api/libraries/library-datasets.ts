@@ -30,17 +30,20 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
 > = (app, deps) => {
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
-  const page = (caller: ApiCaller, place: LibraryDataset, facts: ComputedDatasetState) =>
-    serializeLibraryDatasetDetails(
+  /** Reads the dataset again, because a change returns it as the library's owner sees it. */
+  const page = (caller: ApiCaller, place: LibraryDataset) => {
+    const facts = datasets.get(place.view, place.dataset.id);
+    return serializeLibraryDatasetDetails(
       place,
       facts,
       getDatatypeClassName(deps, facts),
       getLibraryItemRights(libraries, caller, place, facts.record),
     );
+  };
 
   app.get('/api/libraries/datasets/:id', async (request) => {
     const place = await one(request);
-    return page(request.caller, place, datasets.facts(place.view, place.dataset));
+    return page(request.caller, place);
   });
 
   app.patch('/api/libraries/datasets/:id', async (request) => {
@@ -57,7 +60,8 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
     const { account } = place.view;
     if (extension === 'auto') await editor.detectDatatype(account, place.dataset.id);
     const fields = Object.fromEntries(changes.filter(([name, value]) => name !== 'extension' || value !== 'auto'));
-    return page(caller, place, await editor.update(account, place.dataset.id, fields as DatasetChange));
+    await editor.update(account, place.dataset.id, fields as DatasetChange);
+    return page(caller, place);
   });
 
   app.delete('/api/libraries/datasets/:id', async (request) => {
@@ -69,10 +73,9 @@ export const libraryDatasetRoutes: ApiRouteRegistrar<
       ...parseRequestInput(undeleteFlagSchema, request.body),
     };
     const { account } = place.view;
-    const facts = undelete
-      ? await editor.undelete(account, place.dataset.id)
-      : await editor.delete(account, place.dataset.id, { purge: false });
-    return page(caller, place, facts);
+    if (undelete) await editor.undelete(account, place.dataset.id);
+    else await editor.delete(account, place.dataset.id, { purge: false });
+    return page(caller, place);
   });
 
   const permissions = ({ view, dataset: record }: LibraryDataset) => ({

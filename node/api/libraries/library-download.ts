@@ -45,7 +45,8 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
     }
     for (const id of selection.folder_ids ?? selection['folder_ids[]'] ?? []) {
       const place = await libraries.folder(caller, parseLibraryFolderId(id));
-      for (const one of libraries.readableIn(caller, place)) found.push({ view: place.view, ...one });
+      const view = libraries.viewFor(caller, place.view);
+      for (const one of libraries.readableIn(caller, place)) found.push({ view, ...one });
     }
     const [first] = found;
     if (first === undefined)

@@ -67,7 +67,10 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const one = (request: FastifyRequest) =>
     libraries.folder(request.caller, parseLibraryFolderId((request.params as Record<string, unknown>).id));
 
-  app.get('/api/folders/:id', async (request) => getLibraryFolderDetails(await one(request)));
+  const details = (caller: ApiCaller, owned: LibraryFolderWithAccountView) =>
+    getLibraryFolderDetails(owned, libraries.viewFor(caller, owned.view));
+
+  app.get('/api/folders/:id', async (request) => details(request.caller, await one(request)));
 
   app.post('/api/folders/:id', async (request) => {
     const caller = requireAuthenticated(request);
@@ -86,7 +89,7 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         const caller = requireAuthenticated(request);
         const { name, description } = parseRequestInput(change, request.body);
         const update = { name: name ?? undefined, description: description ?? undefined };
-        return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), update));
+        return details(caller, await libraries.updateFolder(caller, await one(request), update));
       },
     });
   }
@@ -97,7 +100,7 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       ...parseRequestInput(undeleteFlagSchema, request.query),
       ...parseRequestInput(undeleteFlagSchema, request.body),
     };
-    return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
+    return details(caller, await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
   });
 
   const permissions = ({ folder }: LibraryFolderWithAccountView) => ({
@@ -155,13 +158,14 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
             children,
           ),
       );
-    const files = view
+    const shown = libraries.viewFor(caller, view);
+    const files = shown
       .items(folder.id)
       .datasets.filter((one) => isShown(one) && fits(one.name, one.message, one.info))
       .filter((one) => libraries.mayRead(caller, view, one))
       .map((one): LibraryFolderItem => {
         const rights = getLibraryItemRights(libraries, caller, owned, one);
-        return serializeLibraryFileRow(datasets.facts(view, one), caller.account, rights);
+        return serializeLibraryFileRow(datasets.facts(shown, one), caller.account, rights);
       });
     const by = compare(query.order_by ?? query.sort_by ?? 'name', query.sort_desc ?? false);
     const all = [...folders.sort(by), ...files.sort(by)];
@@ -268,9 +272,11 @@ async function waitForUpload(
   });
 }
 
-export function getLibraryFolderDetails(owned: LibraryFolderWithAccountView) {
-  const { view, folder } = owned;
-  const folders = groupFoldersByParent(view).get(folder.id) ?? [];
+/** Serialises a folder. `view` is the reader's, so that the count omits deleted and restricted items. */
+export function getLibraryFolderDetails(owned: LibraryFolderWithAccountView, view = owned.view) {
+  const { folder } = owned;
+  const inner = groupFoldersByParent(owned.view).get(folder.id) ?? [];
+  const folders = view.unfiltered ? inner.filter(({ deleted }) => !deleted) : inner;
   return serializeLibraryFolderDetails(owned, folders.length + view.items(folder.id).datasets.length);
 }
 

@@ -5,6 +5,7 @@ import { GALAXY_HASH_ALGORITHM_NAMES, type LinkedFile } from '../../../protocol/
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import type { ShownOrigin } from '../../data/sharing/url-secrets.js';
 import type { Datatype } from '../../formats/datatypes/datatypes.js';
 import { findDisplayApplications, formatDisplayPath } from '../../formats/datatypes/display-applications.js';
 import { listMetadataNames } from '../../formats/datatypes/metadata-names.js';
@@ -58,7 +59,8 @@ export function serializeDatasetSources({
   id,
   content,
 }: Pick<ComputedDatasetState, 'id' | 'content'>): DatasetSource[] {
-  const uri = content?.origin?.uri;
+  const { uri: complete, bareUri }: ShownOrigin = content?.origin ?? {};
+  const uri = complete ?? bareUri;
   return uri === undefined ? [] : [{ id, source_uri: uri, extra_files_path: null, transform: null }];
 }
 

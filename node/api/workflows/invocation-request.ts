@@ -139,7 +139,8 @@ async function resolveInvokedVersion(
   if (inner) return { name: inner.name, definition: inner, ...workflows.kept(caller.view, inner, { hidden: true }) };
   const { versions } = workflows.get(view, record.id);
   const chosen = versions.at(payload.version ?? findVersionNumber(view, versions, named, payload.instance) ?? -1);
-  if (chosen === undefined) throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
+  if (chosen === undefined || chosen.isWithheld)
+    throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
   const definition = loadWorkflowDefinition(view, chosen.id);
   // When running another user's workflow, the caller stores a copy of that version.
   const id = view.account === caller.account ? chosen.id : deriveEntityId(caller.account, chosen.id);

@@ -98,11 +98,9 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
   app.get('/api/workflows/:id/versions', async (request) => {
     const { workflow, found, isInner } = await loadRequestedWorkflow(deps, request, undefined);
     const only = { createdAt: workflow.record.createdAt, steps: found.definition.steps.length };
-    return (isInner ? [only] : workflow.versions).map(({ createdAt, steps }, version) => ({
-      version,
-      update_time: formatGalaxyTime(createdAt),
-      steps,
-    }));
+    return (isInner ? [only] : workflow.versions).flatMap((one, version) =>
+      'isWithheld' in one ? [] : [{ version, update_time: formatGalaxyTime(one.createdAt), steps: one.steps }],
+    );
   });
 
   const download = async (request: FastifyRequest, reply: FastifyReply) => {

@@ -11,6 +11,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/changes.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
+import { buildItemUpdateDrafts } from '../datasets/bulk.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import type { HistoryItemDeletionListener } from '../datasets/deletion-listener.js';
@@ -355,10 +356,11 @@ export class DatasetCollectionService {
     change: Omit<LogEntryPayload<'collection.updated'>, 'id'>,
   ): Promise<ComputedCollectionState> {
     const { view } = await this.deps.log.append(account, (now) => {
-      requireMutableHistory(now, requireCollection(now, id).history);
+      const record = requireCollection(now, id);
+      requireMutableHistory(now, record.history);
       const fields: JsonObject = {};
       for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
-      return Object.keys(fields).length === 0 ? [] : [{ type: 'collection.updated', payload: { ...fields, id } }];
+      return buildItemUpdateDrafts(record, fields);
     });
     if (change.deleted && this.deps.activity.isStrictGalaxy)
       this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
@@ -376,10 +378,10 @@ export class DatasetCollectionService {
       *steps(now): Iterable<BulkChangeDraftLogEntry> {
         const record = requireCollection(now, id);
         requireMutableHistory(now, record.history);
-        yield { type: 'collection.updated', payload: { id, deleted: true } };
+        yield* buildItemUpdateDrafts(record, { deleted: true });
         if (!options.recursive && !options.purge) return;
         for (const dataset of iterateCollectionDatasets(now, record)) {
-          yield { type: 'dataset.updated', payload: { id: dataset.id, deleted: true } };
+          yield* buildItemUpdateDrafts(dataset, { deleted: true });
           if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
         }
       },

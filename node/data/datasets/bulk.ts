@@ -5,6 +5,7 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import type { BulkChangeDraftLogEntry } from '../bulk/plan.js';
 import { iterateCollectionDatasets, iterateNestedCollections } from '../collections/traversal.js';
+import { getHistoryItemKind, type HistoryItemRecord } from '../provenance/lineage.js';
 import { buildRecomputedMetadataFields } from './inspection.js';
 
 export type HistoryItemBulkOperation =
@@ -88,6 +89,16 @@ function* generateHiddenElementSteps(
   for (const id of hidden) yield { type: 'dataset.updated', payload: { id, deleted } };
 }
 
+/**
+ * Builds the entry that changes a dataset or collection, if anything is left to change. A deletion is not repeated,
+ * because its time decides whether the readers of a shared history see the item.
+ */
+export function buildItemUpdateDrafts(record: HistoryItemRecord, fields: JsonObject): DraftLogEntry[] {
+  const changed = Object.entries(fields).filter(([field, value]) => !(field === 'deleted' && value && record.deleted));
+  const type = `${getHistoryItemKind(record)}.updated`;
+  return changed.length === 0 ? [] : [{ type, payload: { id: record.id, ...Object.fromEntries(changed) } }];
+}
+
 /** Returns the log entries that apply the operation to one item, or an error message. */
 export function buildBulkHistoryItemLogEntries(
   view: AccountView,
@@ -99,9 +110,7 @@ export function buildBulkHistoryItemLogEntries(
 ): DraftLogEntry[] | string {
   const record = view.get(item.kind, item.id);
   if (record === undefined || record.history !== history) return 'The item is not in this history.';
-  const change = (fields: JsonObject): DraftLogEntry[] => [
-    { type: item.kind === 'dataset' ? 'dataset.updated' : 'collection.updated', payload: { id: item.id, ...fields } },
-  ];
+  const change = (fields: JsonObject) => buildItemUpdateDrafts(record, fields);
   const purged = 'purged' in record && record.purged;
   switch (action.operation) {
     case 'update': {

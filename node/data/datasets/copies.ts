@@ -6,18 +6,20 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { type DatasetDerivation, deriveDatasetAccess } from '../sharing/derivation.js';
+import { getOwnerView } from '../sharing/owner-view.js';
 import { getKnownChecksums } from './checksums.js';
 
 /**
  * Builds the `dataset.created` entry for a copy. Returns undefined for an unfinished dataset of another account,
- * because its job's outcome will be written to that account's log.
+ * because its job's outcome will be written to that account's log, and for one that `source` withholds.
  */
 export function buildDatasetCopyDraft(
   source: AccountView,
   dataset: DatasetRecord,
   to: { id: string; history: string; hid: number; at: number; sharesJob: boolean; derivation: DatasetDerivation },
 ): DraftLogEntry | undefined {
-  const content = getDatasetContent(source, dataset);
+  if (dataset.isWithheld) return undefined;
+  const content = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset));
   const decided = content
     ? { content: { ...content, ...originOf(content, dataset), metadata: getMergedMetadata(content, dataset) } }
     : to.sharesJob && dataset.job !== undefined && dataset.output !== undefined
@@ -48,6 +50,21 @@ export function buildDatasetCopyDraft(
     deleted,
     access,
   });
+}
+
+/**
+ * Restores the complete URL of a deferred dataset, which is the only way to the content that its reader may have. It is
+ * never shown on the copy; see `withoutForeignSecrets`.
+ */
+export function withDeferredSource(
+  view: AccountView,
+  dataset: string,
+  content: DatasetContent | undefined,
+): DatasetContent | undefined {
+  const owner = getOwnerView(view);
+  const stored = content?.deferred && owner.get('dataset', dataset);
+  const origin = stored && getDatasetContent(owner, stored)?.origin;
+  return content && origin ? { ...content, origin } : content;
 }
 
 /** Returns the content's origin, including checksums computed later; they are valid for a copy too. */

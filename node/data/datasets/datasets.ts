@@ -20,6 +20,7 @@ import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import {
   buildDatasetDeletionDrafts,
+  buildItemUpdateDrafts,
   generateHistoryBulkEditSteps,
   type HistoryItemBulkOperation,
   type HistoryItemBulkOperationResult,
@@ -190,7 +191,7 @@ export class Datasets {
       for (const [field, value] of Object.entries({ ...buildRecomputedMetadataFields(record, inspected), ...change })) {
         if (value !== undefined) fields[field] = value as JsonObject;
       }
-      return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
+      return buildItemUpdateDrafts(record, fields);
     });
     if (change.deleted && this.deps.activity.isStrictGalaxy)
       this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);

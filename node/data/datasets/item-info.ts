@@ -3,6 +3,7 @@
  * from the job's outcome (or from the record, for a copy), so merging two logs cannot leave a state that contradicts
  * the content.
  */
+
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { DatasetTraits } from '../../../protocol/account/item-summary.js';
@@ -18,6 +19,7 @@ import {
 import { surveyCollectionElements } from '../collections/element-survey.js';
 import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
+import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
 
 export const DATASET_STATES = [
@@ -171,11 +173,12 @@ export function resolveDatasetExtension(extension: string, content: { extension:
 
 export function getComputedDatasetState(
   view: AccountView,
-  record: DatasetRecord,
+  stored: DatasetRecord,
   activity: LiveJobStates,
 ): ComputedDatasetState {
+  const record = withoutForeignSecrets(view, stored);
   const content = getDatasetContent(view, record);
-  const producer = findProducingJob(view, record);
+  const producer = record.isWithheld ? undefined : findProducingJob(view, record);
   const job = producer && view.get('job', producer.job);
   // A copy of a finished dataset may be shared without its original, so do not show the producing job's messages on the
   // copy.
@@ -188,7 +191,7 @@ export function getComputedDatasetState(
     record,
     id: record.id,
     hid: getHistoryItemNumber(record),
-    sharedId: activity.isStrictGalaxy ? (record.firstOriginal ?? record.copiedFrom) : undefined,
+    sharedId: activity.isStrictGalaxy && !record.isWithheld ? (record.firstOriginal ?? record.copiedFrom) : undefined,
     state: getDatasetState(view, record, activity),
     content,
     extension: resolveDatasetExtension(record.extension, content),
@@ -263,8 +266,10 @@ export function getComputedCollectionState(
   for (const dataset of survey.records) {
     const facts = getComputedDatasetState(view, dataset, activity);
     states[facts.state] = (states[facts.state] ?? 0) + 1;
-    extensions.add(facts.extension);
-    genomeBuilds.add(facts.genomeBuild);
+    if (!dataset.isWithheld) {
+      extensions.add(facts.extension);
+      genomeBuilds.add(facts.genomeBuild);
+    }
     if (facts.deleted) elementsDeleted += 1;
     updatedAt = Math.max(updatedAt, facts.updatedAt);
   }

@@ -85,7 +85,7 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     genomeBuild: facts.genomeBuild,
     annotation: record.annotation,
     tool: facts.job?.tool,
-    copiedFrom: record.copiedFrom,
+    copiedFrom: record.isWithheld ? undefined : record.copiedFrom,
     original: facts.sharedId ?? facts.id,
     hasFiles: files.length > 0,
     files,

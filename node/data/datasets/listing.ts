@@ -1,6 +1,6 @@
 /** Lists history items using the history indexes, so that only the records on the requested page are loaded. */
 import type { AccountView } from '../../../protocol/account/records.js';
-import { getHistoryIndexes } from '../histories/account-indexes.js';
+import { getHistoryRows } from '../histories/account-indexes.js';
 import {
   compileHistoryContentsQuery,
   getRelatedHidFilter,
@@ -27,13 +27,13 @@ export function listHistoryItems(
   query: HistoryContentsQuery,
   activity: LiveJobStates,
 ): HistoryContentsPage {
-  const indexes = getRelatedHidFilter(query) === undefined ? getHistoryIndexes(view, activity) : undefined;
-  if (indexes === undefined) {
+  const rowsOf = getRelatedHidFilter(query) === undefined ? getHistoryRows(view, activity) : undefined;
+  if (rowsOf === undefined) {
     const items = histories.flatMap((history) => getHistoryItems(view, history, activity));
     return selectHistoryItems(items, query, view);
   }
   const compiled = compileHistoryContentsQuery(query);
-  const all = histories.map((history) => indexes.of(history).now().blocks);
+  const all = histories.map((history) => rowsOf(history).blocks);
   const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
   const matching = () => all.flatMap((blocks) => blocks.matching(compiled));
   const { rows, total, size } = only?.select(compiled) ?? paginateRows(matching(), compiled);

@@ -3,7 +3,7 @@
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
-import { getHistoryIndexes } from '../histories/account-indexes.js';
+import { getHistoryRows } from '../histories/account-indexes.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { applyOffsetAndLimit } from '../histories/query.js';
 import { findProducingJob } from '../provenance/lineage.js';
@@ -44,8 +44,8 @@ export async function listHistoryItemsLazily(
   query: HistoryContentsQuery,
   activity: LiveJobStates,
 ): Promise<LazyHistoryContentsPage> {
-  const indexes = getHistoryIndexes(view, activity);
-  if (indexes === undefined) {
+  const rowsOf = getHistoryRows(view, activity);
+  if (rowsOf === undefined) {
     const found = selectHistoryItems(await loadAllHistoryItems(view, histories, activity), query, view);
     return { ...found, refs: () => found.items.map(refOf) };
   }
@@ -53,7 +53,7 @@ export async function listHistoryItemsLazily(
   const fields =
     hid === undefined ? undefined : await relatedFields(await loadAllHistoryItems(view, histories, activity), hid);
   const compiled = compileHistoryContentsQuery(query, fields);
-  const all = histories.map((history) => indexes.of(history).now().blocks);
+  const all = histories.map((history) => rowsOf(history).blocks);
   const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
   const sorted = async (matching: HistoryIndexRow[]) => ({
     rows: applyOffsetAndLimit(

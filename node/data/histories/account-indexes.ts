@@ -2,12 +2,16 @@
  * The indexes of one account's histories. Each is built on first use, and all are released with the account view. They
  * track changes to the view and in-memory job state changes. See docs/design/decisions/050-running-totals.md.
  */
+
 import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { LiveJobStateListener, LiveJobStates } from '../datasets/item-info.js';
+import { getOwnerView } from '../sharing/owner-view.js';
 import { type AccountRecordReindexQueue, processReindexQueues } from './backlog.js';
 import { HistoryIndex } from './history-index.js';
+import { getReaderRows, prepareReaderRows } from './reader-index.js';
 
 /** Number of rows built from summaries per event-loop turn, which takes a few milliseconds. */
 const SUMMARIES_PER_TURN = 4096;
@@ -74,6 +78,21 @@ export function getHistoryIndexes(view: AccountView, activity: LiveJobStates): A
   return tallies;
 }
 
+/** Returns a function that reads a history's rows and totals as the view shows them; undefined as `getHistoryIndexes`. */
+export function getHistoryRows(
+  view: AccountView,
+  activity: LiveJobStates,
+): ((history: string) => ReturnType<HistoryIndex['now']>) | undefined {
+  const indexes = getHistoryIndexes(getOwnerView(view), activity);
+  if (indexes === undefined) return undefined;
+  return (history) => {
+    const own = indexes.of(history).now();
+    if (view.unfiltered === undefined) return own;
+    const changedAt = view.changedAt(history) + indexes.touchedAt(history);
+    return getReaderRows(view, history, { own, changedAt }, activity);
+  };
+}
+
 /**
  * Updates the indexes of these histories in batches that yield, so that the next read does not block other requests.
  */
@@ -84,7 +103,7 @@ export async function refreshHistoryIndexes(
   const backlogs: AccountRecordReindexQueue[] = [];
   let left = SUMMARIES_PER_TURN;
   for (const { view, record } of histories) {
-    const index = getHistoryIndexes(view, activity)?.of(record.id);
+    const index = getHistoryIndexes(getOwnerView(view), activity)?.of(record.id);
     if (index === undefined) continue;
     left -= index.addSummarisedRows(left);
     while (left === 0) {
@@ -94,4 +113,11 @@ export async function refreshHistoryIndexes(
     backlogs.push(index.backlog);
   }
   await processReindexQueues(backlogs);
+  const slices = new EventLoopYielder('reading a shared history');
+  for (const { view, record } of histories) {
+    if (view.unfiltered === undefined) continue;
+    await prepareReaderRows(view, record.id, slices);
+    getHistoryRows(view, activity)?.(record.id);
+    if (slices.isDue(view.nextHid(record.id))) await slices.pause();
+  }
 }

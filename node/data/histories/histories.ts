@@ -201,6 +201,7 @@ export class Histories {
         ...(genomeBuild ? { genomeBuild } : {}),
       });
     const reader = options.reader ?? { view: await this.deps.log.view(account), admin: false };
+    const shown = { ...source, view: this.items.viewFor(reader, source.view) };
     const target = {
       mayRead: this.items.readableBy(reader, source.view),
       account,
@@ -215,7 +216,7 @@ export class Histories {
       makes: { kind: 'history', id },
       *steps(now) {
         yield creation(now);
-        yield* generateHistoryItemCopySteps(source, { ...target, defaults: now.get('account', account)?.newAccess });
+        yield* generateHistoryItemCopySteps(shown, { ...target, defaults: now.get('account', account)?.newAccess });
       },
     });
     return requireOwnHistory(view, id);

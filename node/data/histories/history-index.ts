@@ -169,25 +169,25 @@ export class HistoryIndex {
     this.addSummarisedRows(Number.POSITIVE_INFINITY);
     const before = this.rows[kind].exchange(id, row);
     if (before !== undefined) {
-      this.count(before, -1);
+      countHistoryRow(this.totals, this.blobs, before, -1);
       this.blocks.remove(before);
     }
     if (row !== undefined) this.add(row);
   }
 
   private add(row: HistoryIndexRow): void {
-    this.count(row, 1);
+    countHistoryRow(this.totals, this.blobs, row, 1);
     this.blocks.add(row);
   }
+}
 
-  private count(row: HistoryIndexRow, by: 1 | -1): void {
-    const { totals, blobs } = this;
-    if (row.deleted) totals.deleted += by;
-    else if (row.visible) totals.active += by;
-    else totals.hidden += by;
-    if (row.kind === 'collection') return;
-    if (!row.deleted) totals.states[row.state] += by;
-    blobs.count(row.blobs, by);
-    totals.size = blobs.bytes;
-  }
+/** Adds a row to a history's totals, or subtracts it. `blobs` holds the files of the rows counted so far. */
+export function countHistoryRow(totals: HistoryTotals, blobs: BlobSizeTotal, row: HistoryIndexRow, by: 1 | -1): void {
+  if (row.deleted) totals.deleted += by;
+  else if (row.visible) totals.active += by;
+  else totals.hidden += by;
+  if (row.kind === 'collection') return;
+  if (!row.deleted) totals.states[row.state] += by;
+  blobs.count(row.blobs, by);
+  totals.size = blobs.bytes;
 }

@@ -50,7 +50,7 @@ export function* generateHistoryItemCopySteps(
   const wanted: DatasetRecord[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {
     yield;
-    if (dataset === undefined || dataset.purged) continue;
+    if (dataset === undefined || dataset.purged || dataset.isWithheld) continue;
     if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) continue;
     // Skip restricted datasets, because a copy would give permanent access to their content.
     if (sharesJob || hasAllRequiredRoles(account, source.view, dataset, community)) wanted.push(dataset);

@@ -9,6 +9,6 @@ export function* iterateHistoryRecords<K extends 'dataset' | 'collection'>(
 ): Iterable<AccountRecordsByKind[K]> {
   for (const id of view.itemIds(history, kind)) {
     const record = view.get(kind, id);
-    if (record !== undefined) yield record;
+    if (record !== undefined && view.isListed?.(kind, id) !== false) yield record;
   }
 }

@@ -2,9 +2,11 @@
  * Computes a history's size, counts and states, which are never stored. They come from the history's index, or from a
  * scan of all its items if no index is available.
  */
+
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { DATASET_STATES, type DatasetState, getHistoryItems, type LiveJobStates } from '../datasets/item-info.js';
-import { getHistoryIndexes } from './account-indexes.js';
+import { getOwnerView } from '../sharing/owner-view.js';
+import { getHistoryIndexes, getHistoryRows } from './account-indexes.js';
 import { createEmptyHistoryTotals, type HistoryTotals } from './history-index.js';
 
 export type HistoryState = 'new' | 'queued' | 'running' | 'ok' | 'error' | 'paused';
@@ -67,9 +69,9 @@ const IDS = {
 };
 
 function readFromIndex(view: AccountView, history: HistoryRecord, activity: LiveJobStates): Sums | undefined {
-  const index = getHistoryIndexes(view, activity)?.of(history.id);
-  if (index === undefined) return undefined;
-  const { totals, blocks } = index.now();
+  const rows = getHistoryRows(view, activity)?.(history.id);
+  if (rows === undefined) return undefined;
+  const { totals, blocks } = rows;
   return { totals, idRuns: (state) => blocks.idRuns(state), updatedAt: getHistoryUpdateTime(view, history, activity) };
 }
 
@@ -114,7 +116,7 @@ function stateOf(states: Record<DatasetState, number>): HistoryState {
 
 /** Returns when the history or one of its items last changed on this node. The client polls against this time. */
 export function getHistoryUpdateTime(view: AccountView, history: HistoryRecord, activity: LiveJobStates): number {
-  const indexes = getHistoryIndexes(view, activity);
+  const indexes = getHistoryIndexes(getOwnerView(view), activity);
   if (indexes === undefined) return scanItems(view, history, activity).updatedAt;
   return Math.max(view.changedAt(history.id), history.applied, indexes.touchedAt(history.id));
 }

@@ -26,6 +26,7 @@ import {
 } from '../sharing/access.js';
 import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
+import { getReaderView } from '../sharing/reader-view.js';
 import {
   appendDatasetCopies,
   type DatasetCopySource,
@@ -108,10 +109,21 @@ export class DataLibraryService {
   }
 
   /**
-   * Returns a library folder that the reader may access.
+   * Returns a library folder that the reader may access. A deleted folder and those below it remain visible only to
+   * users who may change or restore it.
    * @throws `libraries/not-found`
    */
   async folder(reader: UserRequestingDataAccess, id: string): Promise<LibraryFolderWithAccountView> {
+    const found = await this.findFolder(reader, id);
+    const path = getLibraryFolderPath(found.view, found.folder);
+    const may = (folder: ItemWithPermissions, right: LibraryPermission) => this.may(reader, found.view, folder, right);
+    const isClosed = (folder: LibraryFolderRecord, depth: number) =>
+      folder.deleted && !may(folder, 'modify') && !may(folder, 'manage') && !may(path[depth - 1] ?? {}, 'modify');
+    if (path.some(isClosed)) throw dataLibraryErrors('not-found', { what: 'folder', id });
+    return found;
+  }
+
+  private async findFolder(reader: UserRequestingDataAccess, id: string): Promise<LibraryFolderWithAccountView> {
     const view = await this.owners.viewWith(id);
     const found = view && findLibraryFolder(view, id);
     if (found === undefined || !mayAccessLibrary(reader, found.view, found.library, this.deps.community)) {
@@ -125,7 +137,7 @@ export class DataLibraryService {
    * @throws `libraries/not-found`, `libraries/not-allowed`, `libraries/deleted`
    */
   async target(reader: UserRequestingDataAccess, id: string): Promise<LibraryFolderWithAccountView> {
-    const found = await this.folder(reader, id);
+    const found = await this.findFolder(reader, id);
     this.require(reader, found.view, found.folder, 'add', 'add items to this folder');
     rejectDeleted(found);
     this.rejectLocalOnly(reader.view, found.view);
@@ -133,7 +145,7 @@ export class DataLibraryService {
   }
 
   /**
-   * Returns a library dataset that the reader may read.
+   * Returns a library dataset that the reader may read, as the reader sees it.
    * @throws `libraries/not-found`
    */
   async dataset(reader: UserRequestingDataAccess, id: string): Promise<LibraryDataset> {
@@ -144,7 +156,13 @@ export class DataLibraryService {
       throw dataLibraryErrors('not-found', { what: 'library dataset', id });
     }
     auditNonOwnerRead(this.deps.community, reader, location.view, 'dataset', id);
-    return { ...location, dataset };
+    const shown = this.viewFor(reader, location.view);
+    return { ...location, view: shown, dataset: shown.get('dataset', id) as DatasetRecord };
+  }
+
+  /** Returns what the reader sees of a library's datasets; see `getReaderView`. */
+  viewFor(reader: UserRequestingDataAccess, view: AccountView): AccountView {
+    return getReaderView(reader, view, this.deps.community);
   }
 
   mayRead(reader: UserRequestingDataAccess, view: AccountView, dataset: DatasetRecord): boolean {
@@ -392,7 +410,7 @@ export class DataLibraryService {
     const walk = ({ id, name, deleted }: LibraryFolderRecord, above: string[]) => {
       if (deleted || found.length > LIBRARY_DATASETS_PER_COPY_MAX) return;
       const folders = [...above, name];
-      for (const dataset of view.items(id).datasets) {
+      for (const dataset of this.viewFor(reader, view).items(id).datasets) {
         if (!dataset.deleted && this.mayRead(reader, view, dataset)) found.push({ dataset, folders });
       }
       for (const inner of children.get(id) ?? []) walk(inner, folders);
@@ -409,7 +427,7 @@ export class DataLibraryService {
     history: string,
   ): Promise<DatasetRecord[]> {
     const found = this.readableIn(reader, owned).map(({ dataset }) => dataset);
-    return this.copyDatasets(reader, owned, found, history);
+    return this.copyDatasets(reader, { ...owned, view: this.viewFor(reader, owned.view) }, found, history);
   }
 
   /**

@@ -3,6 +3,7 @@
  * from the first log that has it, and the edits from all logs are applied on top. Only the library's records are
  * visible from the other accounts.
  */
+
 import {
   deriveLibraryPartMarkerId,
   EDITABLE_LIBRARY_FIELDS,
@@ -11,6 +12,7 @@ import {
 } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { getOwnerView } from '../sharing/owner-view.js';
 
 export class MultiLogDataLibraryView implements AccountView {
   readonly account: string;
@@ -168,7 +170,8 @@ export function createMultiLogDataLibraryView(
  * to the original's job only within that account.
  */
 export function getViewAsDatasetOwner(view: AccountView, dataset: string): AccountView {
-  const account = view instanceof MultiLogDataLibraryView ? view.holderOf('dataset', dataset)?.account : undefined;
+  const owner = getOwnerView(view);
+  const account = owner instanceof MultiLogDataLibraryView ? owner.holderOf('dataset', dataset)?.account : undefined;
   return account === undefined || account === view.account
     ? view
     : Object.create(view, { account: { value: account } });

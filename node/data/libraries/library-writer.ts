@@ -3,6 +3,7 @@
  * permissions. A change goes to the library owner's log if this node can write it, and otherwise to the institution's
  * or the user's.
  */
+
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
@@ -10,6 +11,7 @@ import type { AccountRecordKind, AccountView } from '../../../protocol/account/r
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { getOwnerView } from '../sharing/owner-view.js';
 import { dataLibraryErrors } from './errors.js';
 import { DataLibraryFinder, type DataLibraryFinderDeps } from './library-finder.js';
 import { MultiLogDataLibraryView } from './library-view.js';
@@ -73,7 +75,8 @@ export class DataLibraryLogWriter {
    * Returns an account log adapter for editing a library. Unlike `adding`, it fetches the library's logs before each
    * write, so that a recent edit does not override the new one.
    */
-  editing(view: AccountView, user: string | undefined): DataLibraryAccountLog {
+  editing(given: AccountView, user: string | undefined): DataLibraryAccountLog {
+    const view = getOwnerView(given);
     const log = this.adding(view, user);
     if (!(view instanceof MultiLogDataLibraryView)) return log;
     return {
@@ -87,7 +90,8 @@ export class DataLibraryLogWriter {
   }
 
   /** Whether the library belongs to another institution, where this node's administrators have no special rights. */
-  isForeign(view: AccountView): boolean {
+  isForeign(given: AccountView): boolean {
+    const view = getOwnerView(given);
     return view instanceof MultiLogDataLibraryView && view.institution !== this.deps.libraryHost?.ownInstitution();
   }
 

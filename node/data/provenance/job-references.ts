@@ -1,8 +1,10 @@
 /** Rewrites a job's references to datasets and collections. All functions are pure. */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isUploadJob } from '../datasets/job-state.js';
+import { withoutUrlSecrets } from '../sharing/url-secrets.js';
 import type { HistoryItemKind, ReadPermissionCheck } from './lineage.js';
 
 /**
@@ -101,24 +103,57 @@ export function redactJob(
   });
   let isComplete = true;
   const {
-    outcome,
     copiedFrom: _cached,
-    outcomeRivals: _rivals,
     submittedInputs: _submitted,
     ...renamed
   } = remapJobItemIds({ ...job, params: anonymous }, (kind, id) => {
     isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);
     return rename(kind, id);
   });
+  return withholdJobText(renamed, isComplete);
+}
+
+/** Whether the reader may read every dataset that a job was given, including those that a copied job no longer names. */
+export function mayReadJobInputs({ inputs, params }: JobRecord, mayRead: ReadPermissionCheck): boolean {
+  const isOpen = ({ kind, id }: { kind: HistoryItemKind; id: string }) =>
+    mayRead(kind === 'dataset' ? kind : 'elements', id);
+  // A `dce` names an element, which the job's inputs resolve.
+  const isClosed = (reference: JsonObject) =>
+    reference.src !== 'dce' && !isOpen({ kind: kindNamedBy(reference), id: String(reference.id) });
+  return (
+    Object.values(inputs).every((list) => list.every(isOpen)) && findDataReferencePaths(params, isClosed).size === 0
+  );
+}
+
+/** Removes a job's command line, its outputs' content, the secrets of URLs and, unless `showsConsole`, its console text. */
+export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecord {
+  const { outcome, outcomeRivals: _rivals, cancelReason: _reason, ...rest } = job;
   // A data source's URL and an imported job's upload request can contain access tokens.
-  const { request_json: _request, ...harmless } = renamed.params;
+  const { request_json: _request, ...harmless } = job.params;
   // Blank the URL instead of removing it, or a rerun would silently use the tool's default URL.
-  if ('URL' in harmless) harmless.URL = '';
-  const params = isUploadJob(job) && !isComplete ? {} : harmless;
-  if (outcome === undefined) return { ...renamed, params };
-  const { message: _message, matchedRules: _rules, stdoutBlob: _stdout, stderrBlob: _stderr, ...silent } = outcome;
-  const shown = isComplete ? outcome : { ...silent, stdout: '', stderr: '' };
-  return { ...renamed, params, outcome: { ...shown, commandLine: '' } };
+  const isDataSource = 'URL' in harmless;
+  if (isDataSource) harmless.URL = '';
+  const params = isUploadJob(job)
+    ? (withoutSecretsIn(showsConsole ? harmless : {}) as JsonObject)
+    : mapDataReferences(harmless, (reference) => withoutSecretsIn(reference));
+  if (outcome === undefined) return { ...rest, params };
+  const { message, matchedRules, stdoutBlob, stderrBlob, stdout, stderr, ...silent } = outcome;
+  const text = showsConsole && {
+    stdout: withoutUrlSecrets(stdout),
+    stderr: withoutUrlSecrets(stderr),
+    ...(message !== undefined && { message: withoutUrlSecrets(message) }),
+    ...(matchedRules && { matchedRules: withoutSecretsIn(matchedRules as JsonValue) as typeof matchedRules }),
+    // A complete log is streamed as it is, and that of a download can quote the URL.
+    ...(!isDataSource && !isUploadJob(job) && { stdoutBlob, stderrBlob }),
+  };
+  return { ...rest, params, outcome: { ...silent, stdout: '', stderr: '', ...text, commandLine: '', outputs: {} } };
+}
+
+function withoutSecretsIn(value: JsonValue): JsonValue {
+  if (typeof value === 'string') return withoutUrlSecrets(value);
+  if (Array.isArray(value)) return value.map(withoutSecretsIn);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, withoutSecretsIn(one)]));
 }
 
 function kindNamedBy({ src }: JsonObject): HistoryItemKind {

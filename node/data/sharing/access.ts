@@ -5,6 +5,7 @@
  * visualization or library, or a permission that the owner set), and must satisfy the item's restriction. `mayReadItem`
  * makes that decision for every route. See docs/design/decisions/058-private-unless-shared.md.
  */
+import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -12,6 +13,7 @@ import {
   isAnonymousAccount,
   type JobRecord,
   type LibraryRecord,
+  type ShareableItemKind,
   type SharingFields,
 } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -19,8 +21,10 @@ import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { remoteAccountReadErrors } from './errors.js';
-import { getIndirectlySharedIds } from './references.js';
+import { getOwnerView } from './owner-view.js';
+import { getIndirectlySharedIds, iterateIndirectShares } from './references.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
+import { getRemovalStamp, getSharingStart, NEVER_SHARED } from './sharing-start.js';
 
 export type AccessControlledItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
 
@@ -126,7 +130,7 @@ export function mayReadShareable(
   embedded = record.id,
 ): boolean {
   if (mayRead(reader, view.account, record, policy)) return true;
-  if (!record.importable || !isReferenced(reader, view, embedded, policy)) return false;
+  if (!record.importable || !isReferenced(reader, getOwnerView(view), embedded, policy)) return false;
   return mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, view.account, record, policy);
 }
 
@@ -145,14 +149,82 @@ function isReferenced(
   return ids.has(id);
 }
 
-/** Whether the reader may read a dataset, collection, job or invocation in its owner's `view`. */
-export function mayReadItem(
+/** Returns when the sharing of a readable item with this reader began. `embedded` is as in `mayReadShareable`. */
+export function findSharingStart(
   reader: UserRequestingDataAccess,
   view: AccountView,
+  kind: ShareableItemKind,
+  record: SharingFields & { id: string },
+  policy: UserDataAccessSettings,
+  embedded?: string,
+): HybridTimeWriterStamp {
+  const hasLink = mayReadShareable(reader, view, { ...record, published: false, sharedWith: {} }, policy, embedded);
+  return getSharingStart(view, kind, record, { account: getSignedInAccount(reader), hasLink });
+}
+
+/** Whether the reader may read the item's history, and already could when the item was deleted, if it is. */
+function isSharedInHistory(
+  reader: UserRequestingDataAccess,
+  view: AccountView,
+  { history: id, removal }: { history: string; removal: HybridTimeWriterStamp | undefined },
+  policy: UserDataAccessSettings,
+  embedded?: string,
+): boolean {
+  const history = view.get('history', id);
+  if (history === undefined || !mayReadShareable(reader, view, history, policy, embedded)) return false;
+  return removal === undefined || findSharingStart(reader, view, 'history', history, policy, embedded) < removal;
+}
+
+type ReferenceStarts = ReadonlyMap<string, HybridTimeWriterStamp>;
+const startsOfRequests = new WeakMap<UserRequestingDataAccess, { view: AccountView; starts: ReferenceStarts }>();
+
+/** Returns, for each id that the owner shares indirectly, since when the reader can read what refers to it. */
+function findReferenceStarts(
+  reader: UserRequestingDataAccess,
+  view: AccountView,
+  policy: UserDataAccessSettings,
+): ReferenceStarts {
+  const known = startsOfRequests.get(reader);
+  if (known?.view === view) return known.starts;
+  const starts = new Map<string, HybridTimeWriterStamp>();
+  for (const share of iterateIndirectShares(view, (shown) => mayRead(reader, view.account, shown, policy))) {
+    const start = findSharingStart(reader, view, share.kind, share.record, policy);
+    for (const id of share.ids) if (start < (starts.get(id) ?? NEVER_SHARED)) starts.set(id, start);
+  }
+  if (reader.request !== undefined) startsOfRequests.set(reader, { view, starts });
+  return starts;
+}
+
+/**
+ * Whether a dataset is in a readable history, collection, page or visualization, whatever its roles. One that was
+ * deleted before that sharing began is not. `through` is the id of a job, if embedding it counts too.
+ */
+export function isSharedIndirectly(
+  reader: UserRequestingDataAccess,
+  view: AccountView,
+  { id, history }: DatasetRecord,
+  policy: UserDataAccessSettings,
+  through = id,
+): boolean {
+  if (view.get('history', history)?.deleted) return false;
+  const removal = getRemovalStamp(view, 'dataset', id);
+  if (isSharedInHistory(reader, view, { history, removal }, policy)) return true;
+  return [id, through].some(
+    (embedded) =>
+      isReferenced(reader, view, embedded, policy) &&
+      (removal === undefined || (findReferenceStarts(reader, view, policy).get(embedded) ?? NEVER_SHARED) < removal),
+  );
+}
+
+/** Whether the reader may read a dataset, collection, job or invocation of the account that `given` is a view of. */
+export function mayReadItem(
+  reader: UserRequestingDataAccess,
+  given: AccountView,
   kind: AccessControlledItemKind,
   id: string,
   policy: UserDataAccessSettings,
 ): boolean {
+  const view = getOwnerView(given);
   const record = view.get(kind, id);
   if (record === undefined || !isItemUnaffectedByUserPurge(view, id)) return false;
   if (isReadBlockedByDataPlacement(reader, view.account, policy)) {
@@ -160,10 +232,6 @@ export function mayReadItem(
     return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
   }
   if (reader.admin || reader.view?.account === view.account) return true;
-  const isReadable = (historyId: string, embedded?: string) => {
-    const history = view.get('history', historyId);
-    return history !== undefined && mayReadShareable(reader, view, history, policy, embedded);
-  };
   const hasPathTo = (dataset: DatasetRecord) => {
     if (policy.isReadById?.(view.account) || mayManagePermissions(reader, view, dataset, policy)) return true;
     if (findContainingLibrary(view, dataset.history)) {
@@ -173,8 +241,7 @@ export function mayReadItem(
       );
     }
     if (view.get('history', dataset.history)?.deleted) return false;
-    if (isExplicitAccessGrant(view, dataset) || isReadable(dataset.history)) return true;
-    return [dataset.id, id].some((embedded) => isReferenced(reader, view, embedded, policy));
+    return isExplicitAccessGrant(view, dataset) || isSharedIndirectly(reader, view, dataset, policy, id);
   };
   const isOpen = (datasetId: string) => {
     const dataset = view.get('dataset', datasetId);
@@ -183,8 +250,10 @@ export function mayReadItem(
   switch (kind) {
     case 'dataset':
       return isOpen(id);
-    case 'collection':
-      return isReadable(record.history) || isReadable(record.history, id);
+    case 'collection': {
+      const place = { history: record.history, removal: getRemovalStamp(view, kind, id) };
+      return [undefined, id].some((embedded) => isSharedInHistory(reader, view, place, policy, embedded));
+    }
     case 'job':
       if (reader.view && (record as JobRecord).library?.uploader === reader.view.account) return true;
       return areOutputsReadable(view, record as JobRecord, {
@@ -235,9 +304,10 @@ function areOutputsReadable(
  */
 export function createReadPermissionCheck(
   reader: UserRequestingDataAccess,
-  view: AccountView,
+  given: AccountView,
   policy: UserDataAccessSettings,
 ): ReadPermissionCheck {
+  const view = getOwnerView(given);
   const decided = new Map<string, boolean>();
   const decide: ReadPermissionCheck = (kind, id) => {
     if (kind !== 'elements') return mayReadItem(reader, view, kind, id, policy);

@@ -1,4 +1,5 @@
 /** Finds the owner of a dataset, collection, job or invocation, and rejects readers that fail `mayReadItem`. */
+
 import type { AccountRecordsByKind, AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
@@ -16,11 +17,13 @@ import {
   type UserRequestingDataAccess,
 } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
+import { getOwnerView } from './owner-view.js';
 import { auditNonOwnerRead, type SharedItemOwnerLookup } from './owners.js';
+import { getReaderView } from './reader-view.js';
 
 /**
- * Access-checked item lookup. Each `…Holder` method returns the view of the item's owner, or undefined if there is no
- * such item.
+ * Access-checked item lookup. Each `…Holder` method returns what the reader sees of the item's account, or undefined if
+ * there is no such item.
  */
 export class AccessCheckedItemLookup {
   constructor(
@@ -66,6 +69,11 @@ export class AccessCheckedItemLookup {
     return this.findOwnerView(reader, kind, id);
   }
 
+  /** Returns what the reader sees of an account; see `getReaderView`. */
+  viewFor(reader: UserRequestingDataAccess, view: AccountView): AccountView {
+    return getReaderView(reader, view, this.policy);
+  }
+
   /** Finds a job without an access check, for the operator's commands. */
   viewWithJob(job: string): Promise<AccountView | undefined> {
     return this.owners.viewWith(job);
@@ -97,7 +105,8 @@ export class AccessCheckedItemLookup {
       kind === 'dataset' || kind === 'collection' || kind === 'job'
         ? mayRead(kind, id)
         : kind === 'history' && this.mayReadAround(reader, view, { history: id });
-    return { account: view.account, get: (kind, id) => (isVisible(kind, id) ? view.get(kind, id) : undefined) };
+    const shown = this.viewFor(reader, view);
+    return { account: view.account, get: (kind, id) => (isVisible(kind, id) ? shown.get(kind, id) : undefined) };
   }
 
   readableBy(reader: UserRequestingDataAccess, view: AccountView): ReadPermissionCheck {
@@ -106,7 +115,7 @@ export class AccessCheckedItemLookup {
 
   /** Returns the job with the details that the reader may not see removed. */
   async shownJob(reader: UserRequestingDataAccess, view: AccountView, job: JobRecord): Promise<JobRecord> {
-    return readsAll(reader, view) ? job : redactJobForReader(view, job, this.readableBy(reader, view));
+    return readsAll(reader, view) ? job : redactJobForReader(getOwnerView(view), job, this.readableBy(reader, view));
   }
 
   /** Like `visibleTo`, but jobs refer to the copies in the dataset's history instead of to unreadable items. */
@@ -117,7 +126,7 @@ export class AccessCheckedItemLookup {
   ): Promise<Pick<AccountView, 'get'>> {
     if (readsAll(reader, view) && dataset.copiedFrom === undefined) return view;
     const mayRead = this.readableBy(reader, view);
-    const copies = await indexCopiesInHistory(view, dataset.history, mayRead);
+    const copies = await indexCopiesInHistory(getOwnerView(view), dataset.history, mayRead);
     const rename = createAccessibleItemIdMapper(mayRead, copies);
     const rewritten = (job: JobRecord) =>
       readsAll(reader, view) ? remapJobItemIds(job, rename) : redactJob(job, rename, mayRead, copies.identifiers);
@@ -147,7 +156,7 @@ export class AccessCheckedItemLookup {
       return undefined;
     }
     auditNonOwnerRead(this.policy, reader, view, kind, id);
-    return view;
+    return this.viewFor(reader, view);
   }
 }
 

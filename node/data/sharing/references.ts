@@ -3,7 +3,12 @@
  * histories, and the ids in a page or a saved visualization. Only the owner's records count, so referring to another
  * user's id grants nothing.
  */
-import type { AccountView, CollectionRecord, SharingFields } from '../../../protocol/account/records.js';
+import type {
+  AccountView,
+  CollectionRecord,
+  ShareableItemKind,
+  SharingFields,
+} from '../../../protocol/account/records.js';
 import { iterateNestedCollections } from '../collections/traversal.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
 
@@ -26,34 +31,50 @@ export function getIndirectlySharedIds(
   isReadable: (shareable: SharingFields) => boolean,
 ): ReadonlySet<string> {
   const found = new Set<string>();
-  const add = (record: object, list: () => string[]) => {
+  for (const { ids } of iterateIndirectShares(view, isReadable)) for (const id of ids) found.add(id);
+  return found;
+}
+
+/** Yields the ids that each readable history, page and visualization refers to. */
+export function* iterateIndirectShares(
+  view: AccountView,
+  isReadable: (shareable: SharingFields) => boolean,
+): Iterable<{ kind: ShareableItemKind; record: SharingFields & { id: string }; ids: readonly string[] }> {
+  const idsOf = (record: object, list: () => string[]) => {
     const ids = idsByRecord.get(record) ?? list();
     idsByRecord.set(record, ids);
-    for (const id of ids) found.add(id);
+    return ids;
   };
+  function* withElements(kind: ShareableItemKind, record: SharingFields & { id: string }, ids: readonly string[]) {
+    yield { kind, record, ids };
+    for (const embedded of [...new Set(ids)].flatMap((id) => view.get('collection', id) ?? [])) {
+      yield { kind, record, ids: idsOf(embedded, () => elementsOf(view, embedded)) };
+    }
+  }
   // Revisions are listed oldest first, so each map keeps the current one.
   const pages = [...view.list('page')].filter(isReadable);
   const texts = new Map(pages.length > 0 ? Array.from(view.list('pageRevision'), (one) => [one.page, one]) : []);
-  for (const revision of pages.flatMap(({ id }) => texts.get(id) ?? [])) {
-    add(revision, () => extractEmbeddedGalaxyItemIds((revision.text ?? []).join('')));
+  for (const page of pages) {
+    const revision = texts.get(page.id);
+    const ids = revision && idsOf(revision, () => extractEmbeddedGalaxyItemIds((revision.text ?? []).join('')));
+    yield* withElements('page', page, ids ?? []);
   }
   const saved = [...view.list('visualization')].filter(isReadable);
   const configs = new Map(
     saved.length > 0 ? Array.from(view.list('visualizationRevision'), (one) => [one.visualization, one]) : [],
   );
-  for (const revision of saved.flatMap(({ id }) => configs.get(id) ?? [])) {
-    add(revision, () => extractEmbeddedGalaxyItemIds(JSON.stringify(revision.config)));
-  }
-  for (const embedded of [...found].flatMap((id) => view.get('collection', id) ?? [])) {
-    add(embedded, () => elementsOf(view, embedded));
+  for (const visualization of saved) {
+    const revision = configs.get(visualization.id);
+    const ids = revision && idsOf(revision, () => extractEmbeddedGalaxyItemIds(JSON.stringify(revision.config)));
+    yield* withElements('visualization', visualization, ids ?? []);
   }
   for (const history of view.list('history')) {
     if (!isReadable(history)) continue;
-    add(history, () =>
+    const ids = idsOf(history, () =>
       [...iterateHistoryRecords(view, history.id, 'collection')].flatMap((outer) => elementsOf(view, outer)),
     );
+    yield { kind: 'history', record: history, ids };
   }
-  return found;
 }
 
 function elementsOf(view: AccountView, outer: CollectionRecord): string[] {

@@ -1,7 +1,9 @@
 /** Interprets the roles in a dataset's `access`. All functions are pure. */
+
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { findContentSources } from './content-sources.js';
+import { getOwnerView } from './owner-view.js';
 
 /** Maximum number of `copiedFrom` links followed from a copy to its originals. */
 export const COPIED_FROM_CHAIN_LENGTH_MAX = 100;
@@ -11,7 +13,9 @@ export const COPIED_FROM_CHAIN_LENGTH_MAX = 100;
  * because 0.2.0 did not update existing copies when the original was restricted. A download or conversion also requires
  * the current roles of a source in its history, unless the owner set its own on purpose.
  */
-export function getRequiredRoles(view: AccountView, record: Partial<DatasetRecord>): readonly string[] {
+export function getRequiredRoles(given: AccountView, dataset: Partial<DatasetRecord>): readonly string[] {
+  const view = getOwnerView(given);
+  const record = (dataset.isWithheld && view.get('dataset', dataset.id ?? '')) || dataset;
   const originals = listRoleOriginals(view, record);
   if (originals.length === 0) return record.access ?? [];
   const roles = new Set(record.access);

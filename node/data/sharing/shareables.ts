@@ -29,6 +29,7 @@ import {
   SharedItemOwnerLookup,
   type SharedItemOwnerLookupDeps,
 } from './owners.js';
+import { getReaderView } from './reader-view.js';
 import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './slugs.js';
 
 export interface ItemSharingServiceDeps extends SharedItemOwnerLookupDeps {
@@ -81,7 +82,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
     if (found === undefined) throw this.errors.notFound(id);
     if (!mayReadShareable(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
     auditNonOwnerRead(this.deps.community, reader, found.view, this.kind, id);
-    return found;
+    return this.showTo(reader, found);
   }
 
   /** Returns an item for modification. Throws unless the reader owns it. */
@@ -105,10 +106,10 @@ export class ItemSharingService<K extends ShareableItemKind> {
     for (const record of view.list(this.kind)) {
       const { slug: own, deleted, purged } = record as SharingFields;
       if (own !== slug || deleted || purged) continue;
-      if (!mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, account, record, this.deps.community))
-        continue;
+      const invited = { ...reader, links: new Set([getSharingLinkKey(record)]) };
+      if (!mayRead(invited, account, record, this.deps.community)) continue;
       auditNonOwnerRead(this.deps.community, reader, view, this.kind, record.id);
-      return { account, view, record };
+      return this.showTo(invited, { account, view, record });
     }
     return undefined;
   }
@@ -120,12 +121,20 @@ export class ItemSharingService<K extends ShareableItemKind> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
     if (reader === undefined) return this.filterLocalOnly(found, undefined);
-    return found.filter(({ account }) => !isReadBlockedByDataPlacement(reader, account, this.deps.community));
+    return found
+      .filter(({ account }) => !isReadBlockedByDataPlacement(reader, account, this.deps.community))
+      .map((one) => this.showTo(reader, one));
   }
 
   /** Lists the items that other users have shared directly with the account. */
   async sharedWith(account: string, options?: SharedItemListOptions): Promise<ShareableItemWithOwner<K>[]> {
-    return this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
+    const found = this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
+    const reader = { view: await this.deps.log.view(account), admin: false, request: '' };
+    return found.map((one) => this.showTo(reader, one));
+  }
+
+  private showTo(reader: UserRequestingDataAccess, found: ShareableItemWithOwner<K>): ShareableItemWithOwner<K> {
+    return { ...found, view: getReaderView(reader, found.view, this.deps.community) };
   }
 
   /** Removes the local-only items that the reader cannot open, because a list reveals names, annotations and tags. */

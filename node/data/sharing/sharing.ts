@@ -27,6 +27,7 @@ import {
   type DatasetCopyAccessPropagatorDeps,
   generateStepsToRestrictCopies,
 } from './copy-restrictions.js';
+import { getOwnerView } from './owner-view.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 import type { ItemSharingService, ShareRecipient } from './shareables.js';
 
@@ -172,11 +173,12 @@ export class HistorySharingService {
    */
   async setPermissions(
     reader: UserRequestingDataAccess,
-    owner: AccountView,
+    given: AccountView,
     id: string,
     { isPublic = false, ...change }: Partial<DatasetPermissions> & { modify?: string[]; isPublic?: boolean },
   ): Promise<DatasetPermissions> {
     const { community } = this.deps;
+    const owner = getOwnerView(given);
     let changes: DatasetAccessRolesChange[] = [];
     const libraries = new DataLibraryLogWriter(this.deps);
     const target =

@@ -91,6 +91,8 @@ export interface DatasetRecord extends AccountLogRecordBase, Created {
   /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
   moreFiles?: DatasetContentFile[];
   moreFilesRank?: JobAttemptRank;
+  /** Marks the placeholder that a reader gets for a dataset without access to it. Never stored. */
+  isWithheld?: true;
 }
 
 /**

@@ -84,6 +84,8 @@ type Revised = Omit<z.output<typeof revised>, 'id'>;
 export interface WorkflowVersionRecord extends AccountLogRecordBase, Revised {
   /** The workflow as gzipped, base64-encoded `.ga` JSON, in parts to be concatenated. */
   definition?: string[];
+  /** Marks the placeholder that a reader gets for a version that was never shared. Never stored. */
+  isWithheld?: true;
 }
 
 export const workflowVersionKind = defineRecordKind<WorkflowVersionRecord, Revised>()({

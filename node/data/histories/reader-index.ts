@@ -1,0 +1,107 @@
+/**
+ * A history's rows and totals for a reader other than its owner. They are the owner's rows, except those of the items
+ * that a `ReaderView` may change. Those items are tracked, so that a page of a shared history loads no other records.
+ */
+
+import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import { BlobSizeTotal } from '../../../protocol/log/blob-size-total.js';
+import type { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { compileHistoryContentsQuery } from '../datasets/contents.js';
+import { getComputedCollectionState, getComputedDatasetState, type LiveJobStates } from '../datasets/item-info.js';
+import { type HistoryIndexRow, toHistoryIndexCollectionRow, toHistoryIndexDatasetRow } from '../datasets/item-row.js';
+import { findContentSources } from '../sharing/content-sources.js';
+import { getOwnerView } from '../sharing/owner-view.js';
+import { withoutUrlSecrets } from '../sharing/url-secrets.js';
+import { AccountRecordReindexQueue } from './backlog.js';
+import { countHistoryRow, createEmptyHistoryTotals, type HistoryIndex } from './history-index.js';
+import { HistoryIndexRowsByHidBlock } from './row-blocks.js';
+
+type Rows = ReturnType<HistoryIndex['now']>;
+
+/** The datasets of a history that can look different to one of its readers. */
+interface GuardedDatasets {
+  ids: Set<string>;
+  backlog: AccountRecordReindexQueue;
+}
+
+const guardedCache = new WeakMap<AccountViewChangeFeed, Map<string, GuardedDatasets>>();
+const rowsCache = new WeakMap<AccountView, Map<string, { changedAt: number; rows: Rows }>>();
+
+/** Loads the records that `getReaderRows` needs, in batches that yield. */
+export async function prepareReaderRows(view: AccountView, history: string, slices: EventLoopYielder): Promise<void> {
+  const guarded = findGuardedDatasets(getOwnerView(view), history);
+  await guarded?.backlog.shorten();
+  await slices.each([...(guarded?.ids ?? [])], (id) => view.isListed?.('dataset', id));
+}
+
+/** Adapts the owner's rows of a history to a reader. `changedAt` must differ whenever those rows do. */
+export function getReaderRows(
+  view: AccountView,
+  history: string,
+  { own, changedAt }: { own: Rows; changedAt: number },
+  activity: LiveJobStates,
+): Rows {
+  const known = rowsCache.get(view)?.get(history);
+  if (known?.changedAt === changedAt) return known.rows;
+  const owner = getOwnerView(view);
+  const guarded = findGuardedDatasets(owner, history);
+  guarded?.backlog.clear();
+  if (guarded?.ids.size === 0 && owner.itemIds(history, 'collection').length === 0) return own;
+  const rows = { totals: createEmptyHistoryTotals(), blocks: new HistoryIndexRowsByHidBlock() };
+  const blobs = new BlobSizeTotal();
+  for (const row of own.blocks.matching(compileHistoryContentsQuery({}))) {
+    const isSame = row.kind === 'dataset' && guarded?.ids.has(row.id) === false;
+    const shown = isSame ? row : toReaderRow(view, row, activity);
+    if (shown === undefined) continue;
+    countHistoryRow(rows.totals, blobs, shown, 1);
+    rows.blocks.add(shown);
+  }
+  rowsCache.set(view, (rowsCache.get(view) ?? new Map()).set(history, { changedAt, rows }));
+  return rows;
+}
+
+function toReaderRow(view: AccountView, row: HistoryIndexRow, activity: LiveJobStates): HistoryIndexRow | undefined {
+  if (view.isListed?.(row.kind, row.id) === false) return undefined;
+  if (row.kind === 'collection') {
+    const record = view.get('collection', row.id);
+    return (
+      record &&
+      toHistoryIndexCollectionRow(record, row.updatedAt, () => getComputedCollectionState(view, record, activity))
+    );
+  }
+  // The view has a summary only for a dataset whose row it does not change.
+  if (view.summaryOf?.('dataset', row.id)) return row;
+  const record = view.get('dataset', row.id);
+  return record && toHistoryIndexDatasetRow(getComputedDatasetState(view, record, activity));
+}
+
+function findGuardedDatasets(owner: AccountView, history: string): GuardedDatasets | undefined {
+  const { changes } = owner;
+  if (changes === undefined) return undefined;
+  const known = guardedCache.get(changes)?.get(history);
+  if (known) return known;
+  const ids = new Set<string>();
+  const look = (id: string) => {
+    const record = owner.get('dataset', id);
+    if (record && isGuarded(owner, record)) ids.add(id);
+    else ids.delete(id);
+  };
+  const guarded = {
+    ids,
+    backlog: new AccountRecordReindexQueue([{ ids: changes.followItems(history).dataset, look }]),
+  };
+  guardedCache.set(changes, (guardedCache.get(changes) ?? new Map()).set(history, guarded));
+  return guarded;
+}
+
+function isGuarded(owner: AccountView, record: DatasetRecord): boolean {
+  const { deleted, purged, access, copiedFrom, visible, name } = record;
+  if (deleted || purged || access?.length || withoutUrlSecrets(name) !== name) return true;
+  // These can be restricted or removed through another item, without a change to their own records.
+  return (
+    (access === undefined && copiedFrom !== undefined) ||
+    visible === false ||
+    findContentSources(owner, record).length > 0
+  );
+}

@@ -1,0 +1,46 @@
+/**
+ * Filters copies from other accounts on reading, for their owners too. Version 0.3.0 copied URL secrets and console text
+ * with a dataset, and the copy of a deferred dataset needs its complete URL. All functions are pure.
+ */
+import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
+import { isUploadJob } from '../datasets/job-state.js';
+import { findDataReferencePaths, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
+import { findProducingJob } from '../provenance/lineage.js';
+import { COPIED_FROM_CHAIN_LENGTH_MAX } from './restrictions.js';
+import { withoutSourceSecrets, withoutUrlSecrets } from './url-secrets.js';
+
+/** Whether a dataset was copied from another account, directly or through copies in this one. */
+export function isForeignCopy(view: AccountView, { copiedFrom }: DatasetRecord): boolean {
+  let id = copiedFrom;
+  for (let depth = 0; id !== undefined && depth < COPIED_FROM_CHAIN_LENGTH_MAX; depth += 1) {
+    const original = view.get('dataset', id);
+    if (original === undefined) return true;
+    id = original.copiedFrom;
+  }
+  return false;
+}
+
+/** Returns a dataset without what it should not have brought from another account. */
+export function withoutForeignSecrets(view: AccountView, record: DatasetRecord): DatasetRecord {
+  const { content, copiedFrom, name } = record;
+  if (copiedFrom === undefined || content === undefined) return record;
+  const hasUrl = [name, content.origin?.uri, content.createdFrom].some((text) => text?.includes('://'));
+  if ((!hasUrl && content.info === '') || !isForeignCopy(view, record)) return record;
+  const job = view.get('job', findProducingJob(view, record)?.job ?? '');
+  const shown = { ...record, name: withoutUrlSecrets(name), content: withoutSourceSecrets(content) };
+  if (job === undefined || content.info === '' || !wasConsoleWithheld(view, job)) return shown;
+  const info = record.info?.replaceAll(content.info.trim(), '').trim();
+  return { ...shown, info, content: { ...shown.content, info: '' } };
+}
+
+/** Whether a job from another account was copied without its console text, because an input was not readable. */
+function wasConsoleWithheld(view: AccountView, job: JobRecord): boolean {
+  const { stdout, stderr, message } = job.outcome ?? {};
+  if (isUploadJob(job) || stdout || stderr || message) return false;
+  // A collection keeps its id in the copied job, even if some of its elements were restricted.
+  const isOutside = ({ kind, id }: { kind: string; id: string }) => kind === 'collection' && !view.get(kind, id);
+  return (
+    Object.values(job.inputs).some((list) => list.some(isOutside)) ||
+    findDataReferencePaths(job.params, ({ id }) => id === UNAVAILABLE_INPUT_REF.id).size > 0
+  );
+}

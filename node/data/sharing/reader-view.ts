@@ -1,0 +1,233 @@
+/**
+ * The one view of an account for readers other than its owner. Lookups that check access return it in place of the
+ * owner's view, so lists, filters, totals, exports and copies cannot reveal what it omits. Stored records are never
+ * changed. See docs/design/decisions/102-reader-view.md.
+ */
+import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
+import type { HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
+import type {
+  AccountRecordKind,
+  AccountRecordsByKind,
+  AccountView,
+  CollectionRecord,
+  DatasetRecord,
+  HistoryRecord,
+  JobRecord,
+} from '../../../protocol/account/records.js';
+import { ConsoleTextAccess } from '../provenance/console-text.js';
+import { withholdJobText } from '../provenance/job-references.js';
+import { findProducingJob, type ReadPermissionCheck } from '../provenance/lineage.js';
+import {
+  createReadPermissionCheck,
+  findSharingStart,
+  isSharedIndirectly,
+  mayReadShareable,
+  type UserDataAccessSettings,
+  type UserRequestingDataAccess,
+} from './access.js';
+import { getOwnerView } from './owner-view.js';
+import { getRemovalStamp, isReplacedAfter, type RevisionKind } from './sharing-start.js';
+import { withoutUrlSecrets } from './url-secrets.js';
+import { toSharedCollection, toSharedDataset, toWithheldDataset } from './withheld.js';
+
+type AnyRecord = AccountRecordsByKind[AccountRecordKind];
+type Revision = AccountRecordsByKind[RevisionKind];
+
+const REVISED_KINDS = {
+  pageRevision: 'page',
+  visualizationRevision: 'visualization',
+  workflowVersion: 'workflow',
+} as const;
+
+const viewsOfRequests = new WeakMap<UserRequestingDataAccess, WeakMap<AccountView, ReaderView>>();
+
+/** Returns what a reader sees of an account: everything for its owner and for administrators, otherwise a `ReaderView`. */
+export function getReaderView(
+  reader: UserRequestingDataAccess,
+  view: AccountView,
+  policy: UserDataAccessSettings,
+): AccountView {
+  const owner = getOwnerView(view);
+  if (reader.admin || reader.view?.account === owner.account) return owner;
+  const views = viewsOfRequests.get(reader) ?? new WeakMap<AccountView, ReaderView>();
+  // The view memoises its decisions, so it is reused only within one request.
+  if (reader.request !== undefined) viewsOfRequests.set(reader, views);
+  const found = views.get(owner) ?? new ReaderView(owner, { ...reader, request: reader.request ?? '' }, policy);
+  views.set(owner, found);
+  return found;
+}
+
+/**
+ * A dataset that the reader may not read is a placeholder with `isWithheld`, so that its collections keep their shape.
+ * Items that were removed before the sharing began are in no list. A job keeps the ids of its inputs, for `redactJob`.
+ */
+export class ReaderView implements AccountView {
+  readonly account: string;
+  readonly mayRead: ReadPermissionCheck;
+  private readonly console: ConsoleTextAccess;
+  /** Keyed by the owner's record, which is replaced when it changes, so that a request can wait for a job. */
+  private readonly shown = new WeakMap<AnyRecord, AnyRecord | undefined>();
+  /** For each revision that has been replaced, the one that replaced it. */
+  private readonly successors = new Map<RevisionKind, Map<string, Revision>>();
+  private readonly starts = new Map<string, HybridTimeWriterStamp | undefined>();
+
+  constructor(
+    readonly unfiltered: AccountView,
+    private readonly reader: UserRequestingDataAccess,
+    private readonly policy: UserDataAccessSettings,
+  ) {
+    this.account = unfiltered.account;
+    this.mayRead = createReadPermissionCheck(reader, unfiltered, policy);
+    this.console = new ConsoleTextAccess(unfiltered, this.mayRead);
+  }
+
+  get<K extends AccountRecordKind>(kind: K, id: string): AccountRecordsByKind[K] | undefined {
+    const record = this.unfiltered.get(kind, id);
+    if (record === undefined) return undefined;
+    if (!this.shown.has(record)) this.shown.set(record, this.filter(kind, record));
+    return this.shown.get(record) as AccountRecordsByKind[K] | undefined;
+  }
+
+  *list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]> {
+    for (const { id } of this.unfiltered.list(kind)) {
+      const record = this.isListed(kind, id) ? this.get(kind, id) : undefined;
+      if (record !== undefined) yield record;
+    }
+  }
+
+  items(history: string): ReturnType<AccountView['items']> {
+    const load = <K extends 'dataset' | 'collection'>(kind: K) =>
+      this.itemIds(history, kind).flatMap((id) => (this.isListed(kind, id) && this.get(kind, id)) || []);
+    return { datasets: load('dataset'), collections: load('collection') };
+  }
+
+  /** Loads no record, and so includes unlisted items. `iterateHistoryRecords` skips them. */
+  itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
+    return this.unfiltered.itemIds(history, kind);
+  }
+
+  /** Whether the reader may know that a record exists. A history lists its restricted datasets, but a library does not. */
+  isListed(kind: AccountRecordKind, id: string): boolean {
+    if (kind === 'job' || kind === 'collection') return this.mayRead(kind, id);
+    if (kind !== 'dataset' || this.mayRead(kind, id)) return true;
+    const record = this.unfiltered.get(kind, id);
+    return record !== undefined && isSharedIndirectly(this.reader, this.unfiltered, record, this.policy);
+  }
+
+  summaryOf<K extends 'dataset' | 'collection'>(kind: K, id: string): HistoryItemSummariesByKind[K] | undefined {
+    const summary = this.mayRead(kind, id) ? this.unfiltered.summaryOf?.(kind, id) : undefined;
+    return summary && withoutUrlSecrets(summary.name) === summary.name ? summary : undefined;
+  }
+
+  /** Whether the reader may see what a job prints and why it waits. */
+  mayReadConsole(job: string): boolean {
+    const record = this.unfiltered.get('job', job);
+    return record !== undefined && this.console.mayReadConsole(record);
+  }
+
+  changedAt(history: string): number {
+    return this.unfiltered.changedAt(history);
+  }
+
+  nextHid(history: string): number {
+    return this.unfiltered.nextHid(history);
+  }
+
+  madeBy(job: string): string[] {
+    return this.unfiltered.madeBy(job).filter((id) => this.isListed('dataset', id));
+  }
+
+  openJobs(): JobRecord[] {
+    return this.unfiltered.openJobs().flatMap(({ id }) => (this.isListed('job', id) && this.get('job', id)) || []);
+  }
+
+  usage(): ReturnType<AccountView['usage']> {
+    return { bytes: 0, tags: [] };
+  }
+
+  historiesWithCollisions(): Iterable<string> {
+    return [];
+  }
+
+  private filter(kind: AccountRecordKind, record: AnyRecord): AnyRecord | undefined {
+    switch (kind) {
+      case 'dataset':
+        return this.filterDataset(record as DatasetRecord);
+      case 'collection': {
+        const isRemoved = getRemovalStamp(this.unfiltered, kind, record.id) !== undefined;
+        return isRemoved && !this.mayRead(kind, record.id) ? undefined : toSharedCollection(record as CollectionRecord);
+      }
+      case 'job': {
+        const job = withholdJobText(record as JobRecord, this.console.mayReadConsole(record as JobRecord));
+        return this.mayRead(kind, job.id) ? job : { ...job, params: {} };
+      }
+      case 'history': {
+        const history = record as HistoryRecord;
+        const isReadable = mayReadShareable(this.reader, this.unfiltered, history, this.policy);
+        return isReadable ? history : { ...history, name: '', annotation: null, tags: [], slug: null };
+      }
+      case 'pageRevision':
+      case 'visualizationRevision':
+      case 'workflowVersion':
+        return this.filterRevision(kind, record as Revision);
+      default:
+        return record;
+    }
+  }
+
+  private filterDataset(record: DatasetRecord): DatasetRecord {
+    const { unfiltered } = this;
+    const { id } = record;
+    if (!this.mayRead('dataset', id)) return toWithheldDataset(unfiltered, record, this.isListed('dataset', id));
+    const job = unfiltered.get('job', findProducingJob(unfiltered, record)?.job ?? '');
+    return toSharedDataset(unfiltered, record, { job, showsConsole: this.console.mayReadInfo(record) });
+  }
+
+  /** Shows the revisions that have been current at some time since the sharing began. */
+  private filterRevision(kind: RevisionKind, revision: Revision): Revision | undefined {
+    const item = getRevisedId(revision);
+    const start = this.findStart(REVISED_KINDS[kind], item);
+    if (start === undefined) return undefined;
+    const successor = this.findSuccessors(kind).get(revision.id);
+    if (successor === undefined || isReplacedAfter(this.unfiltered, kind, successor, start)) {
+      // Renaming a page adds no revision, so this one can have a title that was replaced before the sharing began.
+      const isRenamed = 'page' in revision && (this.unfiltered.stampOf?.('page', item, 'title') ?? '') < start;
+      return isRenamed ? { ...revision, title: this.unfiltered.get('page', item)?.title ?? '' } : revision;
+    }
+    if (!('workflow' in revision)) return undefined;
+    // A version's number is its position, and must name the same version for every user.
+    const { id, workflow, createdAt, applied, writtenAt, parts, definition = [] } = revision;
+    const missing = Math.max(0, parts - definition.length);
+    return { id, workflow, createdAt, applied, writtenAt, steps: 0, parts: missing, uuids: [], isWithheld: true };
+  }
+
+  /** Returns when an item's sharing began; undefined if the reader may not read it. */
+  private findStart(kind: (typeof REVISED_KINDS)[RevisionKind], id: string): HybridTimeWriterStamp | undefined {
+    const { reader, unfiltered, policy } = this;
+    if (!this.starts.has(id)) {
+      const record = unfiltered.get(kind, id);
+      const isReadable = record !== undefined && mayReadShareable(reader, unfiltered, record, policy);
+      this.starts.set(id, isReadable ? findSharingStart(reader, unfiltered, kind, record, policy) : undefined);
+    }
+    return this.starts.get(id);
+  }
+
+  private findSuccessors(kind: RevisionKind): Map<string, Revision> {
+    const known = this.successors.get(kind);
+    if (known) return known;
+    const successors = new Map<string, Revision>();
+    const latest = new Map<string, string>();
+    for (const revision of this.unfiltered.list(kind)) {
+      const previous = latest.get(getRevisedId(revision));
+      if (previous !== undefined) successors.set(previous, revision);
+      latest.set(getRevisedId(revision), revision.id);
+    }
+    this.successors.set(kind, successors);
+    return successors;
+  }
+}
+
+function getRevisedId(revision: Revision): string {
+  if ('page' in revision) return revision.page;
+  return 'workflow' in revision ? revision.workflow : revision.visualization;
+}

@@ -1,0 +1,36 @@
+/** Removes the parts of URLs that can grant access: the user name, the password and the query. All functions are pure. */
+import type { DatasetContent } from '../../../protocol/account/entries.js';
+
+/** A file source's URI is a path, in which `?` and `@` have no special meaning. */
+const URL_IN_TEXT = /\b(?!gxfiles:)[a-z][a-z0-9]{1,15}:\/\/\S+/gi;
+const CLOSING_PUNCTUATION = /[.,:;)\]"']{0,3}$/;
+
+/**
+ * The origin of a dataset as it is shown. A deferred dataset's URL without its query names other content, so it is moved
+ * to `bareUri`, which nothing downloads or exports.
+ */
+export type ShownOrigin = NonNullable<DatasetContent['origin']> & { bareUri?: string };
+
+function toBareUrl(url: string): string {
+  return /^gxfiles:/i.test(url) ? url : url.replace(/^([^/]*\/\/)[^/?#]*@/, '$1').replace(/\?.*/s, '');
+}
+
+/** Removes the secrets from every URL in a name or message. */
+export function withoutUrlSecrets(text: string): string {
+  if (!text.includes('://')) return text;
+  return text.replace(URL_IN_TEXT, (url) => {
+    const end = url.search(CLOSING_PUNCTUATION);
+    return toBareUrl(url.slice(0, end)) + url.slice(end);
+  });
+}
+
+/** Removes the secrets of the source URL from a dataset's origin, original file name and Info. */
+export function withoutSourceSecrets(content: DatasetContent): DatasetContent {
+  const { origin: { uri, hashes } = {}, createdFrom, info, deferred } = content;
+  const shown = { ...content, info: withoutUrlSecrets(info) };
+  if (createdFrom !== undefined) shown.createdFrom = withoutUrlSecrets(createdFrom);
+  if (uri === undefined) return shown;
+  const bare = toBareUrl(uri);
+  const origin: ShownOrigin = deferred && bare !== uri ? { bareUri: bare } : { uri: bare };
+  return { ...shown, origin: { ...origin, ...(hashes && { hashes }) } };
+}

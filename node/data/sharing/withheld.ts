@@ -1,0 +1,85 @@
+/** Decides what a reader other than the owner sees of a dataset, collection or job. All functions are pure. */
+import type { DatasetContent } from '../../../protocol/account/entries.js';
+import {
+  type AccountView,
+  type CollectionRecord,
+  type DatasetRecord,
+  getDatasetContent,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
+import { getJobOutcomeMessage } from '../datasets/item-info.js';
+import { withoutSourceSecrets, withoutUrlSecrets } from './url-secrets.js';
+
+const ANY_DEFERRAL = { extension: 'data', toPosixLines: false, spaceToTab: false, autoDecompress: false };
+
+/**
+ * Returns the placeholder for a dataset that the reader may not read: its number, state and, if `isNamed`, its name. It
+ * lists what it keeps, so that a new field is withheld by default. The ids that remain serve to trace shared copies.
+ */
+export function toWithheldDataset(view: AccountView, record: DatasetRecord, isNamed: boolean): DatasetRecord {
+  const { id, history, hid, settledHid, createdAt, applied, writtenAt, deleted, purged, visible } = record;
+  const { job, output, made, copiedFrom, access } = record;
+  const stored = getDatasetContent(view, record);
+  const content: DatasetContent | undefined = stored && {
+    state: stored.state === 'empty' ? 'ok' : stored.state,
+    ...(stored.deferred && { deferred: ANY_DEFERRAL }),
+    ...{ extension: 'data', files: [], size: 0, peek: '', blurb: '', info: '', metadata: {} },
+  };
+  return {
+    ...{ id, history, hid, settledHid, createdAt, applied, writtenAt, deleted, purged, visible },
+    ...{ job, output, ...(made && { made }), copiedFrom, access, content },
+    ...{ name: isNamed ? withoutUrlSecrets(record.name) : '', uuid: '', extension: 'data', info: '', metadata: {} },
+    isWithheld: true,
+  };
+}
+
+/** Returns a dataset that the reader may read, with its content in the record. `job` is the job that produced it. */
+export function toSharedDataset(
+  view: AccountView,
+  record: DatasetRecord,
+  { job, showsConsole }: { job: JobRecord | undefined; showsConsole: boolean },
+): DatasetRecord {
+  const stored = getDatasetContent(view, record);
+  // `getDatasetContent` has already added the further files.
+  const { moreFiles: _files, moreFilesRank: _rank, ...rest } = record;
+  const shared: DatasetRecord = { ...rest, name: withoutUrlSecrets(record.name) };
+  if (stored) shared.content = withoutSourceSecrets(showsConsole ? stored : { ...stored, info: '' });
+  const quotes = [stored?.info ?? '', getJobOutcomeMessage(job)];
+  // An Info of its own, even an empty one, also replaces the reason why the job waits, which can name an input.
+  if (!showsConsole) shared.info = replaceQuotes(record.info ?? '', quotes, () => '').trim();
+  else if (record.info !== undefined) shared.info = replaceQuotes(record.info, quotes, withoutUrlSecrets);
+  return shared;
+}
+
+/** Replaces console text in an Info that counts as the owner's. The edit form saves whatever the field showed. */
+function replaceQuotes(info: string, quotes: readonly string[], replace: (quote: string) => string): string {
+  if (info === '') return info;
+  const texts = quotes.map((quote) => quote.trim()).filter((quote) => quote !== '');
+  const lines = new Set(texts.flatMap((text) => text.split('\n')).map((line) => line.trim()));
+  const edited = info.split('\n').map((line) => (lines.has(line.trim()) ? replace(line) : line));
+  return texts.reduce((text, quote) => text.replaceAll(quote, replace), edited.join('\n'));
+}
+
+/** Removes URL secrets from a collection's name and from its element identifiers, which clients take from dataset names. */
+export function toSharedCollection(record: CollectionRecord): CollectionRecord {
+  const name = withoutUrlSecrets(record.name);
+  const renamed = new Map<string, string>();
+  const used = new Set(record.elements.map(({ identifier }) => identifier));
+  for (const [index, { identifier }] of record.elements.entries()) {
+    let bare = withoutUrlSecrets(identifier);
+    if (bare === identifier) continue;
+    // Identifiers must stay unique, and many URLs differ only in their queries.
+    while (used.has(bare)) bare += ` (${index + 1})`;
+    used.add(bare);
+    renamed.set(identifier, bare);
+  }
+  if (renamed.size === 0) return name === record.name ? record : { ...record, name };
+  const rename = (text: string) => renamed.get(text) ?? text;
+  const elements = record.elements.map((element) => ({ ...element, identifier: rename(element.identifier) }));
+  if (record.sheet === undefined) return { ...record, name, elements };
+  const rows = Object.entries(record.sheet.rows).map(([identifier, cells]) => [
+    rename(identifier),
+    cells.map((cell) => (typeof cell === 'string' ? rename(cell) : cell)),
+  ]);
+  return { ...record, name, elements, sheet: { ...record.sheet, rows: Object.fromEntries(rows) } };
+}
