@@ -70,6 +70,8 @@ export interface AccountView {
   historiesWithCollisions(): Iterable<string>;
   /** Change tracking for this view. Not available on temporary views. */
   readonly changes?: AccountViewChangeFeed;
+  /** Returns the ids of the collections that directly contain a dataset. Not available on temporary views. */
+  collectionsWith?(dataset: string): string[];
   /** Returns when a field or one of its keys was last written, or else when the record was created. */
   stampOf?(kind: AccountRecordKind, id: string, field?: string, key?: string): HybridTimeWriterStamp | undefined;
   /** The complete view, if this one is for a reader other than the owner. */

@@ -251,6 +251,12 @@ export class MaterialisedAccountView implements AccountView {
     return dependents.filter((name) => name.startsWith('dataset/')).map((name) => name.slice('dataset/'.length));
   }
 
+  collectionsWith(dataset: string): string[] {
+    if (this.successor) return this.successor.collectionsWith(dataset);
+    const dependents = [...this.outlines.derivedFrom(`dataset/${dataset}`)];
+    return dependents.filter((name) => name.startsWith('collection/')).map((name) => name.slice('collection/'.length));
+  }
+
   stampOf(kind: AccountRecordKind, id: string, field?: string, key?: string): HybridTimeWriterStamp | undefined {
     if (this.successor) return this.successor.stampOf(kind, id, field, key);
     const record = this.storedOf(kind, id);

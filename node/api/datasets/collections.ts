@@ -296,7 +296,8 @@ export async function createLibraryCollection(
   const facts = await collections
     .through(libraries.writer.adding(place.view, place.adder))
     .create(place.view.account, wanted);
-  return serializeCollectionLazily(collections, place.view, facts);
+  const shown = libraries.viewFor(caller, place.view);
+  return serializeCollectionLazily(collections, shown, collections.get(shown, facts.id));
 }
 
 function toCollectionSpec(body: z.output<typeof newCollectionSchema>, copies: ReadonlyMap<string, string>) {

@@ -246,7 +246,9 @@ export async function copyIntoLibrary(
       sources.push({ view: caller.view, record: one, mayRead: () => true });
   }
   const copies = (await libraries.addCopies(place, sources, message ?? '')).map((record) => {
-    const facts = datasets.facts(place.view, record);
+    // The copy of a deferred dataset has its complete URL, which only the original's owner may see.
+    const view = sources[0]?.view.unfiltered ? libraries.viewFor(caller, place.view) : place.view;
+    const facts = datasets.facts(view, view.get('dataset', record.id) ?? record);
     const className = datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data';
     return serializeLibraryAssociation({ ...place, dataset: record }, facts, className);
   });

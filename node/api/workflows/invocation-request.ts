@@ -141,7 +141,10 @@ async function resolveInvokedVersion(
   const chosen = versions.at(payload.version ?? findVersionNumber(view, versions, named, payload.instance) ?? -1);
   if (chosen === undefined || chosen.isWithheld)
     throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
-  const definition = loadWorkflowDefinition(view, chosen.id);
+  // A stored version can have an annotation or tags that its owner has since replaced.
+  const definition = view.unfiltered
+    ? workflows.definition(view, record.id, versions.indexOf(chosen)).definition
+    : loadWorkflowDefinition(view, chosen.id);
   // When running another user's workflow, the caller stores a copy of that version.
   const id = view.account === caller.account ? chosen.id : deriveEntityId(caller.account, chosen.id);
   const drafts = caller.view.get('workflowVersion', id)

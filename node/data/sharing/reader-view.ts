@@ -3,7 +3,7 @@
  * owner's view, so lists, filters, totals, exports and copies cannot reveal what it omits. Stored records are never
  * changed. See docs/design/decisions/102-reader-view.md.
  */
-import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
+
 import type { HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
 import type {
   AccountRecordKind,
@@ -13,31 +13,25 @@ import type {
   DatasetRecord,
   HistoryRecord,
   JobRecord,
+  PageRecord,
 } from '../../../protocol/account/records.js';
 import { ConsoleTextAccess } from '../provenance/console-text.js';
 import { withholdJobText } from '../provenance/job-references.js';
 import { findProducingJob, type ReadPermissionCheck } from '../provenance/lineage.js';
 import {
   createReadPermissionCheck,
-  findSharingStart,
   isSharedIndirectly,
   mayReadShareable,
   type UserDataAccessSettings,
   type UserRequestingDataAccess,
 } from './access.js';
 import { getOwnerView } from './owner-view.js';
-import { getRemovalStamp, isReplacedAfter, type RevisionKind } from './sharing-start.js';
+import { type Revision, SharedRevisions } from './shared-revisions.js';
+import { getRemovalStamp } from './sharing-start.js';
 import { withoutUrlSecrets } from './url-secrets.js';
 import { toSharedCollection, toSharedDataset, toWithheldDataset } from './withheld.js';
 
 type AnyRecord = AccountRecordsByKind[AccountRecordKind];
-type Revision = AccountRecordsByKind[RevisionKind];
-
-const REVISED_KINDS = {
-  pageRevision: 'page',
-  visualizationRevision: 'visualization',
-  workflowVersion: 'workflow',
-} as const;
 
 const viewsOfRequests = new WeakMap<UserRequestingDataAccess, WeakMap<AccountView, ReaderView>>();
 
@@ -64,12 +58,10 @@ export function getReaderView(
 export class ReaderView implements AccountView {
   readonly account: string;
   readonly mayRead: ReadPermissionCheck;
+  private readonly revisions: SharedRevisions;
   private readonly console: ConsoleTextAccess;
   /** Keyed by the owner's record, which is replaced when it changes, so that a request can wait for a job. */
   private readonly shown = new WeakMap<AnyRecord, AnyRecord | undefined>();
-  /** For each revision that has been replaced, the one that replaced it. */
-  private readonly successors = new Map<RevisionKind, Map<string, Revision>>();
-  private readonly starts = new Map<string, HybridTimeWriterStamp | undefined>();
 
   constructor(
     readonly unfiltered: AccountView,
@@ -78,6 +70,7 @@ export class ReaderView implements AccountView {
   ) {
     this.account = unfiltered.account;
     this.mayRead = createReadPermissionCheck(reader, unfiltered, policy);
+    this.revisions = new SharedRevisions(unfiltered, reader, policy);
     this.console = new ConsoleTextAccess(unfiltered, this.mayRead);
   }
 
@@ -166,10 +159,12 @@ export class ReaderView implements AccountView {
         const isReadable = mayReadShareable(this.reader, this.unfiltered, history, this.policy);
         return isReadable ? history : { ...history, name: '', annotation: null, tags: [], slug: null };
       }
+      case 'page':
+        return this.revisions.filterPage(record as PageRecord);
       case 'pageRevision':
       case 'visualizationRevision':
       case 'workflowVersion':
-        return this.filterRevision(kind, record as Revision);
+        return this.revisions.filter(kind, record as Revision);
       default:
         return record;
     }
@@ -182,52 +177,4 @@ export class ReaderView implements AccountView {
     const job = unfiltered.get('job', findProducingJob(unfiltered, record)?.job ?? '');
     return toSharedDataset(unfiltered, record, { job, showsConsole: this.console.mayReadInfo(record) });
   }
-
-  /** Shows the revisions that have been current at some time since the sharing began. */
-  private filterRevision(kind: RevisionKind, revision: Revision): Revision | undefined {
-    const item = getRevisedId(revision);
-    const start = this.findStart(REVISED_KINDS[kind], item);
-    if (start === undefined) return undefined;
-    const successor = this.findSuccessors(kind).get(revision.id);
-    if (successor === undefined || isReplacedAfter(this.unfiltered, kind, successor, start)) {
-      // Renaming a page adds no revision, so this one can have a title that was replaced before the sharing began.
-      const isRenamed = 'page' in revision && (this.unfiltered.stampOf?.('page', item, 'title') ?? '') < start;
-      return isRenamed ? { ...revision, title: this.unfiltered.get('page', item)?.title ?? '' } : revision;
-    }
-    if (!('workflow' in revision)) return undefined;
-    // A version's number is its position, and must name the same version for every user.
-    const { id, workflow, createdAt, applied, writtenAt, parts, definition = [] } = revision;
-    const missing = Math.max(0, parts - definition.length);
-    return { id, workflow, createdAt, applied, writtenAt, steps: 0, parts: missing, uuids: [], isWithheld: true };
-  }
-
-  /** Returns when an item's sharing began; undefined if the reader may not read it. */
-  private findStart(kind: (typeof REVISED_KINDS)[RevisionKind], id: string): HybridTimeWriterStamp | undefined {
-    const { reader, unfiltered, policy } = this;
-    if (!this.starts.has(id)) {
-      const record = unfiltered.get(kind, id);
-      const isReadable = record !== undefined && mayReadShareable(reader, unfiltered, record, policy);
-      this.starts.set(id, isReadable ? findSharingStart(reader, unfiltered, kind, record, policy) : undefined);
-    }
-    return this.starts.get(id);
-  }
-
-  private findSuccessors(kind: RevisionKind): Map<string, Revision> {
-    const known = this.successors.get(kind);
-    if (known) return known;
-    const successors = new Map<string, Revision>();
-    const latest = new Map<string, string>();
-    for (const revision of this.unfiltered.list(kind)) {
-      const previous = latest.get(getRevisedId(revision));
-      if (previous !== undefined) successors.set(previous, revision);
-      latest.set(getRevisedId(revision), revision.id);
-    }
-    this.successors.set(kind, successors);
-    return successors;
-  }
-}
-
-function getRevisedId(revision: Revision): string {
-  if ('page' in revision) return revision.page;
-  return 'workflow' in revision ? revision.workflow : revision.visualization;
 }

@@ -105,8 +105,9 @@ export class ItemSharingService<K extends ShareableItemKind> {
     if (isAccountPurged(view)) return undefined;
     for (const record of view.list(this.kind)) {
       const { slug: own, deleted, purged } = record as SharingFields;
-      if (own !== slug || deleted || purged) continue;
-      const invited = { ...reader, links: new Set([getSharingLinkKey(record)]) };
+      if ((own !== slug && record.id !== slug) || deleted || purged) continue;
+      // Readers get the id in place of a slug that is withheld from them. Unlike the slug, it grants nothing.
+      const invited = own === slug ? { ...reader, links: new Set([getSharingLinkKey(record)]) } : reader;
       if (!mayRead(invited, account, record, this.deps.community)) continue;
       auditNonOwnerRead(this.deps.community, reader, view, this.kind, record.id);
       return this.showTo(invited, { account, view, record });

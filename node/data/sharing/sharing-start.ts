@@ -2,9 +2,10 @@
  * Orders the start of sharing against removals, by the stamps of the account log. Every release has stored those, and
  * they are the same on all nodes. All functions are pure.
  */
-import { getStampTime, type HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
+
+import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import type { AccountView, ShareableItemKind, SharingFields } from '../../../protocol/account/records.js';
-import { parseHybridTime } from '../../../protocol/log/hybrid-clock.js';
+import { findContentSources } from './content-sources.js';
 
 /** Sorts before every stamp. */
 const EARLIEST = '';
@@ -29,8 +30,33 @@ export function getSharingStart(
   return deleted === false && stampOf('deleted') > start ? stampOf('deleted') : start;
 }
 
-/** Returns when a dataset or collection was deleted; undefined if it is not. Nested collections go with the outermost. */
+/**
+ * Returns when a dataset or collection was removed from its history; undefined if it was not. A hidden dataset is
+ * removed with the last item through which the owner sees it: its collections, or the dataset that it was made for.
+ */
 export function getRemovalStamp(
+  view: AccountView,
+  kind: 'dataset' | 'collection',
+  id: string,
+): HybridTimeWriterStamp | undefined {
+  const own = getDeletionStamp(view, kind, id);
+  const record = kind === 'dataset' ? view.get(kind, id) : undefined;
+  if (record?.visible !== false) return own;
+  const isHere = (item: { history: string } | undefined) => item?.history === record.history;
+  const collections = view.collectionsWith?.(id) ?? [];
+  const sources = findContentSources(view, record).filter((source) => isHere(view.get('dataset', source)));
+  if (sources.length === 0 && !collections.some((one) => isHere(view.get('collection', one)))) return own;
+  const stamps = [
+    ...collections.map((one) => getDeletionStamp(view, 'collection', one)),
+    ...sources.map((source) => getDeletionStamp(view, 'dataset', source)),
+  ];
+  if (stamps.includes(undefined)) return own;
+  const last = stamps.sort().at(-1);
+  return own === undefined ? last : [own, last].sort()[0];
+}
+
+/** Returns when an item was deleted; undefined if it is not. A nested collection is deleted with the outermost. */
+function getDeletionStamp(
   view: AccountView,
   kind: 'dataset' | 'collection',
   id: string,
@@ -48,18 +74,4 @@ export function getRemovalStamp(
     if ('parent' in record && record.parent !== undefined) ids.add(record.parent);
   }
   return undefined;
-}
-
-export type RevisionKind = 'pageRevision' | 'visualizationRevision' | 'workflowVersion';
-
-/** Whether the revision that `successor` replaced was still the current one when sharing started. */
-export function isReplacedAfter(
-  view: AccountView,
-  kind: RevisionKind,
-  successor: { id: string; createdAt: number },
-  start: HybridTimeWriterStamp,
-): boolean {
-  if ((view.stampOf?.(kind, successor.id) ?? EARLIEST) <= start) return false;
-  // One request can publish a workflow and replace its version. The version is then logged last, but was created first.
-  return kind !== 'workflowVersion' || successor.createdAt > (parseHybridTime(getStampTime(start))?.ms ?? 0);
 }

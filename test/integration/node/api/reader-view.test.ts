@@ -194,11 +194,12 @@ describe('the query of a source URL', () => {
     expect((await readAll(bob)) + copy).not.toContain(SECRET);
   });
 
-  it('is not shown on a copy that 0.3.0 made', async () => {
+  it('is not shown on a copy that 0.3.0 made, or on its download', async () => {
     const { ana, bob, storeDataset, newHistory, readAll } = await setUp();
     const history = await newHistory(bob);
     const copiedFrom = await storeDataset(ana, {}, uploaded);
-    await storeDataset(bob, { name: SIGNED_URL, history, copiedFrom }, uploaded);
+    const derivedFrom = await storeDataset(bob, { name: SIGNED_URL, history, copiedFrom }, uploaded);
+    await storeDataset(bob, { history, derivedFrom }, uploaded);
     const text = await readAll(bob, `/api/histories/${history}`);
     expect([text.includes('reads.txt'), text.includes(SECRET)]).toEqual([true, false]);
   });
@@ -244,6 +245,20 @@ describe('what was removed before the sharing began', () => {
     expect(await readAll(bob)).toContain(SECRET);
   });
 
+  it('includes the hidden datasets that belong to a deleted collection or dataset', async () => {
+    const { ana, bob, url, paste, collect, storeDataset, share, readAll } = await setUp();
+    const source = await paste('source');
+    const hidden = { name: SECRET, visible: false };
+    await storeDataset(ana, { ...hidden, derivedFrom: source }, {});
+    const [element, reused] = [await storeDataset(ana, hidden, {}), await storeDataset(ana, { visible: false }, {})];
+    await ana.delete(`/api/datasets/${source}`);
+    await ana.delete(`${url}/contents/dataset_collections/${await collect('deleted', { element, reused })}`);
+    const list = await collect('list', { reused });
+    await share();
+    expect((await bob.get(`${url}/contents`)).body).toMatchObject([{ id: reused }, { id: list }]);
+    expect(await readAll(bob)).not.toContain(SECRET);
+  });
+
   it('depends on when each reader got access', async () => {
     const { ana, bob, anonymous, url, paste, share } = await setUp();
     const id = await paste('withdrawn');
@@ -255,21 +270,24 @@ describe('what was removed before the sharing began', () => {
   });
 
   it('includes the earlier revisions and titles of a page', async () => {
-    const { ana, anonymous } = await setUp();
-    const { id } = (await ana.post('/api/pages', { title: SECRET, slug: 'page', content: SECRET })).body;
+    const { ana, anonymous, browser } = await setUp();
+    const { id } = (await ana.post('/api/pages', { title: SECRET, content: SECRET })).body;
     const page = `/api/pages/${id}`;
     await ana.put(page, { content: 'first' });
     await ana.put(page, { title: 'Results' });
     await ana.put(`${page}/publish`);
     await ana.put(page, { content: 'second' });
     const all = (await ana.get(`${page}/revisions`)).body.map((revision) => revision.id);
-    expect((await anonymous.get(page)).body).toMatchObject({ revision_ids: all.slice(1) });
+    expect((await anonymous.get(page)).body).toMatchObject({ revision_ids: all.slice(1), slug: id });
+    expect((await anonymous.get(`/u/ana/p/${id}`)).status).toBe(302);
     expect((await anonymous.get('/api/pages')).body).toMatchObject([{ revision_ids: all.slice(1) }]);
     expect(await Promise.all(all.map((revision) => anonymous.get(`${page}/revisions/${revision}`)))).toMatchObject([
       { status: 404 },
       { body: { title: 'Results', content: 'first' } },
       { body: { title: 'Results', content: 'second' } },
     ]);
+    await ana.put(`${page}/unpublish`);
+    expect((await browser().get(`/u/ana/p/${id}`)).status).toBe(404);
   });
 
   it('includes the earlier revisions of a visualisation', async () => {
