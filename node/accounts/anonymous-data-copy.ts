@@ -13,6 +13,7 @@ import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
 import { deriveDatasetAccess } from '../data/sharing/derivation.js';
+import type { UrlSecrets } from './url-secrets/url-secrets.js';
 
 /** Record kinds that describe the account itself and are not copied. */
 const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
@@ -24,6 +25,7 @@ const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
   'upload',
   'jobNotice',
   'toolCredential',
+  'secret',
 ];
 const COPIED_KINDS = (Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]).filter(
   (kind) => !EXCLUDED_KINDS.includes(kind),
@@ -42,6 +44,7 @@ export async function prepareAnonymousDataCopy(
   log: Pick<AccountLog, 'vector' | 'entry' | 'view'>,
   from: string,
   to: string,
+  secrets?: Pick<UrlSecrets, 'buildTransferDrafts'>,
 ): Promise<(now: AccountView) => DraftLogEntry[]> {
   const entries = (await readAllEntries(log, from)).filter(({ type }) => !EXCLUDED_ENTRY_TYPES.has(type));
   const view = await log.view(from);
@@ -56,7 +59,8 @@ export async function prepareAnonymousDataCopy(
     const histories = [...view.list('history')].map(({ id }) => ids.get(id) ?? id);
     if (histories.some((id) => now.get('history', id))) return [];
     const access = now.get('account', to)?.newAccess;
-    const drafts = entries.map(({ type, payload }) => ({ type, payload: renamed(payload) }));
+    const copied = entries.map(({ type, payload }) => ({ type, payload: renamed(payload) }));
+    const drafts = (secrets?.buildTransferDrafts(view, now) ?? []).concat(copied);
     // Apply the target account's default access roles, as for data that its user creates.
     if (access?.length) {
       for (const id of histories) drafts.push({ type: 'history.updated', payload: { id, newAccess: [...access] } });

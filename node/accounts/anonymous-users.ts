@@ -6,6 +6,7 @@
  * before the node joined keep working, and their users may sign up or sign in.
  * Namespace `visitor`: account → JSON. The rows limit the number of accounts and record when each was last used.
  */
+
 import { z } from 'zod';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
@@ -23,6 +24,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { hasUploadInProgress, prepareAnonymousDataCopy } from './anonymous-data-copy.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, isSessionRevoked, type SessionTokenClaims } from './auth/session.js';
 import { accountErrors } from './errors.js';
+import type { UrlSecrets } from './url-secrets/url-secrets.js';
 
 const NS = 'visitor';
 const ANONYMOUS_USERS_MAX = 1000;
@@ -42,6 +44,7 @@ type Row = z.output<typeof row>;
 export interface AnonymousUsersDeps {
   store: KeyValueStore;
   accountLog: AccountLog;
+  secrets?: Pick<UrlSecrets, 'buildTransferDrafts'> | undefined;
   leases: AccountLogWriteLeaseSource;
   ids: { next(): string };
   clock: Clock;
@@ -287,7 +290,7 @@ export class AnonymousUsers implements LifecycleService {
 
   private async write(visitor: string, to: string): Promise<void> {
     const { accountLog } = this.deps;
-    await accountLog.append(to, await prepareAnonymousDataCopy(accountLog, visitor, to));
+    await accountLog.append(to, await prepareAnonymousDataCopy(accountLog, visitor, to, this.deps.secrets));
   }
 
   private notifyMoved(account: string): void {

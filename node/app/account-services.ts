@@ -9,12 +9,13 @@ import { BroadcastNotifications } from '../accounts/notifications/broadcasts.js'
 import { Notifications } from '../accounts/notifications/notifications.js';
 import { OpenIdClient } from '../accounts/openid/openid.js';
 import { OpenIdSignIn } from '../accounts/openid/sign-in.js';
+import { ClearSecretNotifier } from '../accounts/url-secrets/notices.js';
 import { LandingRequests } from '../data/landings/landings.js';
 import { JobEmailNotifier } from '../jobs/notices.js';
 import type { NodeCore } from './core.js';
 
 export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () => string) {
-  const { options, lifecycle, key, store, ids, log, accounts, neighbours, guests: leases } = core;
+  const { options, lifecycle, key, store, ids, log, accounts, neighbours, secrets, guests: leases } = core;
   const { clock, random, logger } = core.runtime;
   assertOptionsAllowSignIn(options);
   const mail = lifecycle.add(
@@ -38,10 +39,14 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
   });
   const verification = new EmailVerification({ accounts, mail, sealer: core.keyRing, url: siteUrl, clock });
   const notifications = new Notifications({ accounts, accountLog: log, mail, url: siteUrl, ids, clock });
+  lifecycle.add(
+    'secret notices',
+    new ClearSecretNotifier({ log, store, leases: core.leases, notifications, clock, logger }),
+  );
   const broadcasts = lifecycle.add('broadcasts', new BroadcastNotifications({ store, ids, clock }));
   const landings = lifecycle.add(
     'landing requests',
-    new LandingRequests({ store, log, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
+    new LandingRequests({ store, log, secrets, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
   );
   const { identities } = accounts;
   const openId = new OpenIdClient({ clock }, options['openid.providers']);

@@ -54,6 +54,7 @@ import { LogBackedRoleGroupQuotaStore } from '../accounts/institution/log-rights
 import { StandaloneUserDirectory } from '../accounts/local-directory.js';
 import { StandaloneLeases } from '../accounts/local-leases.js';
 import { isOwnInstitutionUser } from '../accounts/own-users.js';
+import { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
@@ -139,6 +140,7 @@ export interface NodeCore {
   neighbours: StandaloneOrJoinedNetworkClient;
   localDirectory: StandaloneUserDirectory;
   keyRing: ApiKeyEncryptionKeys;
+  secrets: UrlSecrets;
   accounts: Accounts;
   audit: AuditLog;
   /** The issuers whose sessions this node accepts. */
@@ -259,7 +261,7 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
 }
 
 /** Loads which network this node belongs to, and which accounts it may write. */
-async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lineage }: Storage) {
+async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lineage, sealer }: Storage) {
   const { clock, random, logger } = runtime;
   const membership = new OwnNetworkJoinState(await readJoinedNetworkRecord(store));
   const ids = lifecycle.add(
@@ -297,14 +299,17 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   for await (const account of listAnonymousAccounts(store)) unclaimed.add(account);
   const neighbours = new StandaloneOrJoinedNetworkClient({ leases, directory: localDirectory });
   membership.useMembers((peer) => neighbours.now.admits(peer));
-  return { membership, ids, tombstones, unclaimed, localDirectory, leases, guests, neighbours };
+  const keyRing = new ApiKeyEncryptionKeys(sealer, { random });
+  if (membership.record) keyRing.use(membership.record.networkKey);
+  const secrets = new UrlSecrets({ own: sealer, keyRing, random });
+  return { membership, ids, tombstones, unclaimed, localDirectory, leases, guests, neighbours, keyRing, secrets };
 }
 
 /** Opens the account log and the blob store. */
 async function openData(
   { options, live, runtime, folder, key, lifecycle }: CoreBase,
   { store, storeFolder, sharedFolder, blobFolder }: Storage,
-  { membership, leases, guests, tombstones, unclaimed }: Ownership,
+  { membership, leases, guests, tombstones, unclaimed, secrets }: Ownership,
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
@@ -332,6 +337,7 @@ async function openData(
         log: logger,
         leases: { current: (account) => (isRoleGroupQuotaLogId(account) ? lease : guests).current(account) },
         trust,
+        secrets,
         isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
@@ -360,14 +366,12 @@ async function openData(
 
 function createAccounts(
   { options, live, runtime, key, lifecycle }: CoreBase,
-  { store, lineage, sealer }: Storage,
-  { membership, ids, unclaimed, guests, neighbours, tombstones }: Ownership,
+  { store, lineage }: Storage,
+  { membership, ids, unclaimed, guests, neighbours, tombstones, keyRing, secrets }: Ownership,
   { log, institutions }: Pick<NodeCore, 'log' | 'institutions'>,
   isOwnUser: NodeCore['isOwnUser'],
 ) {
   const { clock, random, logger } = runtime;
-  const keyRing = new ApiKeyEncryptionKeys(sealer, { random });
-  if (membership.record) keyRing.use(membership.record.networkKey);
   const sessionTrust = (): TrustedSessionTokenIssuers => {
     const coordinator = membership.record?.coordinator;
     return {
@@ -400,6 +404,7 @@ function createAccounts(
         random,
         signer: key,
         sealer: keyRing,
+        secrets,
         log: logger,
         hasher: runtime.hasher,
         visitors: {
@@ -423,5 +428,5 @@ function createAccounts(
       })),
     ),
   );
-  return { keyRing, sessionTrust, accounts, audit };
+  return { sessionTrust, accounts, audit };
 }

@@ -163,7 +163,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
   const whenHere = (account: string) => neighbours.homes.whenHere(account);
   const changes = lifecycle.add(
     'large changes',
-    new BulkAccountLogWriteService({ log, store, leases, whenHere, ids, clock, logger }),
+    new BulkAccountLogWriteService({ log, store, secrets: core.secrets, leases, whenHere, ids, clock, logger }),
   );
   const histories = new Histories({ ...sharing, activity, changes });
   const datasets = new Datasets({

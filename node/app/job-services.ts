@@ -69,6 +69,7 @@ export async function createJobManager(
         datatypes: createThreadedFileInspector({ datatypes: tools.datatypes, clock }),
         dataManagers,
         toolCredentials: accounts.toolCredentials,
+        secrets: core.secrets,
         executor: pool,
         ...rules,
         belongsTo: (account) => accounts.membershipsOf(account),

@@ -4,6 +4,8 @@
  */
 
 import { serveHttpTunnelStream } from '../../protocol/wire/http-tunnel.js';
+import { listAnonymousAccounts } from '../accounts/anonymous-users.js';
+import { hasUnsharedKey } from '../accounts/url-secrets/url-secrets.js';
 import type { ApiServer } from '../api/server.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NodeDrainService } from '../network/drain/drain.js';
@@ -118,6 +120,7 @@ export async function startMemberNetworkClient(
   ids.setNodeNumber(record.nodeNumber);
   identity.name = record.name;
   await core.institutions.join();
+  await shareStandaloneKeys(core);
   // Imported lazily, so that a standalone node starts faster and uses less memory without libp2p.
   const { MemberNetworkClient } = await import('./member.js');
   const member = await MemberNetworkClient.create({
@@ -160,4 +163,19 @@ function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, 
     atRiskAgeMs: atRisk.oldestAgeMs,
     publicUrl: options.publicUrl,
   };
+}
+
+/** Lets other members open the secrets that this node sealed before it joined, before any of its accounts can move. */
+async function shareStandaloneKeys({ localDirectory, store, log, secrets, runtime }: NodeServices['core']) {
+  for (const accounts of [localDirectory.accounts(), listAnonymousAccounts(store)]) {
+    for await (const account of accounts) {
+      if (!(await hasUnsharedKey(store, account))) continue;
+      // After a failure, the account's next entry brings the key with it.
+      await log
+        .append(account, (view) => secrets.buildSharedKeyDrafts(view))
+        .catch((err: unknown) =>
+          runtime.logger.warn({ account, err }, "failed to share the key of an account's secrets"),
+        );
+    }
+  }
 }

@@ -187,6 +187,8 @@ export interface UploadJobItem {
   info?: string | undefined;
   tags: string[];
   source: UploadSource;
+  /** What the dataset records as its source, in place of the URL. */
+  originUri?: string | undefined;
   /** Extra files of the dataset, such as the images of an HTML page. For a BagIt folder, the files of the bag. */
   extra?: UploadExtraFile[];
   /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */

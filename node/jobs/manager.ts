@@ -19,6 +19,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { ToolCredentials } from '../accounts/tool-credentials/tool-credentials.js';
+import type { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import type { InMemoryActiveJobState } from '../data/datasets/job-state.js';
 import type { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
@@ -75,6 +76,7 @@ export interface JobManagerDeps
   capabilities: ToolAndDataRequirementChecker | undefined;
   isolation: JobIsolation | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
+  secrets?: UrlSecrets | undefined;
   dataManagers: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
@@ -132,18 +134,18 @@ export class JobManager implements JobService, LifecycleService {
   ) {
     const deps = { ...given, logger: withJobRequestIds(given.logger, (job) => this.keeper.get(job)?.note.request) };
     this.deps = deps;
-    const { log, store, leases, blobs, clock, logger, home } = deps;
+    const { log, store, leases, blobs, clock, logger, home, secrets } = deps;
     const { retryMs, retryMaxMs } = options;
     this.jobsFolder = join(resolve(options.dataFolder), 'jobs');
     this.spool = new PastedTextSpool(join(this.jobsFolder, 'spool'));
     this.background = new BackgroundTasks({ log: logger });
-    this.queue = new JobQueue({ store }, options);
+    this.queue = new JobQueue({ store, secrets }, options);
     // This node may have become the account's home while it ran the job in a lent slot. It must then adopt the job.
     const onLoanEnded = (account: string) => {
       if (leases.current(account) !== undefined) this.takeUp(account);
     };
     this.outbox = new JobOutcomeOutbox(
-      { log, leases, store, blobs, clock, logger, home, onLoanEnded },
+      { log, leases, store, secrets, blobs, clock, logger, home, onLoanEnded },
       { retryMs, retryMaxMs },
     );
     this.giveUps = new AbandonedJobReporter({ home, clock, logger }, { retryMs, retryMaxMs });

@@ -76,6 +76,8 @@ export interface UploadJobFileSpec {
   scan?: ContentScan | undefined;
   /** The remote file to download to `source` first. */
   remote?: RemoteFileRequest;
+  /** What the dataset records as its source, in place of the URL. */
+  originUri?: string | undefined;
   toPosixLines: boolean;
   spaceToTab: boolean;
   autoDecompress: boolean;

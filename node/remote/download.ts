@@ -4,7 +4,9 @@
  * This file streams an http, https, ftp or zip URL. It resumes an interrupted transfer if the server confirms that the
  * file is unchanged, and waits when the server limits its request rate.
  */
+
 import type { IncomingMessage } from 'node:http';
+import { getPlaceholderSecretId } from '../../protocol/account/url-secrets.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { ForwardProxyError, IdleConnectionError } from '../../protocol/runtime/outgoing/client.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
@@ -66,6 +68,11 @@ export async function* download(
   remote: RemoteFileRequest,
   options: UrlDownloadOptions,
 ): AsyncGenerator<Buffer> {
+  if (getPlaceholderSecretId(remote.url) !== undefined) {
+    throw new Error(
+      'The URL was sealed for another account, or with a key that this node has lost. Import the file again from its original link.',
+    );
+  }
   const ended = new AbortController();
   const limit = startDeadline(deps.clock, DOWNLOAD_TIMEOUT_MS, options.signal, ended.signal);
   const member = parseZipMemberUrl(remote.url);

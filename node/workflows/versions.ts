@@ -5,7 +5,10 @@
 
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
-import { UUIDS_PER_WORKFLOW_VERSION_MAX } from '../../protocol/account/kinds/workflow.js';
+import {
+  WORKFLOW_DEFINITION_PART_CHARS as PART_CHARS,
+  UUIDS_PER_WORKFLOW_VERSION_MAX,
+} from '../../protocol/account/kinds/workflow.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
@@ -15,7 +18,6 @@ import { listStepsAllowingSubstituteTools, markStepsAllowingSubstituteTools } fr
 
 /** Maximum size of a workflow as JSON. A typical step takes about 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
-const PART_CHARS = 32_768;
 export const WORKFLOW_UUID_PATTERN = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 const definitionCache = new WeakMap<object, WorkflowDefinition>();

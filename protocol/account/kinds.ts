@@ -20,6 +20,7 @@ import { notificationKind } from './kinds/notification.js';
 import { galaxyPageRecordKind, pageRevisionRecordKind } from './kinds/page.js';
 import { institutionRoleRecordKind, quotaRecordKind, userGroupRecordKind } from './kinds/rights.js';
 import { sharingRoleKind } from './kinds/role.js';
+import { sealedSecretKind } from './kinds/secret.js';
 import { toolCredentialRecordKind } from './kinds/tool-credential.js';
 import { toolRequestRecordKind } from './kinds/tool-request.js';
 import { handedOverUploadKind } from './kinds/upload.js';
@@ -41,6 +42,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   jobNotice: jobEmailRequestRecordKind,
   toolRequest: toolRequestRecordKind,
   toolCredential: toolCredentialRecordKind,
+  secret: sealedSecretKind,
   landing: landingRequestRecordKind,
   userTool: userDefinedToolRecordKind,
   upload: handedOverUploadKind,

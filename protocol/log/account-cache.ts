@@ -4,6 +4,7 @@
  * Each failed write starts a new generation. State from an older generation is never written again, and its views
  * forward to the account's new view once that is loaded.
  */
+
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
@@ -18,6 +19,7 @@ import {
 import { MonotonicUpdateTimeClock } from './change-times.js';
 import { AccountCacheEvictionPolicy } from './residents.js';
 import type { AccountLogRowParser } from './rows.js';
+import type { AccountSecretSealer } from './secret-sealer.js';
 import type { MaterialisedAccountView } from './view.js';
 
 /**
@@ -42,6 +44,7 @@ export interface AccountViewCacheDeps {
   /** Whether the last write failed. Stored data may then be read, but must not be the basis of new writes. */
   isInDoubt: () => boolean;
   onRewind?: (now: number) => void;
+  secrets?: AccountSecretSealer | undefined;
   // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   isErased: (account: string) => boolean;
 }
@@ -159,6 +162,7 @@ export class AccountViewCache {
       // Advance the update time clock past the account's stored timestamp even if this load is discarded as stale,
       // because new timestamps must exceed all stored ones.
       this.times.found(loaded.applied);
+      loaded.state.view.secrets = this.deps.secrets;
       loaded.state.view.shownTimes.reset(this.times.ceiling, loaded.applied);
       if (loaded.refolded !== undefined) {
         this.deps.log.info({ account, changes: loaded.refolded }, 'rebuilt the records of an account from its log');

@@ -3,11 +3,13 @@
  * extra write and are never stale. If they are absent, callers must load the account.
  * One row per open job was rejected: it costs two more operations per job, and a missing row would go unnoticed.
  */
+
 import { z } from 'zod';
 import { isInvocationInProgress } from '../account/kinds/invocation.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import type { InvocationRecord } from '../account/records.js';
 import { toPlainRecord } from './merge.js';
+import { listClearSecrets } from './secret-sealer.js';
 
 const count = z.number().int().nonnegative();
 
@@ -23,6 +25,8 @@ export const accountTotalsSchema = z.object({
   datasets: count,
   /** The total size of the account's files, if known. */
   bytes: count.optional(),
+  /** The number of records in which the secret of a URL is not sealed. Absent if there is none. */
+  clearSecrets: count.optional(),
 });
 export type AccountTotals = z.output<typeof accountTotalsSchema>;
 
@@ -36,6 +40,7 @@ export function createEmptyAccountTotals(): AccountTotals {
 /** Adds a record to the totals or subtracts it. Records whose creation entry has not arrived are ignored. */
 export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRecord | undefined, by: 1 | -1): void {
   if (record?.created === undefined) return;
+  if (listClearSecrets(record).length > 0) tally.clearSecrets = (tally.clearSecrets ?? 0) + by || undefined;
   if (record.kind === 'dataset') tally.datasets += by;
   else if (record.kind === 'job') {
     tally.jobs += by;

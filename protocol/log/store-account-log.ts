@@ -53,6 +53,7 @@ import { ACCOUNT_LOG_DB_NAMESPACE_SET } from './namespaces.js';
 import { CrossAccountWriteOrderJournal } from './own-journal.js';
 import { AccountLogRowParser } from './rows.js';
 import { type AuthenticatedAccountLogBatch, authenticateLogEntryBatch, verifyChainContinuity } from './run-check.js';
+import type { AccountSecretSealer } from './secret-sealer.js';
 import {
   type AccountLogSegmentPosition,
   assembleLogEntry,
@@ -79,6 +80,8 @@ export interface AccountLogDeps {
   // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
   isErased: (account: string) => boolean;
+  /** Seals and opens the secrets of URLs. The coordinator has none, because it writes no entries. */
+  secrets?: AccountSecretSealer | undefined;
   /** Returns extra operations to commit together with received entries that `node` wrote. */
   withReceived?: (key: AccountLogSegmentKey, node: string, entries: readonly AccountLogEntry[]) => KeyValueWriteOp[];
 }
@@ -136,7 +139,7 @@ export class StoreAccountLog implements AccountLog {
       isErased,
     });
     this.memory = new CachedAccountOperationRunner(
-      { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
+      { ...deps, rows: this.rows, journal: ownJournal },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
     const { store } = deps;
@@ -176,7 +179,7 @@ export class StoreAccountLog implements AccountLog {
           throw new Error(`namespace ${op.ns} is reserved for the account log`);
       }
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
-      const payloads = drafts.map(validateDraftEntry);
+      const payloads = (this.deps.secrets?.sealDrafts(state.view, drafts) ?? drafts).map(validateDraftEntry);
       if (payloads.length === 0) {
         await this.deps.store.commit(also);
         return { entries: [], view: state.view };

@@ -5,6 +5,7 @@
  * history's items. For collections and histories that time is stored separately, since a collection of 1,000 elements
  * would otherwise be rewritten 1,000 times.
  */
+
 import type { AccountViewChangeFeed } from '../account/changes.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
@@ -25,6 +26,7 @@ import { FutureUpdateTimeMask } from './future-timestamp-mask.js';
 import { mergeAccountRecordPatch, toPlainRecord } from './merge.js';
 import { AccountRecordIndex, addRecordIndexEntries } from './record-index.js';
 import { type AccountRecordIndexEntry, isHistoryItemKind, toRecordIndexEntry } from './record-index-entry.js';
+import type { AccountSecretSealer } from './secret-sealer.js';
 import { ViewChangeTracker } from './view-change-tracker.js';
 
 /** Default number of cached records above which saved ones are evicted. */
@@ -69,6 +71,10 @@ export interface PersistedAccountViewData {
 
 export class MaterialisedAccountView implements AccountView {
   readonly shownTimes = new FutureUpdateTimeMask();
+  /** Opens the secrets of records. Without it, as at the coordinator, records show their placeholders. */
+  secrets: Pick<AccountSecretSealer, 'openRecord'> | undefined;
+  /** Whether a cached record may have a placeholder whose secret had not arrived. */
+  private awaitsSecrets = false;
   private readonly slots = new Map<string, Map<string, Slot>>();
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
@@ -127,7 +133,7 @@ export class MaterialisedAccountView implements AccountView {
     if (!this.shownTimes.isOutdated(times.ceiling)) return;
     this.shownTimes.reset(times.next());
     this.changeTracker = undefined;
-    for (const slots of this.slots.values()) for (const slot of slots.values()) slot.plain = undefined;
+    this.forgetAllPlain();
   }
 
   /** The number of records, including those that are hidden until their creation entry arrives. */
@@ -276,6 +282,7 @@ export class MaterialisedAccountView implements AccountView {
     // `merged` is a new object, so it can be mutated. Its values are frozen when they are read.
     merged.applied = applied;
     this.put(merged);
+    if (merged.kind === 'secret' && this.awaitsSecrets) this.forgetAllPlain();
     this.touch(merged.kind, merged.id, applied, new Set());
     if (before !== undefined && before.last.history !== merged.last.history) this.touchFormerHistory(before, applied);
     return merged;
@@ -408,11 +415,25 @@ export class MaterialisedAccountView implements AccountView {
     if (slot) slot.plain = undefined;
   }
 
+  private forgetAllPlain(): void {
+    this.awaitsSecrets = false;
+    for (const slots of this.slots.values()) for (const slot of slots.values()) slot.plain = undefined;
+  }
+
+  private openSecrets(kind: string, stored: JsonObject): JsonObject {
+    if (this.secrets === undefined || kind === 'secret') return stored;
+    // Most accounts have no secrets, so their records need not be searched.
+    const opened =
+      this.outlines.entriesOf('secret').length > 0 ? this.secrets.openRecord(this, kind, stored) : undefined;
+    if (!opened?.isWhole) this.awaitsSecrets = true;
+    return opened?.record ?? stored;
+  }
+
   private plain(kind: AccountRecordKind, outline: AccountRecordIndexEntry): AccountRecordsByKind[AccountRecordKind] {
     const slot = this.slot(kind, outline.id);
     if (slot === undefined) throw new Error(`${kind} ${outline.id} is indexed but has no record`);
     if (slot.plain === undefined) {
-      const plain = toPlainRecord(slot.record) as JsonObject;
+      const plain = this.openSecrets(kind, toPlainRecord(slot.record) as JsonObject);
       plain.applied = this.shownTimes.notBefore(this.getAppliedTime(slot.record, outline), Number(plain.writtenAt));
       // Entries are validated before they are applied, so a created record has its kind's shape.
       slot.plain = deepFreeze(plain) as unknown as AccountRecordsByKind[AccountRecordKind];

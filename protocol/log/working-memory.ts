@@ -5,6 +5,7 @@
  * Until a write succeeds, accounts are served read-only from disk, so a full disk does not lock users out. The cache is
  * then discarded once more.
  */
+
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
@@ -14,6 +15,7 @@ import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { accountLogErrors } from './errors.js';
 import { type CrossAccountWriteOrderJournal, createWriterJournalPositionOp } from './own-journal.js';
 import type { AccountLogRowParser } from './rows.js';
+import type { AccountSecretSealer } from './secret-sealer.js';
 
 /** Maximum attempts at an operation on a cached account. It is retried only if a failed write discards the cache. */
 const ATTEMPTS_MAX = 20;
@@ -29,6 +31,7 @@ export interface CachedAccountOperationRunnerDeps {
   log: Logger;
   rows: AccountLogRowParser;
   journal: CrossAccountWriteOrderJournal;
+  secrets?: AccountSecretSealer | undefined;
   // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   isErased: (account: string) => boolean;
 }
@@ -45,13 +48,13 @@ export class CachedAccountOperationRunner {
     private readonly deps: CachedAccountOperationRunnerDeps,
     options: { viewRecordsMax: number },
   ) {
-    const { store, clock, log, rows, isErased } = deps;
+    const { store, log } = deps;
     const onRewind = (now: number) => {
       deps.journal.rewind(now);
       log.warn({}, 'the clock was set back; changes with future timestamps are shown with the current time');
     };
     this.cache = new AccountViewCache(
-      { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.needsRecovery, onRewind },
+      { ...deps, ready: () => this.ready(), isInDoubt: () => this.needsRecovery, onRewind },
       options,
     );
     this.unsubscribe = store.onFailure(() => this.invalidate());

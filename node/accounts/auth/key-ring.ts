@@ -18,6 +18,10 @@ export class ApiKeyEncryptionKeys {
     this.network = new SecretCipher(Buffer.from(networkKey, 'hex'), this.deps);
   }
 
+  get hasNetworkKey(): boolean {
+    return this.network !== undefined;
+  }
+
   keyFor(purpose: string): Uint8Array {
     return (this.network ?? this.own).keyFor(purpose);
   }

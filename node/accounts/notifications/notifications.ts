@@ -20,6 +20,8 @@ import {
 } from './schemas.js';
 
 export interface NewNotification {
+  /** A fixed id, so that two home nodes cannot notify twice. */
+  id?: string;
   source: string;
   variant: 'info' | 'warning' | 'urgent';
   category: (typeof NOTIFICATION_CATEGORIES)[number];
@@ -57,7 +59,7 @@ export class Notifications {
     const now = clock.now();
     const { source, variant, category, content, publishedAt = now, expiresAt } = request;
     const received = {
-      id: ids.next(),
+      id: request.id ?? ids.next(),
       source,
       variant,
       category,

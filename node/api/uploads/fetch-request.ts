@@ -6,6 +6,7 @@
 
 import { z } from 'zod';
 import { sampleSheetSchema } from '../../../protocol/account/entries.js';
+import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { splitCollectionType } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
 import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
@@ -290,7 +291,11 @@ class Planner {
     const parts = (elements ?? items ?? []).map((given) => {
       const part = parseRequestInput(compositePart, given);
       const source = parseUploadSource(part, () => this.files++);
-      return { name: String(part.name ?? part.url ?? ''), source, spaceToTab: part.space_to_tab ?? false };
+      return {
+        name: String(part.name ?? removeUrlSecrets(part.url ?? '')),
+        source,
+        spaceToTab: part.space_to_tab ?? false,
+      };
     });
     const name = String(one.name ?? '') || (baseName ?? 'Composite Dataset');
     return planCompositeUpload({ extension: one.ext || one.extension || 'auto', name, baseName, parts });

@@ -1,6 +1,7 @@
 /** The flat inputs of upload1, Galaxy's older form of an upload, as a list of items. Pure. */
 
 import { z } from 'zod';
+import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { compositeFiles, namesCompositeFile } from '../../formats/datatypes/composite.js';
 import { isSafeRelativePath } from '../../jobs/run-folder/work-files.js';
@@ -115,13 +116,8 @@ function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): Plann
   const pasted = text('url_paste');
   const urls = parsePastedUrls(pasted);
   const items = hasFile ? [item({ kind: 'upload', index }, '')] : [];
-  for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), withoutPassword(url).slice(0, 1024)));
+  for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), removeUrlSecrets(url).slice(0, 1024)));
   if (!urls && (hasFile ? pasted.trim() : pasted))
     items.push(item({ kind: 'text', text: pasted }, PASTED_DATASET_NAME, false));
   return items;
-}
-
-/** Removes credentials from a URL, because it becomes a dataset name that other users may see. */
-function withoutPassword(url: string): string {
-  return url.replace(/^([a-z0-9]+:\/\/)[^/?#]*@/i, '$1');
 }

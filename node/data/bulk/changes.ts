@@ -9,8 +9,10 @@
  * `account/change/0` → `startedBulkChangeRowSchema`; `account/change/number` → `pendingBulkChangeBatchSchema`. Slices
  * without a header row belong to a change that never started.
  */
+
 import { requiresHomeNode } from '../../../protocol/account/home-only.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
 import { accountLogErrors } from '../../../protocol/log/errors.js';
@@ -67,6 +69,7 @@ export function getBulkAccountLogWriter(deps: {
 export interface BulkAccountLogWriteServiceDeps {
   log: Pick<AccountLog, 'append'>;
   store: Pick<KeyValueStore, 'iterate' | 'get' | 'commit'>;
+  secrets?: StoredRowSealer | undefined;
   leases: AccountLogWriteLeaseSource;
   /**
    * Resolves once this node is known to be the account's home node.
@@ -197,12 +200,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       for (const [index, key] of keys.entries()) {
         await slices.pause();
         const done = key === keys.at(-1) ? [key, head] : [key];
-        view = await this.writeSlice(
-          account,
-          done,
-          JSON.parse(later[index] as string) as BulkChangeDraftLogEntry[],
-          shift,
-        );
+        view = await this.writeSlice(account, done, this.openSlice(JSON.parse(later[index] as string)), shift);
       }
       return view;
     } catch (error) {
@@ -252,7 +250,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
         opening = [step, ...buildDeletedFlagLogDrafts(makes, true)];
       else if (step !== undefined) {
         if (weight + cost > BULK_CHANGE_BATCH_WRITE_COST_MAX && slice.length > 0 && !mustBatchWithPreviousEntry(step)) {
-          texts.push(JSON.stringify(slice));
+          texts.push(this.formatSlice(slice));
           [slice, weight] = [[], 0];
         }
         slice.push(step);
@@ -260,9 +258,20 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       }
       if (slices.isDue(cost)) await slices.pause();
     }
-    const [first = '[]', ...later] = [...texts, JSON.stringify([...slice, ...buildDeletedFlagLogDrafts(makes, false)])];
+    const [first = '[]', ...later] = [
+      ...texts,
+      this.formatSlice([...slice, ...buildDeletedFlagLogDrafts(makes, false)]),
+    ];
     await slices.pause();
-    return { first: [...opening, ...(JSON.parse(first) as BulkChangeDraftLogEntry[])], later };
+    return { first: [...opening, ...this.openSlice<BulkChangeDraftLogEntry[]>(JSON.parse(first))], later };
+  }
+
+  private formatSlice(slice: readonly BulkChangeDraftLogEntry[]): string {
+    return this.deps.secrets?.sealRow(slice) ?? JSON.stringify(slice);
+  }
+
+  private openSlice<T>(stored: T): T {
+    return this.deps.secrets?.openRow(stored) ?? stored;
   }
 
   /** Appends one slice to the account log, and deletes the store rows with the keys `done` in the same batch. */
@@ -311,7 +320,7 @@ export class BulkAccountLogWriteService implements BulkAccountLogWriter, Lifecyc
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const steps = pendingBulkChangeBatchSchema.parse(parseStoredJson(bytes));
+      const steps = pendingBulkChangeBatchSchema.parse(this.openSlice(parseStoredJson(bytes)));
       try {
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw accountLogErrors('not-home', { account });

@@ -7,11 +7,13 @@
  * the number of the node that stores it, and the user's home node queries that node. The coordinator is not used,
  * because it may be down.
  */
+
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 import { entityId } from '../../../protocol/account/kind.js';
 import { type LandingRequestContent, landingRequestContentSchema } from '../../../protocol/account/kinds/landing.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -74,6 +76,7 @@ const SWEEP_MS = 3_600_000;
 export interface LandingRequestsDeps {
   store: Pick<KeyValueStore, 'get' | 'commit' | 'iterate'>;
   log: Pick<AccountLog, 'append'>;
+  secrets?: StoredRowSealer | undefined;
   ids: Pick<EntityIdGenerator, 'nodeNumber'>;
   random: Random;
   clock: Clock;
@@ -112,13 +115,13 @@ export class LandingRequests implements LifecycleService {
       throw landingRequestErrors('too-large', { bytes, bytesMax: LANDING_REQUEST_BYTES_MAX });
     const old = this.removeExpired();
     const endsAt = clock.now() + LANDING_REQUEST_LIFETIME_MS;
-    const value = JSON.stringify({
+    const value = this.formatRow({
       content,
       isPublic,
       endsAt,
       claimedBy: null,
       secret: secret === undefined ? null : digest(secret).toString('hex'),
-    } satisfies Row);
+    });
     const kept = { bytes: sizeOf(Buffer.byteLength(value)), endsAt, claimedBy: null, from };
     this.requireCapacity(kept);
     const uuid = generateLandingUuid(ids.nodeNumber, random);
@@ -192,7 +195,7 @@ export class LandingRequests implements LifecycleService {
     const kept = this.tracked.get(uuid);
     if (kept === undefined || kept.endsAt <= clock.now()) return undefined;
     const value = await store.get(NODE_DATABASE_NAMESPACES.landings, uuid);
-    const found = value && readRow(value);
+    const found = value && readRow(value, this.deps.secrets);
     if (!found || found.content.runs !== runs) return undefined;
     const isOthers = kept.claimedBy !== null && kept.claimedBy !== account;
     if (claim === undefined) {
@@ -236,7 +239,11 @@ export class LandingRequests implements LifecycleService {
   }
 
   private put(uuid: string, value: Row): Promise<void> {
-    return this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.landings, key: uuid, value: JSON.stringify(value) }]);
+    return this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.landings, key: uuid, value: this.formatRow(value) }]);
+  }
+
+  private formatRow(value: Row): string {
+    return this.deps.secrets?.sealRow(value) ?? JSON.stringify(value);
   }
 
   private requireCapacity({ bytes, from }: { bytes: number; from: string }): void {
@@ -296,8 +303,9 @@ function requireSecret(uuid: string, { secret }: Row, given: string | undefined)
   if (!timingSafeEqual(Buffer.from(secret, 'hex'), digest(given))) throw landingRequestErrors('wrong-secret', { uuid });
 }
 
-function readRow(value: Uint8Array): Row | undefined {
-  return row.safeParse(parseStoredJson(value)).data;
+function readRow(value: Uint8Array, secrets?: StoredRowSealer): Row | undefined {
+  const stored = parseStoredJson(value);
+  return row.safeParse(secrets?.openRow(stored) ?? stored).data;
 }
 
 function sizeOf(bytes: number): number {

@@ -12,6 +12,7 @@
 import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
@@ -68,6 +69,7 @@ export interface JobOutcomeOutboxDeps {
   log: AccountLog;
   leases: AccountLogWriteLeaseSource;
   store: KeyValueStore;
+  secrets?: StoredRowSealer | undefined;
   blobs: Pick<BlobStore, 'read'>;
   clock: Clock;
   logger: Logger;
@@ -110,9 +112,10 @@ export class JobOutcomeOutbox implements LifecycleService {
 
   async start(): Promise<void> {
     for await (const [key, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.outbox)) {
-      const entry = parseStoredJson<PendingOutcome | DeliveredOutcome>(bytes);
-      if (entry && 'deliveredAt' in entry) this.delivered.set(key, entry);
-      else if (entry) this.enqueue(key, entry);
+      const stored = parseStoredJson<PendingOutcome | DeliveredOutcome>(bytes);
+      const open = <T>(row: T) => this.deps.secrets?.openRow(row) ?? row;
+      if (stored && 'deliveredAt' in stored) this.delivered.set(key, open(stored));
+      else if (stored) this.enqueue(key, open(stored));
     }
   }
 
@@ -222,8 +225,12 @@ export class JobOutcomeOutbox implements LifecycleService {
     const known = (await this.deps.log.view(account)).get('job', outcome.id);
     if (assignOutcomeRank(outcome, known) === undefined) return this.deps.store.commit([...also]);
     const key = `${outcome.id}-${outcome.attempt}`;
-    await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.outbox, key, value: JSON.stringify(entry) }, ...also]);
+    await this.deps.store.commit([this.toRow(key, entry), ...also]);
     this.enqueue(key, entry);
+  }
+
+  private toRow(key: string, entry: PendingOutcome): KeyValueWriteOp {
+    return { ns: JOB_DB_NAMESPACES.outbox, key, value: this.deps.secrets?.sealRow(entry) ?? JSON.stringify(entry) };
   }
 
   /** Repeats a write that has failed with `error`. Rejects if the node stops before it succeeds. */
@@ -359,8 +366,7 @@ export class JobOutcomeOutbox implements LifecycleService {
     const { delivered } = this;
     const excess = delivered.size + 1 - RETAINED_SENT_JOB_OUTCOMES_MAX;
     const over = [...delivered].filter(([, old], index) => index < excess || this.isExpired(old)).map(([old]) => old);
-    const value = JSON.stringify(one);
-    await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.outbox, key, value }, ...over.map(removal)]);
+    await this.deps.store.commit([this.toRow(key, one), ...over.map(removal)]);
     for (const old of over) delivered.delete(old);
     delivered.set(key, one);
   }

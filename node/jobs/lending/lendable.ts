@@ -15,6 +15,7 @@ import {
   isAnonymousAccount,
   type JobRecord,
 } from '../../../protocol/account/records.js';
+import { hasUrlSecret, listSelectedTexts } from '../../../protocol/account/url-secrets.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import {
   DATA_ITEMS_PER_LENT_JOB_MAX,
@@ -231,6 +232,8 @@ function packRecords(
 
 function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
   if (job.credentials) return "the job uses its owner's credentials";
+  if (listSelectedTexts(job.params, true, hasUrlSecret).length > 0)
+    return 'a parameter is a URL that may contain a secret';
   if (job.validates) return "the job's outputs must be validated, which an older node would not do";
   const inputs = listJobInputDatasets(view, job);
   if (inputs.length > DATA_ITEMS_PER_LENT_JOB_MAX) return TOO_MANY;

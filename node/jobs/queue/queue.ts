@@ -6,6 +6,7 @@
  * restart resets it, but preserves the order within each account. Callers wake the dispatcher after a push.
  */
 
+import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
@@ -53,7 +54,7 @@ export class JobQueue<T extends FairShareQueueEntry = FairShareQueueEntry> exten
   private lastOrder = 0;
 
   constructor(
-    private readonly deps: { store: KeyValueStore },
+    private readonly deps: { store: KeyValueStore; secrets?: StoredRowSealer | undefined },
     private readonly options: { queueMax: number },
   ) {
     super();
@@ -64,7 +65,7 @@ export class JobQueue<T extends FairShareQueueEntry = FairShareQueueEntry> exten
     const notes: JobQueueRecord[] = [];
     for await (const [, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.queue)) {
       const note = parseStoredJson<JobQueueRecord>(bytes);
-      if (note) notes.push(note);
+      if (note) notes.push(this.deps.secrets?.openRow(note) ?? note);
     }
     notes.sort((a, b) => a.order - b.order);
     this.lastOrder = Math.max(this.lastOrder, notes.at(-1)?.order ?? 0);
@@ -101,7 +102,8 @@ export class JobQueue<T extends FairShareQueueEntry = FairShareQueueEntry> exten
   }
 
   record(note: JobQueueRecord): KeyValueWriteOp {
-    return { ns: JOB_DB_NAMESPACES.queue, key: note.job, value: JSON.stringify(note) };
+    const value = this.deps.secrets?.sealRow(note) ?? JSON.stringify(note);
+    return { ns: JOB_DB_NAMESPACES.queue, key: note.job, value };
   }
 
   forget(job: string): KeyValueWriteOp {

@@ -2,23 +2,55 @@
  * Deferred datasets, whose content is downloaded only when it is needed. A tool gets a separate hidden dataset, as with
  * a conversion, and the original stays deferred.
  */
+
 import type { DatasetContent } from '../../../protocol/account/entries.js';
-import type { DatasetRecord } from '../../../protocol/account/records.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import { hasUrlSecret } from '../../../protocol/account/url-secrets.js';
+import type { UrlSecrets } from '../../accounts/url-secrets/url-secrets.js';
 import { getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
+import type { RemoteFileRequest } from '../../remote/download.js';
 import type { FileHash, SpooledUploadItem } from '../job.js';
 import type { JobRunOutputResult, UploadJobFileSpec } from '../run-spec.js';
 
 /** Returns an upload's origin: its source URI and expected checksums. */
 export function getUploadSourceAndHashes({
   remote,
+  originUri,
   hashes,
 }: {
   remote?: UploadJobFileSpec['remote'];
+  originUri?: string | undefined;
   hashes?: FileHash[];
 }): Pick<JobRunOutputResult, 'origin'> {
-  const uri = remote && remote.form === undefined ? getUrlIfSafeToStore(remote.url) : undefined;
+  const uri = originUri ?? (remote && getOriginUri(remote));
   if (uri === undefined && hashes === undefined) return {};
   return { origin: { ...(uri === undefined ? {} : { uri }), ...(hashes === undefined ? {} : { hashes }) } };
+}
+
+function getOriginUri({ url, form }: RemoteFileRequest): string | undefined {
+  return form === undefined ? getUrlIfSafeToStore(url) : undefined;
+}
+
+export type UploadOriginSealer = Pick<UrlSecrets, 'placeholderOf' | 'buildSecretDrafts'>;
+
+/**
+ * Gives each item with a signed URL a placeholder as its origin, and builds the entries that hold the URLs. This cannot
+ * wait for the outcome, because a run lists its discovered datasets in a file that is replicated as it is.
+ */
+export function sealUploadOrigins(
+  secrets: UploadOriginSealer | undefined,
+  account: string,
+  files: readonly SpooledUploadItem[],
+): { items: SpooledUploadItem[]; buildDrafts(view: AccountView): DraftLogEntry[] } {
+  const uris = new Set<string>();
+  const items = files.map((item) => {
+    const uri = item.source.kind === 'url' && !item.archive ? (item.originUri ?? getOriginUri(item.source)) : undefined;
+    if (secrets === undefined || uri === undefined || !hasUrlSecret(uri)) return item;
+    uris.add(uri);
+    return { ...item, originUri: secrets.placeholderOf(account, uri) };
+  });
+  return { items, buildDrafts: (view) => secrets?.buildSecretDrafts(view, uris) ?? [] };
 }
 
 /** Generic datatypes that only the content can refine, such as a FASTQ file's quality encoding. */

@@ -32,6 +32,7 @@ import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
 import type { DatatypeConversionDeps } from './conversions.js';
+import { sealUploadOrigins, type UploadOriginSealer } from './deferred.js';
 import { addInheritedDatasetPermissions } from './new-access.js';
 import { writeInPipelinedBatches } from './overlapping-batches.js';
 import { pinReferenceData, pinToolCodeIdentity, type ReferenceDataPinningDeps } from './references.js';
@@ -79,6 +80,7 @@ export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<Reference
   dataManagers: Pick<DataManagers, 'admit'> | undefined;
   /** Stores pasted text until its upload runs. */
   spool: PastedTextSpool;
+  secrets?: UploadOriginSealer | undefined;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom: (account: string) => Promise<void>;
   clock: Pick<Clock, 'now'>;
@@ -228,10 +230,14 @@ export class JobSubmitter {
     try {
       const { files, written } = await this.deps.spool.filesFor(job, fetch.items);
       spooled = written;
-      const plan: PlanWith = (identity, hid, now) => planUploadJob(fetch, identity, hid, now, this.peerId);
+      const { items, buildDrafts } = sealUploadOrigins(this.deps.secrets, account, files);
+      const plan: PlanWith = (identity, hid, now, before) => {
+        const planned = planUploadJob(fetch, identity, hid, now, this.peerId);
+        return { ...planned, drafts: buildDrafts(before).concat(planned.drafts) };
+      };
       const [submitted] = await this.accept(
         account,
-        [{ plan, history: fetch.history, job, fetch: files }],
+        [{ plan, history: fetch.history, job, fetch: items }],
         fetch.request,
       );
       return submitted as SubmittedJob;

@@ -29,6 +29,7 @@ export function buildUploadWorkload(
       autoDecompress,
       ...(file.source.kind === 'file' && file.source.scan ? { scan: file.source.scan } : {}),
       ...(remote === undefined ? {} : { remote }),
+      ...(file.originUri === undefined ? {} : { originUri: file.originUri }),
       ...(file.info === undefined ? {} : { info: file.info }),
       ...(extra === undefined ? {} : { extra }),
       ...(file.archive === undefined ? {} : { archive: file.archive }),

@@ -1,4 +1,5 @@
 /** Checks the planned items of an upload, and decides for each whether it is copied, linked or deferred. */
+import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
 import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
@@ -56,7 +57,7 @@ export async function resolveUpload(
   for (const [index, one] of planned.entries()) {
     const { extra = [], place, folders: _folders, link: _link, isDeferred: _isDeferred, ...item } = one;
     const { source, name: own = '' } = await resolved(item.source);
-    const name = item.name || own;
+    const name = removeSourceSecrets(item.name || own, source);
     const more: NonNullable<UploadJobItem['extra']> = [];
     for (const one of extra) more.push({ ...one, source: (await resolved(one.source)).source });
     items.push({
@@ -66,13 +67,22 @@ export async function resolveUpload(
       source,
       ...(isDeferred[index] ? { isDeferred: true } : {}),
       // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
-      ...(name ? { createdFrom: item.createdFrom ?? (own || name) } : {}),
+      ...(name ? { createdFrom: removeSourceSecrets(item.createdFrom ?? (own || name), source) } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
       ...(place ? { place: placeOf(place, name) } : {}),
       ...(more.length > 0 ? { extra: more } : {}),
     });
   }
   return items;
+}
+
+/** Removes the password and query of a download from a name that was made from its URL, since others see names. */
+function removeSourceSecrets(name: string, source: UploadSource): string {
+  if (source.kind !== 'url') return name;
+  const query = resolveDownloadUrl(source.url)?.search ?? '';
+  // The start of the query is enough to recognise it in a name that was shortened.
+  const at = query === '' ? -1 : name.indexOf(query.slice(0, 4));
+  return removeUrlSecrets(at > 0 ? name.slice(0, at) : name);
 }
 
 /**
@@ -163,7 +173,7 @@ export function rejectPrivateUploadUrl(source: PlannedUploadSource, privateHosts
     });
 }
 
-/** The start of a URL, for error messages. */
+/** The start of a URL without its password and query, for error messages. */
 export function truncateUrlForMessage(url: string): string {
-  return url.trim().slice(0, 100);
+  return removeUrlSecrets(url.trim()).slice(0, 100);
 }

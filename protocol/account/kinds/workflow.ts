@@ -64,6 +64,9 @@ export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
 /** Maximum number of UUIDs stored with a workflow version, so that they fit in one entry. */
 export const UUIDS_PER_WORKFLOW_VERSION_MAX = 500;
 
+/** Length of the parts into which the encoded definition of a workflow version is split. */
+export const WORKFLOW_DEFINITION_PART_CHARS = 32_768;
+
 const revised = z.object({
   id: entityId,
   workflow: entityId,
@@ -78,6 +81,8 @@ const revised = z.object({
    * steps.
    */
   standIns: z.array(z.number().int().nonnegative()).max(10_000).optional(),
+  /** Set if the URL of a default file in the definition is sealed. */
+  hasSecrets: z.literal(true).optional(),
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
@@ -100,7 +105,11 @@ export const workflowVersionKind = defineRecordKind<WorkflowVersionRecord, Revis
     }),
     'workflow.definition': defineLogEntryType({
       said: 'stores one part of the definition of a workflow version: Galaxy’s `.ga` format, gzipped and base64-encoded',
-      schema: z.object({ id: entityId, ...multiEntryJobListPartFields, definition: z.base64().max(32_768) }),
+      schema: z.object({
+        id: entityId,
+        ...multiEntryJobListPartFields,
+        definition: z.base64().max(WORKFLOW_DEFINITION_PART_CHARS),
+      }),
       patches: ({ id, part, epoch, attempt, definition }) => [
         {
           kind: 'workflowVersion',

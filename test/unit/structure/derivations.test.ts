@@ -26,6 +26,7 @@ const UNFINISHED_BUILDERS: Record<string, string[]> = {
 };
 
 const EXEMPTIONS: Record<string, string> = {
+  'accounts/url-secrets/sealed-drafts.ts': 'seals a field of an entry that another file built',
   'data/datasets/content-files.ts': 'shortens the list of files in an entry that another file built',
   'data/libraries/import.ts': 'has no source dataset, and a library has no default roles',
   'legacy.ts': 'builds entries for programs of earlier releases, and the node never calls it',

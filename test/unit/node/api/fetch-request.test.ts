@@ -99,7 +99,7 @@ it('recognises URLs where Galaxy does: in a url source, and line by line in the 
     { kind: 'url', url: 'http://c.example/d' },
   ]);
   expect(planLegacyUpload({ 'files_0|url_paste': 'https://me:secret@a.example/b?c' }, none)).toMatchObject([
-    { name: 'https://a.example/b?c', source: { url: 'https://me:secret@a.example/b?c' } },
+    { name: 'https://a.example/b', source: { url: 'https://me:secret@a.example/b?c' } },
   ]);
   for (const text of ['see http://a/b', 'a\nhttp://a/b', 'http:', '>seq1\nACGT']) {
     expect(form(text)).toEqual([{ kind: 'text', text }]);

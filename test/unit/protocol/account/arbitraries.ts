@@ -324,6 +324,7 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
     chromosomes: time,
     fasta: optional(dataset),
   }),
+  'secret.sealed': fc.record({ id: id(13), part: fc.nat(1), count: fc.constant(2), sealed: name }),
   'tool_credential.saved': fc.record({
     id: id(13),
     savedAt: time,
