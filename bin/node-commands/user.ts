@@ -1,9 +1,11 @@
 /** `galaxy-node user …`: manages the users of a running or stopped node. */
+
 import type { Command } from 'commander';
 import type { OpenedOfflineNodeDataFolder } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { promptPassword } from '../cli/prompt.js';
 import { runCommandAndExit } from '../cli/run.js';
@@ -64,13 +66,18 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .description("Set a user's password.")
     .argument('<email>', 'e-mail address or public name')
     .option('--password-stdin', 'read the password from standard input instead of asking')
+    .option('--revoke-keys', "also revoke all of the user's API keys")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user passwd ada@example.org\n')
-    .action((login: string, flags: CommonCliFlags & { passwordStdin?: boolean }) =>
+    .action((login: string, flags: CommonCliFlags & { passwordStdin?: boolean; revokeKeys?: boolean }) =>
       runCommandAndExit(async () => {
         const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
-        await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-passwd', { login, password });
-        printResult(flags, { changed: true }, () => [
+        const args = { login, password, revokeKeys: flags.revokeKeys ?? false };
+        const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-passwd', args)) as {
+          validKeys?: number;
+        };
+        printResult(flags, result, () => [
           `The password of ${login} was changed, and existing sessions were signed out.`,
+          ...describeValidKeys(login, result.validKeys, args.revokeKeys),
         ]);
         return 0;
       }, flags),
@@ -81,6 +88,13 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     sendControlCommand(optionsOf(flags).folder, 'user-local-only', args),
   );
   addUserEraseCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-erase', args));
+}
+
+/** `count` is undefined if the running node is older than this command, and has ignored `--revoke-keys`. */
+function describeValidKeys(login: string, count: number | undefined, isRevoking: boolean): string[] {
+  if (count === 0) return isRevoking ? ['All API keys were revoked.'] : [];
+  const keys = count === undefined ? 'API keys' : pluralise(count, 'API key');
+  return [`The user can still use ${keys}. If someone else may have one, run \`galaxy-node user revoke ${login}\`.`];
 }
 
 function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {

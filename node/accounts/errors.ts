@@ -161,6 +161,16 @@ export const accountErrors = defineErrors('accounts', {
     say: "The user's home node did not confirm the change.",
     mend: 'Check the account and try again, or move it to this node with `galaxy-coordinator rehome`.',
   },
+  'no-key': {
+    kind: 'not-found',
+    say: 'The user has no API key with the id {id}.',
+    mend: 'List the keys with `GET /api/users/current/api_keys`.',
+  },
+  'keys-kept': {
+    kind: 'conflict',
+    say: 'Your password was changed, but your API keys are still valid, because your home node runs an older version.',
+    mend: 'Sign in, and delete your key under Preferences > Manage Galaxy API Key, which revokes all of them.',
+  },
   'older-home': {
     kind: 'conflict',
     say: "The user's home node, {home}, runs a version that does not accept changes from other nodes; nothing was changed.",
@@ -174,6 +184,6 @@ export const accountErrors = defineErrors('accounts', {
   'key-file': {
     kind: 'corrupt',
     say: 'The key file {file} cannot be used: {reason}.',
-    mend: 'Restore the file from a backup of the data folder. Without it, existing API keys still work but cannot be displayed.',
+    mend: 'Restore the file from a backup of the data folder. Without it, existing API keys still work but cannot be displayed, and the credentials and signed URLs that a standalone node stored cannot be used.',
   },
 });

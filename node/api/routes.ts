@@ -62,6 +62,7 @@ import { emailAndTermsRoutes } from './users/admission.js';
 import { customGenomeBuildRoutes } from './users/custom-builds.js';
 import { favoriteRoutes } from './users/favorites.js';
 import { impersonationRoutes } from './users/impersonation.js';
+import { apiKeysPageRoutes } from './users/keys-page.js';
 import { notificationRoutes } from './users/notifications.js';
 import { openIdRoutes } from './users/openid.js';
 import { quotaRoutes } from './users/quotas.js';
@@ -90,6 +91,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   signInHandOffRoutes,
   userRoutes,
   userApiKeyRoutes,
+  apiKeysPageRoutes,
   toolCredentialRoutes,
   emailAndTermsRoutes,
   favoriteRoutes,

@@ -60,7 +60,7 @@ const createArgs = z.object({
   password: z.string(),
 });
 const linkArgs = z.object({ login: z.string() });
-const passwdArgs = z.object({ login: z.string(), password: z.string() });
+const passwdArgs = z.object({ login: z.string(), password: z.string(), revokeKeys: z.boolean().optional() });
 
 export interface UserCreateAndPasswordCommands {
   /**
@@ -70,12 +70,13 @@ export interface UserCreateAndPasswordCommands {
   'user-create'(
     args: Record<string, unknown>,
   ): Promise<{ id: string; username: string; created: boolean; wasAdmin: boolean }>;
-  'user-passwd'(args: Record<string, unknown>): Promise<{ changed: true }>;
+  /** Sets a password. `validKeys` is the number of API keys that still work. */
+  'user-passwd'(args: Record<string, unknown>): Promise<{ changed: true; validKeys: number }>;
 }
 
 export function createUserCommandHandlers(
   accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword'> &
-    Partial<Pick<Accounts, 'remote'>>,
+    Partial<Pick<Accounts, 'remote' | 'keys'>>,
 ): UserCreateAndPasswordCommands {
   return {
     async 'user-create'(args) {
@@ -90,15 +91,19 @@ export function createUserCommandHandlers(
       return { id, username: name, created: before === undefined, wasAdmin };
     },
     async 'user-passwd'(args) {
-      const { login, password } = parseControlCommandArguments(passwdArgs, args);
+      const { login, password, revokeKeys } = parseControlCommandArguments(passwdArgs, args);
       const found = await accounts.byLogin(login);
       if (found === undefined) throw nodeCliCommandErrors('no-user', { login });
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account))) {
         await sendAdminActionToHome(remote, found.account, { type: 'set-password', password });
-      } else await accounts.changePassword(found.account, { password });
-      return { changed: true };
+        if (revokeKeys) await sendAdminActionToHome(remote, found.account, { type: 'revoke-keys' });
+      } else {
+        await accounts.changePassword(found.account, { password });
+        if (revokeKeys) await accounts.keys?.revokeAll(found.account);
+      }
+      return { changed: true, validKeys: (await accounts.keys?.list(found.account))?.length ?? 0 };
     },
   };
 }

@@ -65,11 +65,15 @@ export class AccountRpcEndpoint
         await passwords.mailTo(account);
         return {};
       }),
-      defineRpcHandler(homeNodeAccountCalls.choosePassword, async ({ account, link, password }) => {
-        // Never forward the call: two nodes that each consider the other the home would loop.
-        this.assertHome(account);
-        return toSignInResponse(await passwords.choose(link, password));
-      }),
+      defineRpcHandler(
+        homeNodeAccountCalls.choosePassword,
+        async ({ account, link, password, revokesKeys = false }) => {
+          // Never forward the call: two nodes that each consider the other the home would loop.
+          this.assertHome(account);
+          const signedIn = await passwords.choose(link, password, undefined, revokesKeys);
+          return { ...toSignInResponse(signedIn), areKeysRevoked: revokesKeys };
+        },
+      ),
       defineRpcHandler(homeNodeAccountCalls.enter, async ({ account, ...credentials }) => {
         this.assertHome(account);
         return toSignInResponse(await entrance.enter(account, credentials));
@@ -109,13 +113,16 @@ export class AccountRpcEndpoint
     account: string,
     link: string,
     password: string,
+    revokesKeys = false,
   ): Promise<{ home: string; handOff: string | undefined }> {
     const home = await this.home(account);
-    const { handOff } = await callPeer(this.deps.host, home, homeNodeAccountCalls.choosePassword, {
+    const { handOff, areKeysRevoked } = await callPeer(this.deps.host, home, homeNodeAccountCalls.choosePassword, {
       account,
       link,
       password,
+      revokesKeys,
     });
+    if (revokesKeys && !areKeysRevoked) throw accountErrors('keys-kept');
     return { home, handOff };
   }
 

@@ -23,6 +23,7 @@ export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
 export const HOME_NODE_REDIRECT_SCRIPT_PATH = '/static/galaxy-node/follow.js';
 export const UPLOAD_ERRORS_SCRIPT_PATH = '/static/galaxy-node/uploads.js';
 export const SIGN_IN_RELOAD_SCRIPT_PATH = '/static/galaxy-node/signed-in.js';
+export const API_KEYS_SCRIPT_PATH = '/static/galaxy-node/api-keys.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
 
 /**
@@ -69,6 +70,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
     UPLOAD_ERRORS_SCRIPT_PATH,
     SIGN_IN_RELOAD_SCRIPT_PATH,
     TOOL_LANDING_SCRIPT_PATH,
+    API_KEYS_SCRIPT_PATH,
   ];
   const paths = [...(network === undefined ? [] : [HOME_NODE_REDIRECT_SCRIPT_PATH]), ...own, ...scripts];
   const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');

@@ -20,6 +20,7 @@ import {
   type WebClientInstallState,
 } from './client-installer.js';
 import {
+  API_KEYS_SCRIPT_PATH,
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
   HOME_NODE_REDIRECT_SCRIPT_PATH,
@@ -85,6 +86,7 @@ const VERSIONED = {
   [UPLOAD_ERRORS_SCRIPT_PATH]: 'uploads.js',
   [SIGN_IN_RELOAD_SCRIPT_PATH]: 'signed-in.js',
   [TOOL_LANDING_SCRIPT_PATH]: 'landing.js',
+  [API_KEYS_SCRIPT_PATH]: 'api-keys.js',
   '/static/galaxy-node/again.js': 'again.js',
   '/static/galaxy-node/node.js': 'node/node.js',
   '/static/galaxy-node/admin.js': 'node/admin.js',

@@ -30,8 +30,14 @@ export const homeNodeAccountCalls = {
   choosePassword: defineCall({
     protocol: 'account',
     name: 'choose-password',
-    request: z.object({ account: entityId, link: z.string().max(8192), password: z.string().min(1).max(1024) }),
-    response: signInResponse,
+    request: z.object({
+      account: entityId,
+      link: z.string().max(8192),
+      password: z.string().min(1).max(1024),
+      revokesKeys: z.boolean().optional(),
+    }),
+    // An older node ignores `revokesKeys`, and does not confirm it.
+    response: signInResponse.extend({ areKeysRevoked: z.boolean().optional() }),
   }),
   /**
    * Signs a user in with an OpenID Connect ID token, which the home node verifies.

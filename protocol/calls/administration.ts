@@ -26,6 +26,7 @@ const userAction = z.discriminatedUnion('type', [
   z.object({ type: z.literal('password-link') }),
   z.object({ type: z.literal('create-key'), replaces: z.boolean() }),
   z.object({ type: z.literal('revoke-keys') }),
+  z.object({ type: z.literal('revoke-key'), key: entityId }),
   z.object({ type: z.literal('revoke-access'), identities: z.boolean() }),
   /** Signs out one session, or all of them if `session` is omitted. */
   z.object({ type: z.literal('sign-out'), session: entityId.optional() }),
@@ -43,6 +44,7 @@ export const adminActionResultSchemas = {
   'password-link': z.object({ url: z.string().max(16_384), hours: z.number() }),
   'create-key': z.object({ key: text }),
   'revoke-keys': nothing,
+  'revoke-key': nothing,
   'revoke-access': z.object({ keys: z.number(), networkSessionsEnded: z.boolean() }),
   'sign-out': nothing,
   notify: z.object({ sent: z.boolean() }),

@@ -38,6 +38,20 @@ export async function runAdminActionOnUser<A extends AdminActionOnUser>(
   return (await act(deps, account, action)) as AdminActionResult<A>;
 }
 
+/**
+ * Sets a user's password as an administrator. Two actions are sent, because an older home node would ignore a new field.
+ * @throws the errors of `runAdminActionOnUser`
+ */
+export async function resetUserPassword(
+  deps: AdminActionOnUserDeps,
+  account: string,
+  change: { password: string; confirm?: string | null | undefined },
+  revokesKeys: boolean,
+): Promise<void> {
+  await runAdminActionOnUser(deps, account, { type: 'set-password', ...change });
+  if (revokesKeys) await runAdminActionOnUser(deps, account, { type: 'revoke-keys' });
+}
+
 /** Runs an action on another institution's user. The hosting node may only notify the user or block access. */
 async function runOnHostedUser(
   deps: AdminActionOnUserDeps,
@@ -49,7 +63,9 @@ async function runOnHostedUser(
     return {};
   }
   const isAllowed =
-    action.type === 'revoke-access' ? !action.identities : ['notify', 'sign-out', 'revoke-keys'].includes(action.type);
+    action.type === 'revoke-access'
+      ? !action.identities
+      : ['notify', 'sign-out', 'revoke-keys', 'revoke-key'].includes(action.type);
   if (!isAllowed) throw accountErrors('other-institution');
   return runLocally(deps, account, action);
 }
@@ -116,6 +132,9 @@ async function runLocally(
       return { key: await (action.replaces ? accounts.keys.replace(account) : accounts.keys.create(account)) };
     case 'revoke-keys':
       await accounts.keys.revokeAll(account);
+      return {};
+    case 'revoke-key':
+      await accounts.keys.revokeOne(account, action.key);
       return {};
     case 'revoke-access':
       if (action.identities) await accounts.identities.unlink(account);

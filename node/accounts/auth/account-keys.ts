@@ -9,6 +9,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { UserDirectory } from '../directory.js';
+import { accountErrors } from '../errors.js';
 import { accountOfApiKey, hashApiKey, newApiKey, type SecretCipher } from './api-keys.js';
 
 /** Waits until this node serves the account. Throws if the account is served by another node. */
@@ -27,6 +28,10 @@ export interface AccountApiKeysDeps {
   isErased: (account: string) => boolean;
 }
 
+export type ListedApiKey = Pick<ApiKeyRecord, 'id' | 'hash' | 'createdAt'> & { ending: string | undefined };
+
+/** How much of a key a list shows: enough to tell keys apart, and too little to guess one. */
+const ENDING_CHARS = 6;
 const KNOWN_KEYS_MAX = 10_000;
 const KEYS_PER_ACCOUNT_MAX = 50;
 
@@ -66,6 +71,28 @@ export class AccountApiKeys {
       if (key !== undefined) return { key, createdAt };
     }
     return undefined;
+  }
+
+  /** Lists the valid API keys, newest first. `ending` is undefined if this node cannot decrypt the key. */
+  async list(account: string): Promise<ListedApiKey[]> {
+    return listActiveApiKeys(await this.deps.accountLog.view(account)).map(({ id, hash, sealed, createdAt }) => ({
+      id,
+      hash,
+      createdAt,
+      ending: this.deps.sealer.open(sealed, account)?.slice(-ENDING_CHARS),
+    }));
+  }
+
+  /**
+   * Revokes one API key. A key that is already revoked stays so.
+   * @throws `accounts/no-key`, `directory/away`
+   */
+  revokeOne(account: string, id: string): Promise<void> {
+    return this.mutex.take(account, async () => {
+      const key = (await this.deps.accountLog.view(account)).get('key', id);
+      if (key === undefined) throw accountErrors('no-key', { id });
+      if (!key.revoked) await this.revoke(account, [key]);
+    });
   }
 
   /** Revokes all API keys of the account and returns a new one. */

@@ -33,12 +33,17 @@ const tokenSchema = z.object({
 /** Client that forwards password reset requests to the account's home node. */
 export interface HomeNodePasswordResetClient {
   sendLink(account: string): Promise<void>;
-  choose(account: string, token: string, password: string): Promise<{ home: string; handOff: string | undefined }>;
+  choose(
+    account: string,
+    token: string,
+    password: string,
+    revokesKeys?: boolean,
+  ): Promise<{ home: string; handOff: string | undefined }>;
 }
 
 export interface PasswordResetLinksDeps {
   accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
-    Partial<Pick<Accounts, 'admission'>>;
+    Partial<Pick<Accounts, 'admission' | 'keys'>>;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   leases: AccountLogWriteLeaseSource;
   signer: Signer;
@@ -98,6 +103,7 @@ export class PasswordResetLinks {
         `A password reset was requested for your account at ${this.deps.url()}.`,
         `To choose a new password, open this link within ${formatDuration(MAIL_LINK_LIFETIME_MS)}. It works only once:`,
         url,
+        'Your API keys stay valid, unless you choose on that page to revoke them. Do so if someone else may have used your account.',
         'If you did not request a reset, ignore this message. Your password will not change.',
       ].join('\n\n'),
       until: clock.now() + MAIL_LINK_LIFETIME_MS,
@@ -106,23 +112,24 @@ export class PasswordResetLinks {
 
   /**
    * Sets a new password using a reset token, and signs the user in.
-   * @throws `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`
+   * @throws `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`, `accounts/keys-kept`
    */
-  async choose(token: string, password: string, confirm?: string | null): Promise<SignInResult> {
+  async choose(token: string, password: string, confirm?: string | null, revokesKeys = false): Promise<SignInResult> {
     const { accounts, elsewhere, log } = this.deps;
     const { payload, signer } = openResetToken(token);
     const { account } = payload;
     if (!accounts.isHome(account)) {
       if (confirm != null && confirm !== password)
         throw accountErrors('invalid', { message: "Passwords don't match." });
-      return { account, here: false, ...defined(await elsewhere().choose(account, token, password)) };
+      return { account, here: false, ...defined(await elsewhere().choose(account, token, password, revokesKeys)) };
     }
     const isTrusted = canSignForAccount(signer, payload, this.deps.trust());
     const { passwordHash, deleted } = await accounts.record(account);
     const isValid = isTrusted && !deleted && payload.until > this.deps.clock.now();
     if (!isValid || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
     await accounts.changePassword(account, { password, ...(confirm === undefined ? {} : { confirm }) });
-    log.info({ account }, 'password changed with a reset link');
+    if (revokesKeys) await accounts.keys?.revokeAll(account);
+    log.info({ account, revokesKeys }, 'password changed with a reset link');
     return accounts.signedIn(account, 'password-link');
   }
 }

@@ -1,7 +1,8 @@
 /** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
+
 import { z } from 'zod';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
+import { resetUserPassword, runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { Role, UserGroup } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -9,6 +10,7 @@ import { apiErrors, requireFound } from '../http/errors.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
 import { changeQuota, createQuota } from './quotas.js';
+import { REVOKE_KEYS_INPUT } from './user-forms.js';
 
 type Accounts = ApiDeps['accounts'];
 type Option = [label: string, value: string];
@@ -32,7 +34,7 @@ const chosen = z
   .nullish()
   .transform((ids) => ids ?? []);
 const members = z.object({ in_users: chosen, in_groups: chosen, in_roles: chosen });
-const passwordForm = z.object({ password: text, confirm: text });
+const passwordForm = z.object({ password: text, confirm: text, revoke_api_keys: booleanParam.nullish() });
 const groupForm = members.extend({ name, auto_create_role: booleanParam.nullish() });
 /** Maximum number of unlisted members to look up for a form. Further members are not shown and are left unchanged. */
 const OTHERS_SHOWN_MAX = 100;
@@ -80,17 +82,16 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
               value: (await runAdminActionOnUser({ accounts, passwords }, id, { type: 'password-link' })).url,
               help: 'The link lets the user choose a new password. Anyone who has it can use it once, within 24 hours.',
             },
+            REVOKE_KEYS_INPUT,
           ],
         };
       },
       async save(id, body) {
         const { email } = (await accounts.administration.user(id)).record;
-        await runAdminActionOnUser({ accounts }, id, {
-          type: 'set-password',
-          ...parseRequestInput(passwordForm, body),
-        });
+        const { revoke_api_keys: revokesKeys, ...change } = parseRequestInput(passwordForm, body);
+        await resetUserPassword({ accounts }, id, change, revokesKeys ?? false);
         log.info({ account: id }, 'password changed by an administrator');
-        return `The password of ${email} has been changed.`;
+        return `The password of ${email} has been changed${revokesKeys ? ', and all API keys are revoked' : ''}.`;
       },
     },
     {

@@ -2,18 +2,33 @@
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
+import { resetUserPassword, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { requireAuthenticated, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { parseRequestInput } from '../http/validation.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 const text = z.string().max(2048);
 const informationBody = z.object({ email: text.nullish(), username: text.nullish() });
-const passwordBody = z.object({ current: text.nullish(), password: text, confirm: text.nullish() });
+const passwordBody = z.object({
+  current: text.nullish(),
+  password: text,
+  confirm: text.nullish(),
+  revoke_api_keys: booleanParam.nullish(),
+});
+
+/** The field of a password form that offers to revoke the API keys, which a new password does not end. */
+export const REVOKE_KEYS_INPUT = {
+  name: 'revoke_api_keys',
+  type: 'boolean',
+  label: 'Revoke all API keys',
+  value: false,
+  help: 'Choose this if someone else may have used the account. Scripts then need a new key.',
+};
 
 export function userFormRoutes(
   app: FastifyInstance,
@@ -64,6 +79,8 @@ export function userFormRoutes(
         ...(own ? [field('current', 'Current password')] : []),
         field('password', 'New password'),
         field('confirm', 'Confirm password'),
+        // Released scripts may fill in every field that they are given.
+        ...(isWebClient(request) ? [REVOKE_KEYS_INPUT] : []),
       ],
     };
   });
@@ -78,8 +95,10 @@ export function userFormRoutes(
       });
     const change = { password: body.password, confirm: body.confirm };
     if (own && request.caller.isAway) throw accountHomeErrors('moved');
-    if (own) await accounts.changePassword(account, { ...change, current: body.current ?? '' });
-    else await runAdminActionOnUser({ accounts }, account, { type: 'set-password', ...change });
+    if (own) {
+      await accounts.changePassword(account, { ...change, current: body.current ?? '' });
+      if (body.revoke_api_keys) await accounts.keys.revokeAll(account);
+    } else await resetUserPassword({ accounts }, account, change, body.revoke_api_keys ?? false);
     log.info({ account, by: request.caller.account ?? 'master key' }, 'password changed');
     // The password change revoked all sessions, so issue a new one to keep this browser signed in.
     if (own && request.session) setSessionCookie(request, reply, (await accounts.openSession(account)).token, deps);

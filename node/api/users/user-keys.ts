@@ -3,22 +3,26 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
+import { hashApiKey } from '../../accounts/auth/api-keys.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { isDirectClientRequest } from '../http/administration.js';
-import { recheckCredentials } from '../http/auth.js';
+import { getRequestApiKey, recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
+import { entityIdParam } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
-export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
+export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'options'>): void {
   const { accounts } = deps;
+  // In Galaxy, only the newest key is valid.
+  const isStrict = () => deps.options?.['api.strictGalaxy'] ?? false;
   // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
-  const create = async (request: FastifyRequest, replaces = request.session !== undefined) => {
+  const create = async (request: FastifyRequest, replaces = isStrict() || request.session !== undefined) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
     await getAdministeredUserView(accounts, account);
     const authorize = () => recheckCredentials(request, deps);
@@ -39,7 +43,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
 
   app.get('/api/users/:id/api_key', async (request, reply) => {
     await getAdministeredUserView(accounts, requireSelfOrAdmin(request));
-    return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, false)));
+    return sendTextAsQuotedJson(reply, (await newestKey(request))?.key ?? (await create(request, isStrict())));
   });
   app.get('/api/users/:id/api_key/detailed', async (request, reply) => {
     const key = await newestKey(request);
@@ -59,6 +63,24 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return reply.code(204).send();
   });
 
+  app.get('/api/users/:id/api_keys', async (request) => {
+    const account = await requireSelfOrInstitutionAdmin(request, accounts);
+    await getAdministeredUserView(accounts, account);
+    if (await accounts.remote.has(account)) await accounts.remote.view(account);
+    const used = hashApiKey(getRequestApiKey(request) ?? '');
+    return (await accounts.keys.list(account)).map(({ id, hash, ending = null, createdAt }) => ({
+      id,
+      ends_with: ending,
+      create_time: formatGalaxyTime(createdAt),
+      current: hash === used,
+    }));
+  });
+  app.delete('/api/users/:id/api_keys/:key_id', async (request, reply) => {
+    const account = requireSelfOrAdmin(request);
+    await runAdminActionOnUser(deps, account, { type: 'revoke-key', key: entityIdParam(request.params, 'key_id') });
+    return reply.code(204).send();
+  });
+
   app.get('/api/authenticate/baseauth', async (request) => {
     const { login, password } = parseBasicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
@@ -70,8 +92,9 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     // Return an existing key even if new terms of use are pending, so that existing scripts keep working.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
     return {
-      api_key: (newest ?? (await runAdminActionOnUser(deps, account, { type: 'create-key', replaces: false }, account)))
-        .key,
+      api_key: (
+        newest ?? (await runAdminActionOnUser(deps, account, { type: 'create-key', replaces: isStrict() }, account))
+      ).key,
     };
   });
 }

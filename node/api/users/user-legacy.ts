@@ -47,6 +47,7 @@ const changeForm = z.object({
   current: text.nullish(),
   password: text,
   confirm: text.nullish(),
+  revoke_api_keys: booleanParam.nullish(),
 });
 const logoutQuery = z.object({
   session_csrf_token: text.optional(),
@@ -170,15 +171,16 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
   });
 
   app.post('/user/change_password', async (request, reply) => {
-    const { token, current, password, confirm } = parseRequestInput(changeForm, request.body);
+    const { token, current, password, confirm, revoke_api_keys } = parseRequestInput(changeForm, request.body);
     if (token) {
       rejectCrossSiteRequest(request, context, server);
-      const signedIn = await passwords.choose(token, password, confirm);
+      const signedIn = await passwords.choose(token, password, confirm, revoke_api_keys ?? false);
       await getRedirect(request, reply, signedIn, undefined);
       await completeSignIn(request, reply, signedIn, context);
     } else {
       const { account } = requireSignedInUser(request);
       await accounts.changePassword(account, { current: current ?? '', password, confirm: confirm ?? null });
+      if (revoke_api_keys) await accounts.keys.revokeAll(account);
       setSessionCookie(request, reply, (await accounts.openSession(account)).token, context);
     }
     return { message: 'Password has been changed.' };

@@ -162,6 +162,10 @@ describe('an administrator', () => {
       await scene.world.until(freiburg.ask(({ accounts }) => accounts.signIn(attempt)));
       expect(await onAda('user-link')).toHaveProperty('url');
       await admin.ok('POST', `/api/users/${ada.id}/api_key`);
+      await admin.ok('POST', `/api/users/${ada.id}/api_key`);
+      const [newest] = (await admin.ok('GET', `/api/users/${ada.id}/api_keys`)) as unknown as { id: string }[];
+      expect(await admin.status('DELETE', `/api/users/${ada.id}/api_keys/${newest?.id}`)).toBe(204);
+      expect(await onAda('user-passwd', { password: 'a new password' })).toEqual({ changed: true, validKeys: 2 });
 
       expect(await host.status('GET', `/api/users/${ada.id}/api_key`)).toBe(403);
       expect(await host.status('PUT', `/api/users/${ada.id}/password/inputs`, { password: 'another one' })).toBe(403);

@@ -62,6 +62,13 @@ const CLOSED_LEAKS: ReplayException[] = [
     changes: [/\.peek was ".*confidential.*" and is ".*<\/th><\/tr><\/table>"/],
     note: 'A purged dataset still showed its first lines.',
   },
+  {
+    reason: 'a leak was closed',
+    releases: ['0.2.0', '0.3.0'],
+    request: /^GET \/admin\/reset_user_password\b/,
+    changes: ['.inputs also has "revoke_api_keys"'],
+    note: 'A stolen API key outlived the reset of the password unnoticed, so the form offers to revoke the keys.',
+  },
 ];
 
 const WRONG_RESULTS: ReplayException[] = [

@@ -71,6 +71,17 @@ it('a reset link from an administrator needs no e-mail and works only for its ow
   expect((await api.anonymous.post('/user/change_password', { token: tokenIn(url), ...fields })).status).toBe(200);
 });
 
+it('a reset link revokes the API keys only if the user chooses so', async () => {
+  const { accounts } = api.core;
+  const { account } = await accounts.signUp({ email: 'cy@example.org', username: 'cyril', password: 'the first one' });
+  const key = await accounts.keys.create(account);
+  for (const revoke_api_keys of [undefined, true]) {
+    const choice = { token: tokenIn((await api.passwords.issue(account)).url), password: 'another one' };
+    expect((await api.anonymous.post('/user/change_password', { ...choice, revoke_api_keys })).status).toBe(200);
+    expect((await accounts.keys.accountOf(key))?.account).toBe(revoke_api_keys ? undefined : account);
+  }
+});
+
 it('sends one e-mail when all jobs of a request have finished', async () => {
   const since = api.letters.length;
   const history = (await ben.post('/api/histories', { name: 'phages' })).body.id;

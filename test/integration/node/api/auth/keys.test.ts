@@ -246,3 +246,66 @@ describe('user preferences', () => {
     expect(taken.json().err_msg).toBe('Public name is taken; please choose another.');
   });
 });
+
+describe('the keys of a user', () => {
+  const works = async (key: string) => (await get('/api/whoami', { 'x-api-key': key })).statusCode === 200;
+  const createKeys = async (): Promise<[string, string]> => {
+    const older = await fixture.accounts.keys.create(adaId);
+    return [older, (await post('/api/users/current/api_key', { 'x-api-key': older })).json()];
+  };
+
+  it('are listed without their values, and revoked one by one, but not by another user', async () => {
+    const [older, newer] = await createKeys();
+    const [asAda, asBob] = [{ 'x-api-key': newer }, { 'x-api-key': await fixture.accounts.keys.create(bobId) }];
+    const listed = await get('/api/users/current/api_keys', asAda);
+    expect(listed.json()).toMatchObject([
+      { ends_with: newer.slice(-6), current: true },
+      { ends_with: older.slice(-6), current: false },
+    ]);
+    expect(listed.body).not.toContain(older.slice(16, -6));
+    const revoke = async (user: string, headers: Record<string, string>) => {
+      const url = `/api/users/${user}/api_keys/${listed.json()[1].id}`;
+      return (await fixture.inject({ method: 'DELETE', url, headers })).statusCode;
+    };
+    expect((await get(`/api/users/${adaId}/api_keys`, asBob)).statusCode).toBe(403);
+    expect([await revoke(adaId, asBob), await revoke(bobId, asBob), await works(older)]).toEqual([403, 404, true]);
+    expect([await revoke(adaId, asAda), await revoke(adaId, asAda)]).toEqual([204, 204]);
+    expect([await works(older), await works(newer)]).toEqual([false, true]);
+    expect((await get('/api/users/current/api_keys', asAda)).json()).toHaveLength(1);
+  });
+
+  it('are revoked on a page, with its token only', async () => {
+    const [older, newer] = await createKeys();
+    const browser = fixture.browser();
+    expect((await browser.get('/user/api_keys')).headers.location).toMatch(/^\/login\/start/);
+    browser.cookies.set('galaxysession', (await fixture.accounts.openSession(adaId)).token);
+    const { body } = await browser.get('/user/api_keys');
+    const [, key] = new RegExp(`${older.slice(-6)}.*?name="key" value="(\\w+)"`).exec(body) ?? [];
+    const submit = (session_csrf_token?: string) =>
+      browser.send({ method: 'POST', url: '/user/api_keys', payload: { key, session_csrf_token } });
+    expect([(await submit('wrong')).statusCode, await works(older)]).toEqual([403, true]);
+    expect((await submit(/name="session_csrf_token" value="(\w+)"/.exec(body)?.[1])).statusCode).toBe(303);
+    expect([await works(older), await works(newer)]).toEqual([false, true]);
+  });
+
+  it('end with a new key if the node is strict', async () => {
+    await fixture.close();
+    fixture = await openAuthFixture({ options: { 'api.strictGalaxy': true } });
+    adaId = (await post('/api/users', asMaster, ada)).json().id;
+    const [older, newer] = await createKeys();
+    expect([await works(older), await works(newer)]).toEqual([false, true]);
+  });
+
+  it.each(['/admin/reset_user_password?id=ID', '/api/users/ID/password/inputs'])(
+    'outlive a reset at %s, unless the administrator revokes them',
+    async (path) => {
+      const [older, newer] = await createKeys();
+      for (const revoke_api_keys of [undefined, true]) {
+        const payload = { password: 'another one', confirm: 'another one', revoke_api_keys };
+        const url = path.replace('ID', adaId);
+        expect((await fixture.inject({ method: 'PUT', url, headers: asMaster, payload })).statusCode).toBe(200);
+        expect([await works(older), await works(newer)]).toEqual([!revoke_api_keys, !revoke_api_keys]);
+      }
+    },
+  );
+});
