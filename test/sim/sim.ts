@@ -11,7 +11,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { installMutation } from './mutations/apply-mutation.js';
 import { BUG_MUTATIONS, type BugMutation } from './mutations/mutations.js';
 import { describeMutationResult, runAllMutationTests, runMutationTest } from './mutations/run-mutation-tests.js';
-import type { SimulationReport } from './simulation.js';
+import type { SimulationOptions, SimulationReport } from './simulation.js';
 
 interface Options {
   seed?: number;
@@ -21,6 +21,7 @@ interface Options {
   nodes?: number;
   keepGoing?: boolean;
   standby?: boolean;
+  combinations?: boolean;
   json?: boolean;
   trace?: string;
   logs?: boolean;
@@ -96,14 +97,24 @@ async function runMutation(mutation: BugMutation, { without, trace, logs = false
   }
 }
 
-async function runSeed(
-  seed: number,
-  { minutes, nodes, keepGoing, standby, trace, logs = false }: Options,
-): Promise<SeedResult> {
-  // Import lazily: the parent process only distributes seeds and does not need the simulator.
-  const simulate = standby
-    ? (await import('./standby/takeovers.js')).simulateTakeovers
-    : (await import('./simulation.js')).simulate;
+/** Imports lazily: the parent process only distributes seeds and does not need the simulator. */
+async function loadSimulation({
+  standby,
+  combinations,
+}: Options): Promise<(options: SimulationOptions) => Promise<SimulationReport>> {
+  if (standby) return (await import('./standby/takeovers.js')).simulateTakeovers;
+  const { simulateCombinations } = await import('./combinations.js');
+  if (combinations) return simulateCombinations;
+  const { simulate } = await import('./simulation.js');
+  return async (options) => {
+    const first = await simulateCombinations(options);
+    return first.broken === undefined ? simulate(options) : first;
+  };
+}
+
+async function runSeed(seed: number, options: Options): Promise<SeedResult> {
+  const { minutes, nodes, keepGoing, trace, logs = false } = options;
+  const simulate = await loadSimulation(options);
   const file = trace === undefined ? undefined : createWriteStream(trace);
   const before = process.cpuUsage();
   const cpuMs = () => {
@@ -124,13 +135,16 @@ async function runSeed(
   }
 }
 
-function printResult({ seed, report, error, cpuMs }: SeedResult, { json, minutes, nodes, standby }: Options): void {
+function printResult(
+  { seed, report, error, cpuMs }: SeedResult,
+  { json, minutes, nodes, standby, combinations }: Options,
+): void {
   if (json) {
     print(JSON.stringify({ seed, ...report, ...(error === undefined ? {} : { error }), cpuMs: Math.round(cpuMs) }));
     return;
   }
   const cpu = `${(cpuMs / 1000).toFixed(1)} s of CPU`;
-  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''} --logs --trace sim-${seed}.txt`;
+  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''}${combinations ? ' --combinations' : ''} --logs --trace sim-${seed}.txt`;
   if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  to reproduce: ${again}`);
   else if (report !== undefined) {
     const { broken, digest, simulatedMs, steps } = report;
@@ -232,6 +246,10 @@ const program = new Command('sim')
   .option('--minutes <number>', 'simulated minutes per seed', parseCount, 10)
   .option('--nodes <number>', 'nodes per simulation; by default four to eight, depending on the seed', parseCount)
   .option('--standby', 'simulate two coordinators under partitions, crashes and mistaken promotions')
+  .option(
+    '--combinations',
+    'run only the short first part of each seed, which combines imports with deletions and rules',
+  )
   .option('--keep-going', 'continue after a violation where possible, and list all violated invariants')
   .option('--workers <number>', 'processes', parseCount, availableParallelism())
   .option('--trace <file>', 'write every step to this file')

@@ -6,6 +6,7 @@ import { PlacementRuleChecker } from './activities/placement.js';
 import { PermissionsActivity } from './activities/rights.js';
 import { SharingActivity } from './activities/sharing.js';
 import { InvariantViolation, PER_USER_INVARIANT_CHECKS } from './checks.js';
+import { FILE_INVARIANT_CHECKS } from './file-checks.js';
 import type { RandomInstitutions } from './institutions.js';
 import { SimUnavailableError } from './machine.js';
 import { SimRandom } from './random.js';
@@ -90,7 +91,7 @@ export class SimUserPopulation {
   private async checkUser(user: SimResearcher): Promise<void> {
     const { world } = this;
     const activities: SimUserActivity[] = [this.analyses, this.sharing, this.rights];
-    const checks = PER_USER_INVARIANT_CHECKS.map((check) => () => check(world, user));
+    const checks = [...FILE_INVARIANT_CHECKS, ...PER_USER_INVARIANT_CHECKS].map((check) => () => check(world, user));
     if (user.isReady) checks.push(...activities.map((activity) => () => activity.check(user)), () => user.checkWrite());
     for (const check of checks) {
       const served = check().catch((error: unknown) => {

@@ -206,11 +206,46 @@ export class SimUser {
     for (const dataset of Object.values(outputs)) this.memory.uploads.set(dataset, { history, name, text, accepted });
   }
 
-  /** Purges a random upload. The checks stop expecting its content even if the request fails. */
-  private async purge(): Promise<void> {
-    const { chance, memory, world } = this;
-    const [dataset, upload] =
-      chance.pick([...memory.uploads].filter(([id]) => this.known.has(id) && !this.inputs.has(id))) ?? [];
+  /** Returns the content of the user's uploads and copies, by dataset name. */
+  listTexts(): Map<string, string> {
+    return new Map([...this.memory.uploads.values()].map(({ name, text }) => [name, text]));
+  }
+
+  /**
+   * Records the finished copies in a history as acknowledged, without reading their files, and returns their ids.
+   * `texts` has the originals' content by dataset name.
+   */
+  async noteCopies(history: string, texts: ReadonlyMap<string, string>): Promise<string[]> {
+    const { memory, world } = this;
+    const copies = await this.ask('lists the copies', async ({ log }, account) => {
+      const view = await log.view(account);
+      return view.items(history).datasets.filter((one) => !one.purged && one.content?.state === 'ok');
+    });
+    return copies.flatMap(({ id, name }) => {
+      const text = texts.get(name);
+      if (text === undefined) return [];
+      memory.uploads.set(id, { history, name, text });
+      this.known.add(id);
+      world.watch.seen(`the copy of ${name} that ${this.name} has`, id, computeTextBlobId(text));
+      return [id];
+    });
+  }
+
+  /** Stops monitoring the user's entries and files, because the account is about to be erased. */
+  giveUp(): void {
+    const { watch } = this.world;
+    if (this.account !== undefined) watch.erased(this.account);
+    for (const [id, { text }] of this.memory.uploads) watch.purged(id, computeTextBlobId(text));
+  }
+
+  /** Purges an upload, by default a random one. The checks stop expecting its content even if the request fails. */
+  async purge(
+    dataset = this.chance.pick(
+      [...this.memory.uploads.keys()].filter((id) => this.known.has(id) && !this.inputs.has(id)),
+    ),
+  ): Promise<void> {
+    const { memory, world } = this;
+    const upload = memory.uploads.get(dataset ?? '');
     if (dataset === undefined || upload === undefined) return;
     memory.uploads.delete(dataset);
     memory.tags.delete(dataset);

@@ -1,9 +1,11 @@
 /**
  * Users share a history with one reader and later unshare it. Ten seconds after a change is replicated, the reader's
- * node must apply it or return 503. Before that, the change may exist only on an unreachable node.
+ * node must apply it or return 503. Before that, the change may exist only on an unreachable node. Readers also import
+ * the history without reading its files.
  */
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { InvariantViolation } from '../checks.js';
+import { computeTextBlobId } from '../executor.js';
 import { SimUnavailableError } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
 import type { SimRandom } from '../random.js';
@@ -21,6 +23,7 @@ interface Share {
   owner: SimResearcher;
   reader: SimResearcher;
   history: string;
+  isImported?: boolean;
   /** The last sharing change. Undefined while its request has no response. */
   change?: { isShared: boolean; replicatedAt?: number };
 }
@@ -38,7 +41,20 @@ export class SharingActivity implements SimUserActivity {
   async act(user: SimResearcher): Promise<void> {
     const { chance, shares } = this;
     for (const share of shares.filter(({ reader }) => reader === user).slice(-READS_MAX)) await this.read(share, false);
+    const offered = shares.find(({ reader, change, isImported }) => reader === user && change?.isShared && !isImported);
+    if (offered !== undefined) await this.importHistory(offered);
     if (chance.is(0.5)) await this.changeOne(user);
+  }
+
+  private async importHistory(share: Share): Promise<void> {
+    const { owner, reader, history } = share;
+    share.isImported = true;
+    // An import follows the rules of the reader's institution, even if its response is lost.
+    for (const upload of owner.memory.uploads.values())
+      if (upload.history === history) owner.ownBlobs.delete(computeTextBlobId(upload.text));
+    const texts = owner.listTexts();
+    const { id } = requireSuccessBody(await reader.call('POST', '/api/histories', { history_id: history }));
+    await reader.noteCopies(id, texts);
   }
 
   /** Shares or unshares one history. The returned function waits for propagation, then checks the reader's access. */

@@ -25,6 +25,12 @@ export type BugMutation = (SimulatedMutation | UnitTestedMutation) & { edits: re
 
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
+const DELETED = 'no last good copy is deleted';
+const WITHOUT_SURVEY: SourcePatch = [
+  'coordinator/repository/local-needs.ts',
+  'if (institutions.size === 0) return [];',
+  'if (institutions.size >= 0) return [];',
+];
 
 export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
@@ -129,6 +135,17 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     name: 'lost-writer',
     breaks: LOST,
     edits: [['node/network/homes/orphaned-entries.ts', 'await this.findAccounts();', '']],
+  },
+  {
+    name: 'lost-import',
+    breaks: DELETED,
+    edits: [WITHOUT_SURVEY, ['protocol/placement/blob-rules.ts', 'isLocal ? served : known', 'known']],
+  },
+  { name: 'unasked-import', breaks: DELETED, edits: [WITHOUT_SURVEY] },
+  {
+    name: 'replica-quota',
+    breaks: 'every ok dataset can be read',
+    edits: [['node/peers/replication-channels.ts', '{ isOwn: true }', '{}']],
   },
   {
     name: 'clock-jump',

@@ -6,16 +6,18 @@ import { z } from 'zod';
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { InvariantViolation, PER_USER_INVARIANT_CHECKS } from '../checks.js';
+import { FILE_INVARIANT_CHECKS } from '../file-checks.js';
 import { type SimMachine, type SimMachineBackup, SimUnavailableError } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
 import { SimRandom } from '../random.js';
 import { submitTool } from '../requests.js';
 import { sendFile } from '../tus.js';
 import { SimUser } from '../user.js';
-import { SimHttpServers } from '../web.js';
+import { requireSuccessBody, SimHttpServers } from '../web.js';
 import { SimCluster, type SimClusterOptions } from '../world.js';
 
 const SETTLE_MS = 45_000;
+const ERASURE_MS = 40_000;
 const WAIT_MAX_MS = 15 * 60_000;
 
 export interface SimScenario {
@@ -101,6 +103,32 @@ export class SimScenarioDriver {
     const dataset = [...user.memory.uploads.keys()].at(-1) as string;
     await this.result(user, dataset);
     return dataset;
+  }
+
+  /** Copies the owner's first history into the taker's account without reading it, and returns the copies' ids. */
+  async importHistory(owner: SimUser, taker: SimUser): Promise<string[]> {
+    const { world, web } = this;
+    if (web === undefined) throw new Error('this script needs hasWeb');
+    const send = (user: SimUser, method: string, path: string, body: object) =>
+      world.until(
+        user.ask(`sends ${method} ${path}`, async ({ accounts }, account, node) => {
+          const response = await web.call(method, path, { key: await accounts.keys.create(account), body, at: node });
+          return requireSuccessBody({ ...response, request: `${method} ${path}`, node });
+        }),
+      );
+    const history = getFirstHistoryId(owner);
+    await send(owner, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [taker.email] });
+    await world.pass(2000);
+    const { id } = await send(taker, 'POST', '/api/histories', { history_id: history });
+    return world.until(taker.noteCopies(id, owner.listTexts()));
+  }
+
+  /** Erases the user, and allows time for every holder that is up to delete the files. */
+  async erase(user: SimUser, at: NodeMachine): Promise<void> {
+    this.forget(user);
+    user.giveUp();
+    await this.world.until(at.command('user-erase', { login: user.name, yes: true }));
+    await this.world.pass(ERASURE_MS);
   }
 
   /** Submits a job on the dataset `input`. The script has to check its result. */
@@ -283,7 +311,7 @@ export class SimScenarioDriver {
       );
     }
     for (const user of users) {
-      for (const check of PER_USER_INVARIANT_CHECKS)
+      for (const check of [...FILE_INVARIANT_CHECKS, ...PER_USER_INVARIANT_CHECKS])
         await this.requireSuccess('everybody is served', user, check(world, user));
     }
   }

@@ -15,6 +15,34 @@ async function createFixture(scene: SimScenarioDriver) {
   return { world: scene.world, anna: await scene.user('anna', home), home, second, third };
 }
 
+/**
+ * Builds a scenario in which Bea has imported a file of Anna's without reading it. Bea's node offers no space for
+ * replicas, so it has no copy by chance.
+ */
+function withImport(
+  before: (node: NodeMachine) => Promise<unknown>[],
+  after: (scene: SimScenarioDriver, fixture: Awaited<ReturnType<typeof createFixture>>) => Promise<void>,
+): SimScenario {
+  return {
+    nodes: 3,
+    hasWeb: true,
+    setups: { Lyon: { options: { 'storage.capacityBytes': 1 } } },
+    play: async (scene) => {
+      const fixture = await createFixture(scene);
+      const bea = await scene.user('bea', fixture.third);
+      await scene.world.until(Promise.all(before(fixture.third)));
+      bea.isLocalOnly = fixture.third.services.core.placement.isLocalOnly(bea.account ?? '');
+      await scene.dataset(fixture.anna);
+      await scene.importHistory(fixture.anna, bea);
+      await after(scene, fixture);
+    },
+  };
+}
+
+const makeBeaLocalOnly = (node: NodeMachine) => node.command('user-local-only', { login: 'bea', localOnly: true });
+const setMinFreeBytes = (node: NodeMachine, value: number) =>
+  node.command('option', { name: 'storage.minFreeBytes', value });
+
 /** Starts the node up to three times, as a service manager would. Returns false if it keeps exiting. */
 async function supervise(scene: SimScenarioDriver, node: NodeMachine): Promise<boolean> {
   node.onEnd = () => node.kill();
@@ -239,4 +267,23 @@ export const MUTATION_SCENARIOS = {
       await world.until(directory.find('bob').then((bob) => bob && homes.move(bob, home.key.peerId, 'it was nearest')));
     });
   }),
+
+  'lost-import': withImport(
+    (node) => [makeBeaLocalOnly(node)],
+    (scene, { anna, home }) => scene.erase(anna, home),
+  ),
+
+  'unasked-import': withImport(
+    (node) => [makeBeaLocalOnly(node), setMinFreeBytes(node, Number.MAX_SAFE_INTEGER)],
+    async (scene, { world, anna, home, third }) => {
+      // Bea's node confirms the erasure while it has no space to fetch the file.
+      await scene.erase(anna, home);
+      await world.until(setMinFreeBytes(third, 0));
+    },
+  ),
+
+  'replica-quota': withImport(
+    () => [],
+    async () => {},
+  ),
 } satisfies Record<string, SimScenario>;

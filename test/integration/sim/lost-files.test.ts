@@ -1,0 +1,111 @@
+import { describe, expect, it } from 'vitest';
+import { assessLostFiles } from '../../../bin/doctor/lost-files.js';
+import type { LostFileReport } from '../../../node/commands/lost-files.js';
+import { computeTextBlobId } from '../../sim/executor.js';
+import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { createSimApiClient, listFileHolders, runLocalOnlyCommand } from '../../support/placement-scene.js';
+
+const TEXT = 'reads of a colleague\n';
+const file = { blob: computeTextBlobId(TEXT) };
+/** Lyon offers no space for replicas, so it has the imported file only if it fetches it. */
+const play = (script: SimScenario['play']) =>
+  runSimScenario({
+    nodes: 3,
+    hasWeb: true,
+    setups: { Lyon: { options: { 'storage.capacityBytes': 1 } } },
+    play: script,
+  });
+
+async function prepareImport(scene: SimScenarioDriver) {
+  const [uppsala, freiburg, lyon] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+  const [anna, bea] = [await scene.user('anna', uppsala), await scene.user('bea', lyon)];
+  const original = await scene.dataset(anna, TEXT);
+  return { world: scene.world, uppsala, freiburg, lyon, anna, bea, original };
+}
+
+describe('an import that this node has not fetched', () => {
+  it('names the cause of each wait, is shown as lost once no holder has it, and is repaired by an upload', () =>
+    play(async (scene) => {
+      const { world, uppsala, freiburg, lyon, anna, bea } = await prepareImport(scene);
+      const [copy = ''] = await scene.importHistory(anna, bea);
+      const request = await createSimApiClient(scene, bea);
+      const get = (path: string) => request('GET', path, lyon);
+      const download = () => get(`/api/datasets/${copy}/display?to_ext=data`);
+      const doctor = async () => assessLostFiles((await world.until(lyon.command('lost-files'))) as LostFileReport);
+      const status = async () => ((await world.until(lyon.command('status'))) as { text: string[] }).text.join('\n');
+      const refusal = (code: number, text: string) => ({
+        status: code,
+        body: { err_msg: expect.stringContaining(text) },
+      });
+      await scene.untilSafe(bea, lyon);
+      expect(await doctor()).toMatchObject({ level: 'ok' });
+
+      lyon.isFull = true;
+      expect(await download()).toMatchObject(refusal(507, "this node's disk has no space"));
+      lyon.isFull = false;
+
+      // The holders delete the file behind the ledger's back, as an erasure by release 0.3.0 did.
+      for (const user of [anna, bea]) user.giveUp();
+      scene.forget(anna);
+      for (const blobs of [uppsala.parts.blobs, freiburg.parts.blobs, world.coordinator.parts.repository.blobs])
+        expect(await world.until(blobs.remove(file.blob, async () => true))).toBe(true);
+      freiburg.kill();
+      await world.pass(15_000);
+      expect(await download()).toMatchObject(refusal(503, 'no response from Freiburg'));
+      expect(await doctor()).toMatchObject({ level: 'warning', found: expect.stringContaining('from Freiburg') });
+      const { job } = await scene.run(bea, 'cat1', copy);
+      await world.pass(10_000);
+      expect(lyon.parts.jobs.local(job)?.notice).toContain('no response from Freiburg');
+
+      await scene.restart(freiburg);
+      await world.pass(70_000);
+      expect(await status()).toMatch(/^Safe .*: 0 files.*^Lost: 1 file, 21 B/ms);
+      expect(lyon.parts.jobs.local(job)?.notice).toMatch(/^[^;]*; the file is lost[^;]*$/);
+      expect(await download()).toMatchObject(refusal(404, 'is lost'));
+      expect((await get(`/api/datasets/${copy}`)).body).toMatchObject({ state: 'error', misc_blurb: 'lost' });
+      expect((await get(`/api/node/datasets/${copy}`)).body).toMatchObject({ state: 'lost', holders: [] });
+      expect(await world.until(lyon.command('overview'))).toMatchObject({
+        health: {
+          concerns: expect.arrayContaining([expect.objectContaining({ what: expect.stringMatching(/^Lost/) })]),
+        },
+      });
+      expect(await doctor()).toMatchObject({
+        level: 'failed',
+        found: expect.stringMatching(new RegExp(`1 file of 1 dataset: .*bea@example.org .*${copy}`)),
+      });
+
+      await scene.dataset(bea, TEXT);
+      await world.pass(10_000);
+      expect(await download()).toMatchObject({ status: 200, body: TEXT });
+      expect(await status()).not.toContain('Lost');
+      expect(lyon.parts.jobs.local(job)).toBeUndefined();
+    }));
+
+  it("reaches a local-only account after the original's owner has purged it and become local-only too", () =>
+    play(async (scene) => {
+      const { world, uppsala, lyon, anna, bea, original } = await prepareImport(scene);
+      await runLocalOnlyCommand(scene, lyon, bea, true);
+      await world.until(lyon.command('option', { name: 'replication.paused', value: true }));
+      const [copy = ''] = await scene.importHistory(anna, bea);
+      await world.until(anna.purge(original));
+      await runLocalOnlyCommand(scene, uppsala, anna, true);
+      await world.pass(30_000);
+      expect(listFileHolders(scene, file)).toEqual(['Uppsala']);
+      expect((await scene.result(bea, copy)).text).toBe(TEXT);
+      for (const user of [anna, bea]) user.isLocalOnly = true;
+    }));
+
+  it('is fetched for a local-only account without a read, so that an erasure leaves no copy outside', () =>
+    play(async (scene) => {
+      const { world, uppsala, lyon, anna, bea } = await prepareImport(scene);
+      await runLocalOnlyCommand(scene, lyon, bea, true);
+      bea.isLocalOnly = true;
+      await scene.importHistory(anna, bea);
+      await scene.erase(anna, uppsala);
+      expect(await world.until(uppsala.command('user-erase', { login: anna.account }))).toMatchObject({
+        complete: true,
+      });
+      expect(listFileHolders(scene, file)).toEqual(['Lyon']);
+      expect(lyon.parts.replication.status().safe.blobs).toBe(0);
+    }));
+});

@@ -1,0 +1,305 @@
+/**
+ * A short random simulation in which users and operators combine the features that move or delete files. Each episode
+ * is an import that nobody reads, a hindrance that may keep the importer's node from fetching it, and a fate for the
+ * original. Random changes of rules, quotas and machines come in between. No disk is lost, so no file may be either.
+ */
+
+import type { NodeOptions } from '../../node/options.js';
+import { DAY_MS } from '../../protocol/deletion/decision.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { checkNoDataLost, InvariantViolation } from './checks.js';
+import { FILE_INVARIANT_CHECKS } from './file-checks.js';
+import { SimUnavailableError } from './machine.js';
+import type { NodeMachine } from './node-machine.js';
+import { SimRandom } from './random.js';
+import { SimResearcher } from './researcher.js';
+import { COMMON_OPTIONS, type SimulationOptions, type SimulationReport } from './simulation.js';
+import { CoordinatorPair } from './standby/pair.js';
+import { requireSuccessBody, SimHttpServers } from './web.js';
+import { SimCluster } from './world.js';
+
+const ROUTES = /^\/api\/(dataset_collections|histories(\/:\w+(\/(contents|share_with_users))?)?)$/;
+const NODES = 4;
+const INSTITUTIONS = ['Uppsala', 'Freiburg', 'Lyon'];
+const EPISODES = 6;
+const FILES_PER_IMPORT = 3;
+/** Long enough for the holders of an erased or local-only account to delete its files. */
+const DELETION_MS = 20_000;
+const DRAIN_MS_MAX = 45_000;
+/** Long enough after a start for every member's report, and for the second scan for unreferenced files. */
+const COLLECTION_MS = 330_000;
+
+export async function simulateCombinations(options: Omit<SimulationOptions, 'minutes'>): Promise<SimulationReport> {
+  const { seed } = options;
+  const chance = new SimRandom(`${seed} combinations`);
+  const world = await SimCluster.create({
+    ...COMMON_OPTIONS,
+    ...options,
+    setups: { Delft: { institution: 'Uppsala' } },
+    nodes: NODES,
+    seed: `${seed} combinations`,
+  });
+  const { time, trace } = world;
+  const run = new CombinationRun(world, chance);
+  const report = (): SimulationReport => ({
+    seed,
+    nodes: NODES,
+    digest: trace.digest(),
+    steps: trace.steps,
+    events: time.events,
+    simulatedMs: Math.round(time.now - run.offMs),
+  });
+  try {
+    await run.play({ hasStandby: seed % 2 === 0, collectsGarbage: seed % 3 === 0 });
+    return report();
+  } catch (error) {
+    if (!(error instanceof InvariantViolation)) throw error;
+    const lastWords = Object.fromEntries(error.machines.map((name) => [name, trace.lastWords(name)]));
+    return { ...report(), broken: { promise: error.promise, what: error.what, at: trace.steps, lastWords } };
+  } finally {
+    await world.end();
+  }
+}
+
+class CombinationRun {
+  /** The time for which all machines were off. */
+  offMs = 0;
+  private readonly web: SimHttpServers;
+  private readonly pair: CoordinatorPair;
+  private readonly users = new Set<SimResearcher>();
+  private signUps = 0;
+
+  constructor(
+    private readonly world: SimCluster,
+    private readonly chance: SimRandom,
+  ) {
+    this.web = new SimHttpServers(world, { routes: ROUTES, hasGateway: false });
+    this.pair = new CoordinatorPair(world);
+  }
+
+  async play({ hasStandby, collectsGarbage }: { hasStandby: boolean; collectsGarbage: boolean }): Promise<void> {
+    const { world, chance } = this;
+    await world.found();
+    await world.pass(5000);
+    if (hasStandby) await this.pair.enrol();
+    const promotion = hasStandby ? chance.int(1, EPISODES) : undefined;
+    for (let episode = 0; episode < EPISODES; episode++) {
+      await (episode === promotion ? this.promote() : this.changeNetwork());
+      await this.playEpisode();
+    }
+    if (collectsGarbage) await this.collectGarbage();
+    await this.check();
+  }
+
+  private async playEpisode(): Promise<void> {
+    const { world, chance } = this;
+    const owner = await this.pickUser();
+    const taker = await this.pickUser(owner);
+    if (owner === undefined || taker === undefined) return;
+    if (chance.is(0.6)) await this.setLocalOnly(taker, true);
+    // Only a local-only colleague can import from a local-only account.
+    if (owner.isLocalOnly && !(taker.isLocalOnly && taker.institution === owner.institution))
+      await this.setLocalOnly(owner, false);
+    const history = await this.attempt(this.share(owner, taker));
+    const home = this.homeOf(taker);
+    if (history === undefined || home === undefined) return;
+    const hindrance = this.pick(['none', 'no space', 'no space', 'pause', 'crash', 'full disk'] as const);
+    if (hindrance === 'pause') await this.setOption([home], 'replication.paused', true);
+    if (hindrance === 'no space') await this.setOption([home], 'storage.minFreeBytes', Number.MAX_SAFE_INTEGER);
+    await this.attempt(this.copy(owner, taker, history));
+    if (hindrance === 'crash') home.kill();
+    home.isFull = hindrance === 'full disk';
+    world.trace.step(`the hindrance at ${home.name} is: ${hindrance}`);
+    await world.pass(chance.int(0, 3000));
+    if (chance.is(0.3)) await this.setLocalOnly(taker, !taker.isLocalOnly);
+    for (let fates = chance.int(1, 3); fates > 0 && this.users.has(owner); fates--)
+      await this.endOriginal(owner, history);
+    home.isFull = false;
+    if (!home.isRunning) await world.until(home.start());
+    if (hindrance === 'no space') await this.setOption([home], 'storage.minFreeBytes', 0);
+    if (hindrance === 'pause' && chance.is(0.7)) await this.setOption([home], 'replication.paused', false);
+    await world.pass(5000);
+  }
+
+  /** Returns a user other than `other`, who is often new. */
+  private async pickUser(other?: SimResearcher): Promise<SimResearcher | undefined> {
+    const { world, chance, users } = this;
+    const known = chance.pick([...users].filter((user) => user !== other));
+    if (known !== undefined && chance.is(0.6)) return known;
+    const name = `user${++this.signUps}`;
+    const user = new SimResearcher(name, world, this.web, new SimRandom(`${world.options.seed} ${name}`));
+    const node = this.pick(this.nodesOf(this.pick(INSTITUTIONS)));
+    user.place = node.place;
+    await this.attempt(user.getReady(node));
+    if (!user.isReady) return known;
+    users.add(user);
+    return user;
+  }
+
+  /** Uploads files into a new history, and shares it. */
+  private async share(owner: SimResearcher, taker: SimResearcher): Promise<string> {
+    const { id } = requireSuccessBody(await owner.call('POST', '/api/histories', { name: `for ${taker.name}` }));
+    for (let count = 0; count < FILES_PER_IMPORT; count++) await owner.upload(id);
+    await this.world.time.sleep(4000);
+    requireSuccessBody(await owner.call('PUT', `/api/histories/${id}/share_with_users`, { user_ids: [taker.email] }));
+    await this.world.time.sleep(1000);
+    return id;
+  }
+
+  /** Copies the shared datasets with their history, one by one, or as a collection. */
+  private async copy(owner: SimResearcher, taker: SimResearcher, history: string): Promise<void> {
+    const way = this.pick(['history', 'datasets', 'collection'] as const);
+    const ids = listUploadsIn(owner, history);
+    const request = way === 'history' ? { history_id: history } : { name: 'copies' };
+    const { id } = requireSuccessBody(await taker.call('POST', '/api/histories', request));
+    const add = async (body: object) =>
+      requireSuccessBody(await taker.call('POST', `/api/histories/${id}/contents`, body));
+    if (way === 'datasets') for (const content of ids) await add({ source: 'hda', content });
+    if (way === 'collection') {
+      const element_identifiers = ids.map((one) => ({ src: 'hda', id: one, name: one }));
+      await add({
+        type: 'dataset_collection',
+        collection_type: 'list',
+        name: 'list',
+        element_identifiers,
+        copy_elements: true,
+      });
+    }
+    const copies = await taker.noteCopies(id, owner.listTexts());
+    this.world.trace.step(`${taker.name} has copied ${copies.length} files of ${owner.name} as ${way}`);
+  }
+
+  private async endOriginal(owner: SimResearcher, history: string): Promise<void> {
+    const fate = this.pick(['erase', 'erase', 'erase', 'purge', 'purge', 'local-only', 'rule'] as const);
+    const nodes = this.nodesOf(owner.institution);
+    const [node] = nodes;
+    if (fate === 'purge') for (const id of listUploadsIn(owner, history)) await this.attempt(owner.purge(id));
+    else if (fate === 'rule') await this.setOption(nodes, 'replication.maySendTo', []);
+    else if (fate === 'local-only') await this.setLocalOnly(owner, true);
+    else if (node !== undefined) {
+      // The checks stop expecting the user's data even if the command fails.
+      this.users.delete(owner);
+      owner.giveUp();
+      this.world.trace.step(`${owner.name} is erased`);
+      await this.attempt(node.command('user-erase', { login: owner.name, yes: true }));
+    }
+    if (fate === 'erase' || fate === 'local-only') await this.world.pass(DELETION_MS);
+  }
+
+  private async changeNetwork(): Promise<void> {
+    const { world, chance } = this;
+    const change = this.pick(['quota', 'quota', 'rule', 'no rule', 'drain', 'drain', 'restart'] as const);
+    const nodes = this.nodesOf(this.pick(INSTITUTIONS));
+    const rule = this.pick(['replication.maySendTo', 'replication.mayHoldFrom'] as const);
+    if (change === 'quota') await this.setOption(nodes, 'storage.capacityBytes', 1);
+    else if (change === 'rule')
+      await this.setOption(
+        nodes,
+        rule,
+        INSTITUTIONS.filter(() => chance.is(0.6)),
+      );
+    else if (change === 'no rule') await this.setOption(world.nodes, rule, null);
+    else if (change === 'drain') await this.drain(this.pick(world.nodes));
+    else {
+      world.trace.step('the coordinator restarts');
+      world.coordinator.kill();
+      await world.until(world.coordinator.start());
+      await world.pass(10_000);
+    }
+  }
+
+  private async promote(): Promise<void> {
+    await this.attempt(this.pair.promote());
+    await this.pair.untilFollowing();
+  }
+
+  /** Drains a node and replaces it. Rules and quotas may leave its data no place, and then the drain is cancelled. */
+  private async drain(node: NodeMachine): Promise<void> {
+    const { world } = this;
+    let isOver = false;
+    world.trace.step(`${node.name} is drained`);
+    node.command('drain', { acceptCopies: 1 }).catch(() => (isOver = true));
+    await world.pass(DRAIN_MS_MAX, () => isOver || node.hasReceipt);
+    if (!node.hasReceipt && !isOver) await this.attempt(node.command('drain', { cancel: true }));
+    if (!node.hasReceipt) return;
+    world.watch.drained(node);
+    node.burn();
+    world.remove(node);
+    await world.until(world.join(world.addNode({ institution: node.institution, options: node.options })));
+    await world.pass(5000);
+  }
+
+  /** Lets the grace period of purged files pass, and the holders delete them. */
+  private async collectGarbage(): Promise<void> {
+    const { world } = this;
+    for (const machine of world.machines) machine.cutPower();
+    this.offMs = 2 * DAY_MS;
+    world.trace.step('all machines are off for two days');
+    await world.pass(this.offMs);
+    await world.until(Promise.all([...world.coordinators, ...world.nodes].map((machine) => machine.start())));
+    await world.pass(COLLECTION_MS);
+  }
+
+  /** Checks every user's files. Rules and quotas stay in force, because neither may keep a user from her own data. */
+  private async check(): Promise<void> {
+    const { world, users } = this;
+    const served = async (user: SimResearcher, work: Promise<void>) => {
+      try {
+        await world.until(work);
+      } catch (error) {
+        if (!(error instanceof SimUnavailableError) && !isDomainError(error)) throw error;
+        throw new InvariantViolation('everybody is served', `${user.name} got the error: ${error.message}`);
+      }
+    };
+    for (const user of users) await served(user, user.comeBack());
+    await world.pass(45_000);
+    for (const check of [...FILE_INVARIANT_CHECKS, checkNoDataLost])
+      for (const user of users) await served(user, check(world, user));
+    world.trace.step('all invariants were checked');
+  }
+
+  private async setLocalOnly(user: SimResearcher, localOnly: boolean): Promise<void> {
+    const nodes = this.nodesOf(user.institution);
+    const node = nodes.find((one) => one === this.homeOf(user)) ?? nodes[0];
+    if (node === undefined || user.isLocalOnly === localOnly) return;
+    this.world.trace.step(`local-only is turned ${localOnly ? 'on' : 'off'} for ${user.name}`);
+    if (await this.attempt(node.command('user-local-only', { login: user.name, localOnly })))
+      user.isLocalOnly = localOnly;
+    await this.world.pass(2000);
+  }
+
+  private async setOption<K extends keyof NodeOptions>(nodes: readonly NodeMachine[], name: K, value: NodeOptions[K]) {
+    for (const node of nodes) {
+      this.world.trace.step(`${node.name} sets ${name} to ${JSON.stringify(value)}`);
+      node.options[name] = value;
+      await this.attempt(node.command('option', { name, value }));
+    }
+  }
+
+  /** Returns the result of a request, or undefined after an error that a rule or a fault can cause. */
+  private async attempt<T>(work: Promise<T>): Promise<T | undefined> {
+    try {
+      return await this.world.until(work);
+    } catch (error) {
+      if (!(error instanceof SimUnavailableError) && !isDomainError(error)) throw error;
+      this.world.trace.step(`the request fails: ${describeError(error)}`);
+      return undefined;
+    }
+  }
+
+  private nodesOf(institution: string | undefined): NodeMachine[] {
+    return this.world.nodes.filter((node) => node.isServing && node.institution === institution);
+  }
+
+  private homeOf({ account = '' }: SimResearcher): NodeMachine | undefined {
+    return this.world.nodes.find((node) => node.isServing && node.parts.homes.status(account).at === 'here');
+  }
+
+  private pick<T>(all: readonly T[]): T {
+    return this.chance.pick(all) as T;
+  }
+}
+
+function listUploadsIn({ memory }: SimResearcher, history: string): string[] {
+  return [...memory.uploads].flatMap(([id, upload]) => (upload.history === history ? [id] : []));
+}
