@@ -412,6 +412,10 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     if (serving < this.wanted) {
       parts.push(`${pluralise(serving, 'institution')} reachable, ${this.wanted} required`);
     }
+    let largest = 0;
+    for (const size of lacking.values()) largest = Math.max(largest, size);
+    const full = this.deps.holders.list().filter((holder) => holder.serving && holder.freeBytes < largest).length;
+    if (full > 0) parts.push(`${pluralise(full, 'node')} without enough space for copies (storage.capacityBytes)`);
     const { hours, maxBytesPerSecond } = this.isUrgent ? {} : (this.options.limits ?? {});
     if (hours && !isWithinTimeWindow(hours, new Date(this.deps.clock.now()))) {
       parts.push(`additional copies are sent only during ${hours} (override with \`drain --now\`)`);
