@@ -19,6 +19,7 @@ import { GatewayBrowserSessions } from '../directory/sessions.js';
 import { SignInPasswordVerifier } from '../directory/sign-in.js';
 import { CoordinatorRestoreDetector } from '../directory/terms.js';
 import { CoordinatorDrainManager } from '../drains/drains.js';
+import { restoreForgottenReceipts } from '../drains/forgotten-receipts.js';
 import { AccountToolAndReferenceNeedsStore } from '../homes/demands.js';
 import { createUnmetRequirementCounter } from '../homes/fit.js';
 import { HomeNodeAssigner } from '../homes/homes.js';
@@ -75,6 +76,7 @@ export function createNodeAndAccountRegistries(
       withNewLease: (account) => later.forwarding().mark(account, 'lease'),
     }),
   );
+  lifecycle.add('forgotten receipts', { start: () => restoreForgottenReceipts({ store, log }) });
   const registry = lifecycle.add(
     'registry',
     new MemberNodeRegistry(

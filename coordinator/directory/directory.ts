@@ -34,7 +34,7 @@ import {
   parseAccountDirectoryEntry,
   readDirectoryRow,
 } from './account-rows.js';
-import type { CoordinatorSerialNumberCounters } from './counters.js';
+import { type CoordinatorSerialNumberCounters, isSerialNumberCounterWrite } from './counters.js';
 import { ApiKeyIndex } from './key-index.js';
 import { AccountNameIndex, listNameLocks, normaliseLoginName } from './name-index.js';
 
@@ -443,7 +443,9 @@ export class CoordinatorAccountDirectory {
     if (this.uncertain.size >= UNCERTAIN_MAX && oldest !== undefined) await this.resolveUncertain(oldest);
     try {
       const also = what && this.deps.withNewLease?.(account.account);
-      await this.deps.store.commit([...ops, ...(also ?? [])]);
+      // Other writes may have saved higher counters during the wait above.
+      const current = ops.map((op) => (isSerialNumberCounterWrite(op) ? this.deps.counters.sameTerm() : op));
+      await this.deps.store.commit([...current, ...(also ?? [])]);
     } catch (error) {
       this.uncertain.set(account.account, account.home);
       // Find out whether the failed write reached the disk. While the disk is full this check fails too, and is retried

@@ -87,7 +87,7 @@ export class DrainInventoryVerifier {
     if (failure !== undefined) throw failure.error;
     if (round > record.round && !this.isRunning) {
       record.round = round;
-      await this.deps.inventories.save(this.peer, record);
+      await this.saveRecord();
     }
     if (!this.isRunning && this.nextPage() !== undefined) this.launch();
   }
@@ -181,7 +181,7 @@ export class DrainInventoryVerifier {
     }
     if (replies.wrong.size > 0) {
       for (const [holder, chunk] of replies.wrong) record.wrong[holder] = { ...chunk, round };
-      await inventories.save(peer, record);
+      await this.saveRecord();
     }
     const { unsafe, copiesLeast } = checkInventoryCopies(
       needed,
@@ -214,10 +214,15 @@ export class DrainInventoryVerifier {
           delete record.wrong[holder.peerId];
           holders.push(holder);
         } else wrong.round = record.round;
-        await this.deps.inventories.save(this.peer, record);
+        await this.saveRecord();
       }
     }
     return holders;
+  }
+
+  /** Saves the drain's status, unless the row now belongs to a newer inventory or is being deleted. */
+  private async saveRecord(): Promise<void> {
+    if (!this.controller.signal.aborted) await this.deps.inventories.save(this.peer, this.record);
   }
 
   private nextPage(): number | undefined {

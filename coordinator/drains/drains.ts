@@ -248,11 +248,12 @@ export class CoordinatorDrainManager implements LifecycleService {
       throw drainAndReceiptErrors('not-compared');
     const { number, op, text } = this.buildReceipt(peer, drain.record, compared);
     const drained = registry.drainedOp(peer, String(number));
-    await store.commit([
-      op,
-      { ns: COORDINATOR_STORE_NAMESPACES.receipts, key: String(number), value: text },
-      drained.op,
-    ]);
+    const receiptOp = { ns: COORDINATOR_STORE_NAMESPACES.receipts, key: String(number), value: text };
+    await store.commit([op, receiptOp, drained.op]).catch((error: unknown) => {
+      // A registry written against 0.3.0 has no `abandon`.
+      drained.abandon?.();
+      throw error;
+    });
     const isDrained = drained.done();
     if (this.drains.get(peer) === drain) this.drop(peer);
     // The node restarted while the receipt was being saved, so the receipt describes its state before the restart and

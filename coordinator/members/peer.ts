@@ -70,6 +70,8 @@ export const peerRecordSchema = z.object({
   capacityBytes: z.number(),
   readsGuests: z.boolean().optional(),
   receipt: z.string().optional(),
+  /** The latest receipt that was withheld, or whose drain was reopened. It is stored, but proves no departure. */
+  voidReceipt: z.string().optional(),
   /** When the node received its drain receipt. */
   leftAt: z.number().optional(),
   /** Announced end of a temporary absence, in Unix milliseconds. Cleared when the node restarts. */
@@ -157,7 +159,17 @@ export function withPeerState(record: PeerRecord, to: PeerState): PeerRecord {
   if (from === to) return record;
   assertPeerTransition(from, to);
   const cleared = to === 'joining' || from === 'drained' ? { receipt: undefined, leftAt: undefined } : {};
-  return { ...record, state: to, ...cleared };
+  const voided = from === 'drained' && to === 'draining' ? { voidReceipt: record.receipt } : {};
+  return { ...record, state: to, ...cleared, ...voided };
+}
+
+/** Returns the record as drained, unless the node has restarted or stopped draining since its inventory was checked. */
+export function applyReceiptToRecord(
+  record: PeerRecord,
+  { receipt, leftAt, boot }: { receipt: string; leftAt: number; boot: number | undefined },
+): PeerRecord {
+  if (record.state !== 'draining' || record.last?.boot !== boot) return { ...record, voidReceipt: receipt };
+  return { ...record, state: 'drained', receipt, leftAt };
 }
 
 /**

@@ -18,6 +18,7 @@ import { RoutedUsersNotYetArrived } from './expected-users.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
 import {
+  applyReceiptToRecord,
   applyRegistrationToRecord,
   assertPeerTransition,
   type CoordinatorPeerView,
@@ -40,6 +41,7 @@ import {
   type PeerPresence,
   type PeerPresenceTimingRules,
 } from './presence.js';
+import { type PeerRecordChange, PeerRecordWriter } from './record-writer.js';
 import { toUserRoutingCandidateNode, type UserRoutingCandidateNode } from './routing.js';
 
 interface Entry {
@@ -73,6 +75,7 @@ export class MemberNodeRegistry {
   private cancelSweep: Cancel | undefined;
   private unsubscribe: (() => void) | undefined;
   private readonly lateness: EventLoopLagTracker;
+  private readonly writer: PeerRecordWriter;
   /** When the registry started. Monotonic, like all durations here, because the wall clock can be changed. */
   startedAtMs = 0;
 
@@ -92,6 +95,7 @@ export class MemberNodeRegistry {
     private readonly options: MemberNodeRegistryOptions,
   ) {
     this.lateness = new EventLoopLagTracker(deps.clock, SWEEP_MS);
+    this.writer = new PeerRecordWriter(deps);
   }
 
   async start(): Promise<void> {
@@ -151,7 +155,7 @@ export class MemberNodeRegistry {
     if (before === undefined && this.peers.size >= this.options.peersMax) {
       throw coordinatorErrors('too-many-peers', { max: this.options.peersMax });
     }
-    return [this.op({ ...(before ?? createPeerRecord(member.peerId, this.deps.clock.now())), ...member })];
+    return [this.writer.op({ ...(before ?? createPeerRecord(member.peerId, this.deps.clock.now())), ...member })];
   }
 
   admissionRecord(peerId: string, live: boolean): RegisteringNodeKnownStatus | undefined {
@@ -175,16 +179,17 @@ export class MemberNodeRegistry {
    */
   async admitted(peerId: string, hello: PeerRegistrationInfo, resumed: boolean): Promise<void> {
     const entry = this.requireEntry(peerId);
-    let before: PeerRecord;
-    let record: PeerRecord;
-    do {
-      before = entry.record;
-      record = applyRegistrationToRecord(before, hello, resumed);
+    const register: PeerRecordChange = (record) => applyRegistrationToRecord(record, hello, resumed);
+    const unstage = this.writer.stage(peerId, (record) => (record.state === 'revoked' ? record : register(record)));
+    try {
       // Write the node's new boot number and state atomically; otherwise a reconnect would resume the state from before
       // its restart.
-      await this.deps.store.commit([this.op(record)]);
-      // If the record changed during the write (for example by a revocation), apply the registration again on top.
-    } while (entry.record !== before);
+      await this.deps.store.commit([this.writer.op(entry.record)]);
+    } finally {
+      unstage();
+    }
+    const before = entry.record;
+    const record = register(before);
     if (record.publicUrl !== before.publicUrl) entry.url = createInitialPublicUrlCheck(record.publicUrl);
     this.setRecord(entry, record);
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
@@ -201,7 +206,7 @@ export class MemberNodeRegistry {
     const entry = this.peers.get(record.peerId);
     if (entry?.record.state !== 'joined') return;
     this.setRecord(entry, record);
-    await this.deps.store.commit([this.op(record)]);
+    await this.deps.store.commit([this.writer.op(record)]);
     this.emit(entry);
   }
 
@@ -220,12 +225,12 @@ export class MemberNodeRegistry {
     if (more.publicUrl !== entry.record.publicUrl) {
       entry.record = { ...entry.record, publicUrl: more.publicUrl };
       entry.url = createInitialPublicUrlCheck(more.publicUrl);
-      this.persist(entry);
+      this.writer.persist(entry.record);
     }
     const { last } = entry.record;
     if (more.mark !== undefined && last?.mark !== undefined && more.mark > last.mark) {
       entry.record = { ...entry.record, last: { ...last, mark: more.mark } };
-      this.persist(entry, this.deps.uncounted);
+      this.writer.persist(entry.record, this.deps.uncounted);
     }
     // Only the coordinator declares a node drained, so a node's own claim counts as draining.
     const next = load.state === 'drained' || entry.drainAnnounced ? 'draining' : load.state;
@@ -286,39 +291,30 @@ export class MemberNodeRegistry {
     const entry = this.requireEntry(peerId);
     entry.record = { ...entry.record, awayUntil };
     entry.awaySinceMs = this.deps.clock.monotonic();
-    await this.deps.store.commit([this.op(entry.record)]);
+    await this.deps.store.commit([this.writer.op(entry.record)]);
     this.updatePresence(entry);
     this.deps.log.info({ peer: peerId, name: entry.record.name, awayUntil }, 'peer announced a temporary absence');
     this.emit(entry);
   }
 
   /**
-   * Returns the operation that marks a peer drained, to commit with its receipt, and a callback to run after the
-   * commit.
+   * Returns the operation that marks a peer drained, to commit at once with its receipt. Call `done` after the commit,
+   * or `abandon` if it failed. `done` returns false if the peer restarted or stopped draining meanwhile.
    */
-  drainedOp(peerId: string, receipt: string): { op: KeyValueWriteOp; done: () => boolean } {
+  drainedOp(peerId: string, receipt: string): { op: KeyValueWriteOp; done: () => boolean; abandon: () => void } {
     const entry = this.requireEntry(peerId);
     assertPeerTransition(entry.record.state, 'drained');
-    const leftAt = this.deps.clock.now();
-    const record: PeerRecord = { ...entry.record, state: 'drained', receipt, leftAt };
-    return {
-      op: this.op(record),
-      done: () => {
-        const { state, last } = entry.record;
-        const isSameStart = last?.boot === record.last?.boot && last?.bootNonce === record.last?.bootNonce;
-        // The member restarted or stopped draining during the commit. Overwrite the committed `drained` record with its
-        // current one.
-        if (state !== 'draining' || !isSameStart) {
-          this.persist(entry);
-          return false;
-        }
-        entry.record = { ...entry.record, state: 'drained', receipt, leftAt };
-        this.updatePresence(entry);
-        this.deps.log.info({ peer: record.peerId, name: record.name, state: 'drained' }, 'peer state changed');
-        this.emit(entry);
-        return true;
-      },
+    const issued = { receipt, leftAt: this.deps.clock.now(), boot: entry.record.last?.boot };
+    const change: PeerRecordChange = (record) => applyReceiptToRecord(record, issued);
+    const abandon = this.writer.stage(peerId, change);
+    const done = () => {
+      abandon();
+      this.setRecord(entry, change(entry.record));
+      this.updatePresence(entry);
+      this.emit(entry);
+      return entry.record.receipt === receipt;
     };
+    return { op: this.writer.op(entry.record), done, abandon };
   }
 
   /**
@@ -447,7 +443,7 @@ export class MemberNodeRegistry {
   private transition(entry: Entry, to: PeerState): void {
     if (entry.record.state === to) return;
     this.setRecord(entry, withPeerState(entry.record, to));
-    this.persist(entry);
+    this.writer.persist(entry.record);
   }
 
   private setRecord(entry: Entry, record: PeerRecord): void {
@@ -455,20 +451,6 @@ export class MemberNodeRegistry {
     const { peerId, name, state } = record;
     entry.record = record;
     if (state !== from) this.deps.log.info({ peer: peerId, name, from, state }, 'peer state changed');
-  }
-
-  /**
-   * Saves a record in the background. Only for changes that are reported again after a crash (state, URL, revocation, a
-   * reopened drain); registrations and completed drains must be awaited.
-   */
-  private persist(entry: Entry, store: Pick<KeyValueStore, 'commit'> = this.deps.store): void {
-    store.commit([this.op(entry.record)]).catch((error: unknown) => {
-      this.deps.log.warn({ peer: entry.record.peerId, err: error }, 'failed to save a peer record');
-    });
-  }
-
-  private op(record: PeerRecord): KeyValueWriteOp {
-    return { ns: COORDINATOR_STORE_NAMESPACES.peers, key: record.peerId, value: JSON.stringify(record) };
   }
 
   private requireEntry(peerId: string): Entry {

@@ -155,17 +155,19 @@ async function mergeReceipt(
   if ((await store.get(COORDINATOR_STORE_NAMESPACES.receipts, key)) !== undefined) return;
   counters.noteGiven('receipt', number);
   const peer = registry.get(node);
+  // A node that is still connected has left too, if it is draining in the start that the receipt describes.
+  const isLeaving = peer?.record.state === 'draining' && peer.record.last?.boot === boot;
   const hasLeft =
     peer !== undefined &&
     countsTowardCoordinatorQuorum(peer.record) &&
-    !peer.routable &&
+    (!peer.routable || isLeaving) &&
     (peer.record.last?.boot ?? 0) <= boot;
   if (hasLeft) registry.draining(node);
   const drained = hasLeft ? registry.drainedOp(node, key) : undefined;
-  await store.commit([
-    counters.sameTerm(),
-    { ns: COORDINATOR_STORE_NAMESPACES.receipts, key, value },
-    ...(drained ? [drained.op] : []),
-  ]);
+  const ops = [counters.sameTerm(), { ns: COORDINATOR_STORE_NAMESPACES.receipts, key, value }];
+  await store.commit(drained ? [...ops, drained.op] : ops).catch((error: unknown) => {
+    drained?.abandon();
+    throw error;
+  });
   drained?.done();
 }

@@ -17,6 +17,7 @@ import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { CoordinatorRoleAndListTracker } from '../directory/seat.js';
+import { findForgottenReceipts } from '../drains/forgotten-receipts.js';
 import type { PeerRecord } from '../members/peer.js';
 import { peerRecordSchema } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -38,7 +39,8 @@ export async function readVotingMembers(store: Pick<KeyValueStore, 'iterate'>): 
   const records: PeerRecord[] = [];
   for await (const [, bytes] of store.iterate(COORDINATOR_STORE_NAMESPACES.peers))
     records.push(peerRecordSchema.parse(parseStoredJson(bytes)));
-  return records.filter(countsTowardCoordinatorQuorum);
+  const drained = await findForgottenReceipts(store);
+  return records.filter((record) => countsTowardCoordinatorQuorum(record) && !drained.has(record.peerId));
 }
 
 /**

@@ -961,6 +961,48 @@ describe('the registry', () => {
     expect(again.registry.get(peerId)?.record.state).toBe('serving');
   });
 
+  describe('while a receipt is being saved', () => {
+    const beginReceipt = async () => {
+      const built = await withPeer();
+      const { registry, peerId } = built;
+      await registry.admitted(peerId, { ...hello(1), mark: 1 }, false);
+      registry.draining(peerId);
+      const drained = registry.drainedOp(peerId, '1');
+      const stored = async () => (await build(store.restart())).registry.get(peerId)?.record;
+      return { ...built, drained, stored };
+    };
+    const draining = load(1, 'draining');
+
+    it.each<[string, (registry: MemberNodeRegistry, peerId: string) => unknown]>([
+      ['a higher write counter', (registry, peerId) => registry.heard(peerId, draining, { ...more, mark: 2 })],
+      ['a new URL', (registry, peerId) => registry.heard(peerId, draining, { ...more, publicUrl: 'http://a.test' })],
+      ['an announced absence', (registry, peerId) => registry.goesAway(peerId, clock.now() + 1000)],
+      ['a reconnection', (registry, peerId) => registry.admitted(peerId, hello(1), true)],
+    ])('%s does not overwrite the drained record', async (_what, interfere) => {
+      const { registry, peerId, drained, stored } = await beginReceipt();
+      await Promise.all([store.commit([drained.op]).then(drained.done), interfere(registry, peerId)]);
+      expect(await stored()).toMatchObject({ state: 'drained', receipt: '1' });
+      expect(await stored()).toEqual(registry.get(peerId)?.record);
+    });
+
+    it('a registration after a restart, which was queued first, voids the receipt', async () => {
+      const { registry, peerId, drained: earlier, stored } = await beginReceipt();
+      earlier.abandon();
+      const admitted = registry.admitted(peerId, hello(2), false);
+      const { op, done } = registry.drainedOp(peerId, '2');
+      await Promise.all([admitted, store.commit([op])]);
+      expect(await stored()).toMatchObject({ state: 'joining', last: { boot: 2 }, voidReceipt: '2' });
+      expect(done()).toBe(false);
+    });
+
+    it('a failed commit leaves no trace in later writes', async () => {
+      const { registry, peerId, drained, stored } = await beginReceipt();
+      drained.abandon();
+      await registry.goesAway(peerId, clock.now() + 1000);
+      expect((await stored())?.state).toBe('draining');
+    });
+  });
+
   it('preserves a state change made while an admission was being written', async () => {
     const { registry, peerId, state } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
