@@ -35,5 +35,7 @@ export class Admins {
   async revoke(account: string): Promise<void> {
     this.accounts.delete(account);
     await this.deps.store.commit([{ ns: NS, key: account, delete: true }]);
+    // A grant that was still being saved has added the account again.
+    this.accounts.delete(account);
   }
 }

@@ -20,6 +20,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type KeyValueStore, parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { hasUploadInProgress, prepareAnonymousDataCopy } from './anonymous-data-copy.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, isSessionRevoked, type SessionTokenClaims } from './auth/session.js';
@@ -89,6 +90,7 @@ export function allowsAnonymousUsers({
 
 export class AnonymousUsers implements LifecycleService {
   private readonly rows = new Map<string, Row>();
+  private readonly rowLocks = new KeyedMutex();
   private readonly moving = new Map<string, Promise<boolean>>();
   private readonly background: BackgroundTasks;
   private readonly listeners = new Listeners<string>();
@@ -190,11 +192,8 @@ export class AnonymousUsers implements LifecycleService {
     const { account } = session;
     if (!session.visitor || account === to) return;
     const view = await this.viewOf(session);
-    const before = this.rows.get(account);
-    if (view === undefined || before === undefined || !hasDatasets(view)) return;
-    const after: Row = { ...before, goesTo: to };
-    await this.deps.store.commit([put(account, after)]);
-    this.rows.set(account, after);
+    if (view === undefined || !this.rows.has(account) || !hasDatasets(view)) return;
+    await this.changeRow(account, (known) => known && { ...known, goesTo: to });
     const { clock } = this.deps;
     const until = clock.monotonic() + MOVE_WAIT_MS;
     const moved = new Promise<void>((resolve) => {
@@ -333,14 +332,24 @@ export class AnonymousUsers implements LifecycleService {
     const now = this.deps.clock.now();
     if (known !== undefined && Math.abs(now - known.seenAt) < HOUR_MS / 2) return;
     // Recreate the anonymous account's tracking row if needed: it is deleted when an account without datasets is idle.
-    const seen: Row = { ...known, seenAt: now };
-    this.rows.set(account, seen);
-    await this.deps.store.commit([put(account, seen)]);
+    const renew = (current: Row | undefined): Row => ({ ...current, seenAt: now });
+    // The expiry must see the activity before it is on disk.
+    this.rows.set(account, renew(known));
+    await this.changeRow(account, renew);
   }
 
-  private async forget(account: string): Promise<void> {
-    await this.deps.store.commit([{ ns: NS, key: account, delete: true }]);
-    this.rows.delete(account);
+  private forget(account: string): Promise<void> {
+    return this.changeRow(account, () => undefined);
+  }
+
+  /** Changes or deletes an account's row, one change at a time, so that none is based on a row that is being replaced. */
+  private changeRow(account: string, change: (known: Row | undefined) => Row | undefined): Promise<void> {
+    return this.rowLocks.take(account, async () => {
+      const next = change(this.rows.get(account));
+      await this.deps.store.commit([next ? put(account, next) : { ns: NS, key: account, delete: true }]);
+      if (next) this.rows.set(account, next);
+      else this.rows.delete(account);
+    });
   }
 }
 

@@ -135,6 +135,7 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
 
   /** Marks the takeover of the account under this epoch as complete. */
   async arrived(account: string, epoch: number): Promise<void> {
+    while (this.granting.has(account)) await this.waitForGrant(account);
     const lease = this.held.get(account);
     if (lease?.epoch !== epoch || !lease.arriving) return;
     lease.arriving = false;
@@ -172,6 +173,7 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
 
   /** Records whether the home node of `epoch` has received all of this node's entries for the account. */
   async given(account: string, epoch: number, given = true): Promise<void> {
+    while (this.granting.has(account)) await this.waitForGrant(account);
     const known = this.gone.get(account);
     if (known?.epoch !== epoch || known.given === given) return;
     known.given = given;
@@ -187,6 +189,11 @@ export class HeldAccountLeases implements AccountLogWriteLeaseSource, LifecycleS
 
   onChange(listener: (account: string) => void): () => void {
     return this.listeners.add(listener);
+  }
+
+  /** Waits for the grant that is being saved, whose rows a write based on the older lease would replace. */
+  private async waitForGrant(account: string): Promise<void> {
+    await this.granting.get(account)?.granted.catch(() => {});
   }
 
   private emit(account: string): void {

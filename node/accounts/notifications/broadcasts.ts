@@ -4,6 +4,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { broadcastNotificationContentSchema, isNotificationActive, notificationVariantSchema } from './schemas.js';
 
@@ -32,6 +33,8 @@ const BROADCASTS_MAX = 1000;
 
 export class BroadcastNotifications implements LifecycleService {
   private readonly all = new Map<string, BroadcastNotification>();
+  /** Serialises changes, so that none is based on a broadcast that another is still saving. */
+  private readonly mutex = new Semaphore(1);
 
   constructor(
     private readonly deps: { store: Pick<KeyValueStore, 'commit' | 'iterate'>; ids: { next(): string }; clock: Clock },
@@ -83,7 +86,9 @@ export class BroadcastNotifications implements LifecycleService {
    * @throws `broadcasts/not-found`
    */
   async change(id: string, change: Partial<Omit<BroadcastNotification, 'id'>>): Promise<BroadcastNotification> {
-    return this.put({ ...this.get(id, { waiting: true }), ...change, updatedAt: this.deps.clock.now() });
+    return this.mutex.run(() =>
+      this.put({ ...this.get(id, { waiting: true }), ...change, updatedAt: this.deps.clock.now() }),
+    );
   }
 
   private async put(one: BroadcastNotification): Promise<BroadcastNotification> {

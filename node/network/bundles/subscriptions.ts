@@ -10,6 +10,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { PublishedToolOrDataBundle } from '../../../protocol/trust/bundle.js';
@@ -86,6 +87,8 @@ interface ActiveSubscription {
 export class ToolAndDataBundleSubscriber implements LifecycleService {
   readonly progress = new Listeners<Parameters<BundleInstallProgressListener>[0]>();
   private readonly followed = new Map<string, ActiveSubscription>();
+  /** Serialises changes to subscriptions, so that none is based on one that is being replaced or deleted. */
+  private readonly saving = new Semaphore(1);
   private readonly changes = new Listeners();
   private readonly background: BackgroundTasks;
   private readonly installing: WakeupSignal;
@@ -131,19 +134,25 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
     terms: Omit<ToolOrDataBundleSubscription, 'removed'>,
     found: readonly ToolOrDataBundleWithHolders[],
   ): Promise<void> {
-    const subscription = { ...terms, removed: this.followed.get(terms.institution)?.subscription.removed ?? [] };
-    await this.save(subscription);
-    this.follow(subscription);
+    await this.saving.run(async () => {
+      const subscription = { ...terms, removed: this.followed.get(terms.institution)?.subscription.removed ?? [] };
+      await this.save(subscription);
+      this.follow(subscription);
+    });
     this.addCandidates(found);
     this.searching.wake();
   }
 
   /** Removes a subscription and retains its installed bundles. Returns false if there was no such subscription. */
   async unsubscribe(institution: string): Promise<boolean> {
-    const followed = this.followed.get(institution);
+    const followed = await this.saving.run(async () => {
+      const known = this.followed.get(institution);
+      if (known === undefined) return undefined;
+      await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.subscriptions, key: institution, delete: true }]);
+      this.followed.delete(institution);
+      return known;
+    });
     if (followed === undefined) return false;
-    await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.subscriptions, key: institution, delete: true }]);
-    this.followed.delete(institution);
     followed.cancel.abort(new Error('the subscription has ended'));
     this.changes.tell();
     for (const { bundle } of followed.candidates.values()) await this.deps.installer.abandon(bundle);
@@ -152,11 +161,13 @@ export class ToolAndDataBundleSubscriber implements LifecycleService {
 
   /** Prevents all subscriptions from reinstalling a bundle that the administrator removes. */
   async exclude({ id }: StoredToolOrDataBundle): Promise<void> {
-    for (const followed of this.followed.values()) {
-      const removed = [...new Set([...followed.subscription.removed, id])].slice(-TOOL_AND_DATA_BUNDLES_PER_NODE_MAX);
-      await this.save({ ...followed.subscription, removed });
-      followed.subscription.removed = removed;
-    }
+    await this.saving.run(async () => {
+      for (const followed of this.followed.values()) {
+        const removed = [...new Set([...followed.subscription.removed, id])].slice(-TOOL_AND_DATA_BUNDLES_PER_NODE_MAX);
+        await this.save({ ...followed.subscription, removed });
+        followed.subscription.removed = removed;
+      }
+    });
   }
 
   /**

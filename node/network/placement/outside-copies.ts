@@ -17,6 +17,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
@@ -70,6 +71,8 @@ export interface OutsideInstitutionCopyEraserDeps {
 
 export class OutsideInstitutionCopyEraser implements LifecycleService {
   private readonly accounts = new Map<string, Map<string, Row>>();
+  /** Keeps the result of an earlier erasure from replacing the rows that `begin` is saving. */
+  private readonly saving = new KeyedMutex();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
@@ -123,10 +126,12 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
         .filter(isOutside)
         .map((peer) => [peer, { isClean: false, sharedFiles: 0 }]),
     );
-    await store.commit(
-      [...rows].map(([peer, one]) => ({ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(one) })),
-    );
-    this.accounts.set(account, rows);
+    await this.saving.take(account, async () => {
+      await store.commit(
+        [...rows].map(([peer, one]) => ({ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(one) })),
+      );
+      this.accounts.set(account, rows);
+    });
     this.wake();
   }
 
@@ -206,9 +211,16 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
       sharedFiles += (await evictFiles(peer, account, page, signal)).shared;
     }
     await evictLog(peer, account, Object.fromEntries(vector), signal);
-    if (this.accounts.get(account)?.get(peer) !== known) return;
-    const next = { isClean: known.wasVisited === true && heldFiles === sharedFiles, storeId, sharedFiles, departures };
-    await store.commit([{ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(next) }]);
-    Object.assign(known, next, { wasVisited: true, problem: undefined });
+    await this.saving.take(account, async () => {
+      if (this.accounts.get(account)?.get(peer) !== known) return;
+      const next = {
+        isClean: known.wasVisited === true && heldFiles === sharedFiles,
+        storeId,
+        sharedFiles,
+        departures,
+      };
+      await store.commit([{ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(next) }]);
+      Object.assign(known, next, { wasVisited: true, problem: undefined });
+    });
   }
 }
