@@ -6,17 +6,70 @@ const HEADER_BYTES = 7;
 const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
 
 /**
- * Returns the offset of the first corrupt record, if a valid one follows it. A torn final write does not count as
- * damage.
+ * Returns the offset of the first corrupt record, unless it can be a torn final write. A record starts only after all
+ * earlier ones were synced, so any trace of a later record shows that the damage is not one.
  */
-export function findLevelDbLogCorruptionOffset(log: Uint8Array): number | undefined {
-  let bad: number | undefined;
-  for (const { at, valid, type } of fragments(log)) {
-    // A new record starts only after all earlier ones were synced, so the earlier damage is not a torn write.
-    if (valid && bad !== undefined && (type === FULL || type === FIRST)) return bad;
-    if (!valid) bad ??= at;
+export function findLevelDbLogCorruptionOffset(
+  log: Uint8Array,
+  kind: 'batches' | 'manifest' = 'batches',
+): number | undefined {
+  let isInRecord = false;
+  let last: Fragment | undefined;
+  for (const fragment of fragments(log)) {
+    const { at, valid, type } = fragment;
+    if (!valid) {
+      const isLater = (found: Fragment) => kind === 'manifest' || mayFollowBatch(last, found);
+      return hasDataAfterRecord(log, fragment) || hasLaterRecord(log, at, isLater) ? at : undefined;
+    }
+    // LevelDB drops a record whose fragments are out of order, as after the loss of a whole block.
+    if (isInRecord === (type === FULL || type === FIRST)) return at;
+    if (!isInRecord && fragment.bytes.length >= BATCH_HEADER_BYTES) last = fragment;
+    isInRecord = type === FIRST || type === MIDDLE;
   }
   return undefined;
+}
+
+/** Whether the log ends with a complete record, as it must once LevelDB has written to the next log. */
+export function isLevelDbLogComplete(log: Uint8Array): boolean {
+  let end = 0;
+  for (const fragment of fragments(log)) {
+    if (!fragment.valid) return false;
+    if (fragment.type === FULL || fragment.type === LAST) end = fragment.end;
+  }
+  return end === log.length;
+}
+
+/** Whether a corrupt fragment's header says that its record ends, and more was written after it. */
+function hasDataAfterRecord(log: Uint8Array, { at, type, end }: Fragment): boolean {
+  // A lost sector that ends within the header zeroes the checksum, and possibly the length.
+  const isHeaderWritten = log.subarray(at, at + 4).some(Boolean);
+  return isHeaderWritten && (type === FULL || type === LAST) && log.subarray(end).some(Boolean);
+}
+
+/** Searches every offset after a corrupt header for the start of a record, because its length cannot be trusted. */
+function hasLaterRecord(log: Uint8Array, corruptAt: number, isLater: (found: Fragment) => boolean): boolean {
+  for (let at = corruptAt + HEADER_BYTES; at + HEADER_BYTES <= log.length; at++) {
+    const type = log[at + HEADER_BYTES - 1];
+    if (type !== FULL && type !== FIRST) continue;
+    const { length, matches } = readHeader(log, at);
+    const start = at + HEADER_BYTES;
+    const found = { at, valid: true, type, end: start + length, bytes: log.subarray(start, start + length) };
+    const isPlaced = type === FULL ? length > 0 : found.end % BLOCK_BYTES === 0;
+    // No user's data can imitate a record at the start of a block, where LevelDB always writes a header.
+    if (isPlaced && (at % BLOCK_BYTES === 0 || isLater(found)) && matches(length)) return true;
+  }
+  return false;
+}
+
+/**
+ * Whether the sequence number of `found` fits a batch written after `last`. A torn batch may contain a user's file that
+ * is itself such a log. Each operation takes one number and at least one byte.
+ */
+function mayFollowBatch(last: Fragment | undefined, found: Fragment): boolean {
+  if (last === undefined || found.bytes.length < BATCH_HEADER_BYTES) return true;
+  const sequenceOf = ({ bytes }: Fragment) => new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0, true);
+  const step = sequenceOf(found) - sequenceOf(last);
+  return step > 0 && step <= found.at - last.at;
 }
 
 /** Yields a log's complete records in order, stopping at the first invalid one. */
@@ -58,30 +111,41 @@ export function* readWriteBatchKeys(record: Uint8Array): Generator<{ key: string
 
 interface Fragment {
   at: number;
+  end: number;
   valid: boolean;
   type: number;
   bytes: Uint8Array;
 }
 
+/** Yields a log's fragments, up to and including the first invalid one. */
 function* fragments(log: Uint8Array): Generator<Fragment> {
   for (let block = 0; block < log.length; block += BLOCK_BYTES) {
-    const end = Math.min(block + BLOCK_BYTES, log.length);
-    let at = block;
-    while (end - at >= HEADER_BYTES) {
-      const view = new DataView(log.buffer, log.byteOffset + at, HEADER_BYTES);
-      const [checksum, length, type] = [view.getUint32(0, true), view.getUint16(4, true), view.getUint8(6)];
+    for (let at = block; Math.min(block + BLOCK_BYTES, log.length) - at >= HEADER_BYTES; ) {
+      const { length, type, matches } = readHeader(log, at);
       const start = at + HEADER_BYTES;
       const isKnown = type === FULL || type === FIRST || type === MIDDLE || type === LAST;
-      const matchesChecksum = (size: number) =>
-        start + size <= end && maskCrc(crc32c(log.subarray(start - 1, start + size))) === checksum;
-      const valid = isKnown && matchesChecksum(length);
-      yield { at, valid, type, bytes: valid ? log.subarray(start, start + length) : new Uint8Array() };
-      // A corrupt length would hide the block's later records and look like a torn write. The checksum does not cover
-      // the length, so it can identify the original one.
-      const original = isKnown && !valid ? withOneByteChanged(length).find(matchesChecksum) : undefined;
-      at = start + (original ?? length);
+      if (!isKnown || !matches(length)) {
+        // The checksum does not cover the length, so it can identify the original of a corrupt one.
+        const end = start + (withOneByteChanged(length).find(matches) ?? length);
+        return yield { at, end, valid: false, type, bytes: new Uint8Array() };
+      }
+      yield { at, end: start + length, valid: true, type, bytes: log.subarray(start, start + length) };
+      at = start + length;
     }
   }
+}
+
+/** Reads a fragment's header. `matches` tests whether its checksum fits a payload of the given size. */
+function readHeader(log: Uint8Array, at: number): { length: number; type: number; matches(size: number): boolean } {
+  const view = new DataView(log.buffer, log.byteOffset + at, HEADER_BYTES);
+  const start = at + HEADER_BYTES;
+  const blockEnd = Math.min(at - (at % BLOCK_BYTES) + BLOCK_BYTES, log.length);
+  return {
+    length: view.getUint16(4, true),
+    type: view.getUint8(6),
+    matches: (size) =>
+      start + size <= blockEnd && maskCrc(crc32c(log.subarray(start - 1, start + size))) === view.getUint32(0, true),
+  };
 }
 
 /** Lists the 16-bit values that share at least one byte with `value`. */

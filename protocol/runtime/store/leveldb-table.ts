@@ -127,14 +127,25 @@ const TAGS = { comparator: 1, log: 2, next: 3, last: 4, pointer: 5, deleted: 6, 
  * are leftovers of an interrupted compaction.
  */
 export function readLiveLevelDbTableSizes(manifest: Uint8Array): Map<number, number> | undefined {
+  return replayManifest(manifest)?.tables;
+}
+
+/** Returns the number of the oldest log whose changes are in no table yet, or 0 if the manifest names none. */
+export function getOldestLiveLogNumber(manifest: Uint8Array): number {
+  return replayManifest(manifest)?.log ?? 0;
+}
+
+function replayManifest(manifest: Uint8Array): { tables: Map<number, number>; log: number } | undefined {
   const tables = new Map<number, number>();
+  let log = 0;
   try {
     for (const record of readLevelDbLogRecords(manifest)) {
       const reader = new Reader(record, 0);
       while (!reader.ended) {
         const tag = reader.number();
         if (tag === TAGS.comparator) reader.text();
-        else if (tag === TAGS.log || tag === TAGS.next || tag === TAGS.last || tag === TAGS.previous) reader.number();
+        else if (tag === TAGS.log) log = reader.number();
+        else if (tag === TAGS.next || tag === TAGS.last || tag === TAGS.previous) reader.number();
         else if (tag === TAGS.pointer) {
           reader.number();
           reader.text();
@@ -153,7 +164,7 @@ export function readLiveLevelDbTableSizes(manifest: Uint8Array): Map<number, num
     if (error instanceof CorruptTableError) return undefined;
     throw error;
   }
-  return tables;
+  return { tables, log };
 }
 
 /** A cursor over a byte array. `origin` is the array's offset in its file, for error reports. */

@@ -3,8 +3,8 @@
  * missing log as empty, which would silently lose acknowledged changes. A store is therefore rejected unless its damage
  * can be a torn final write.
  * A cleanly closed store has a SEAL file with the size and hash of its files, and nothing may differ. After a crash
- * there is no seal. A log may then end in a torn record, but no valid record may follow it, and table blocks must match
- * their checksums.
+ * there is no seal. The newest log may then end in a torn record, but nothing may follow it, and table blocks must
+ * match their checksums.
  * Only the newest tables are hashed or checked, because reading gigabytes would add minutes to each start.
  */
 import { createHash } from 'node:crypto';
@@ -13,8 +13,12 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../data-folder.js';
-import { findLevelDbLogCorruptionOffset } from './leveldb-log.js';
-import { findLevelDbTableCorruptionOffset, readLiveLevelDbTableSizes } from './leveldb-table.js';
+import { findLevelDbLogCorruptionOffset, isLevelDbLogComplete } from './leveldb-log.js';
+import {
+  findLevelDbTableCorruptionOffset,
+  getOldestLiveLogNumber,
+  readLiveLevelDbTableSizes,
+} from './leveldb-table.js';
 
 const SEAL = 'SEAL';
 /** Maximum table data hashed at each close and open, which takes about 0.1 s. */
@@ -50,13 +54,34 @@ export function findLevelDbDamage(folder: string, options: LevelDbIntegrityCheck
   if (logs.length === 0) return 'its log file is missing';
   const seal = readSeal(folder);
   if (seal !== undefined) return findSealMismatch(folder, seal);
-  for (const name of [manifest, ...logs]) {
-    const at = findLevelDbLogCorruptionOffset(readFileSync(join(folder, name)));
-    if (at !== undefined) return `the file ${name} is corrupt at byte ${at}, and has further changes after that point`;
-  }
+  const logDamage = findLogDamage(folder, manifest, logs);
+  if (logDamage !== undefined) return logDamage;
   if (options.tables === false) return undefined;
   for (const damage of scanLevelDbTablesForDamage(folder, TABLE_BYTES_CHECKED_MAX))
     if (damage !== undefined) return damage;
+  return undefined;
+}
+
+/** Checks the manifest and the logs that it leaves to be replayed. Only the last write of the newest may be torn. */
+function findLogDamage(folder: string, manifest: string, logs: readonly string[]): string | undefined {
+  const corrupt = (name: string, at: number) =>
+    `the file ${name} is corrupt at byte ${at}, and has further changes after that point`;
+  const edits = readFileSync(join(folder, manifest));
+  const editAt = findLevelDbLogCorruptionOffset(edits, 'manifest');
+  if (editAt !== undefined) return corrupt(manifest, editAt);
+  const oldest = getOldestLiveLogNumber(edits);
+  const numberOf = (name: string) => Number.parseInt(name, 10);
+  const live = logs.filter((name) => numberOf(name) >= oldest).sort((a, b) => numberOf(a) - numberOf(b));
+  // LevelDB deletes a log only after the manifest says so. Either the log or that part of the manifest was lost.
+  if (oldest > 0 && numberOf(live[0] ?? '') !== oldest) return `the log ${oldest}, which ${manifest} names, is missing`;
+  let cut: string | undefined;
+  for (const name of live) {
+    const log = readFileSync(join(folder, name));
+    if (cut !== undefined && log.length > 0) return `the file ${cut} is cut short, and ${name} has further changes`;
+    const at = findLevelDbLogCorruptionOffset(log);
+    if (at !== undefined) return corrupt(name, at);
+    if (name !== live.at(-1) && !isLevelDbLogComplete(log)) cut ??= name;
+  }
   return undefined;
 }
 

@@ -79,6 +79,47 @@ describe('the integrity check before opening a store', () => {
     expect(findLevelDbLogCorruptionOffset(changed)).toBe(lastBlockAt);
   });
 
+  it.each([0, 0xff, 0x5a])('detects any sector before the last record that is filled with %i', (byte) => {
+    for (let at = 0; at + 512 <= lastRecordAt; at += 512)
+      expect(findLevelDbLogCorruptionOffset(Buffer.from(log).fill(byte, at, at + 512))).toBeLessThan(at + 512);
+  });
+
+  it('accepts a last record of which a power cut lost any sector', () => {
+    for (let at = lastRecordAt - (lastRecordAt % 512); at < log.length; at += 512) {
+      const torn = Buffer.from(log).fill(0, Math.max(at, lastRecordAt), Math.min(at + 512, log.length));
+      expect(findLevelDbLogCorruptionOffset(torn)).toBeUndefined();
+    }
+  });
+
+  it('detects a changed record that only a torn one follows, and a lost block', () => {
+    const changed = Buffer.from(log.subarray(0, lastRecordAt + 20)).fill(0xff, lastRecordAt - 9, lastRecordAt);
+    expect(findLevelDbLogCorruptionOffset(changed)).toBeLessThan(lastRecordAt);
+    expect(findLevelDbLogCorruptionOffset(log.subarray(32_768))).toBe(0);
+  });
+
+  it("accepts a torn record that contains another store's log", async () => {
+    const folder = copyOf(closed);
+    const store = await openStore(folder);
+    await store.commit([{ ns: 'n', key: 'first', value: 'whole' }]);
+    await store.commit([{ ns: 'n', key: 'upload', value: log.subarray(0, 5000) }]);
+    const torn = readFileSync(onlyLog(folder)).subarray(0, -1000);
+    await store.close();
+    expect(findLevelDbLogCorruptionOffset(torn)).toBeUndefined();
+  });
+
+  it('accepts a torn end only in the newest log that has changes, and misses no older log', () => {
+    const folder = copyOf(crashed);
+    const [older, newer] = [onlyLog(folder), join(folder, '000900.log')];
+    writeFileSync(newer, log);
+    expect(findLevelDbDamage(folder)).toBeUndefined();
+    truncateSync(older, log.length - 1);
+    expect(findLevelDbDamage(folder)).toMatch(/is cut short, and 000900.log has further changes/);
+    truncateSync(newer, 0);
+    expect(findLevelDbDamage(folder)).toBeUndefined();
+    rmSync(older);
+    expect(findLevelDbDamage(folder)).toMatch(/^the log \d+, which MANIFEST-\d+ names, is missing$/);
+  });
+
   it('names a truncated, modified or missing file after a clean close', async () => {
     const name = (path: string) => path.split('/').at(-1) as string;
     const shorter = copyOf(closed);
