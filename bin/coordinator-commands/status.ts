@@ -5,7 +5,7 @@ import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../../coordinator/standby/status.js';
 import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { formatBackupStatus } from '../../protocol/ops/backup/record.js';
-import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
@@ -80,5 +80,5 @@ function statusText({ network, networkUrl, nodes, serving, problems, standby, ..
     ...(more.notice === null ? [] : [more.notice]),
     ...(more.failingTasks ?? []).map(formatFailingTask),
     ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
-  ].map(sanitiseForDisplay);
+  ].map(sanitiseListForDisplay);
 }

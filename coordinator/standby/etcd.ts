@@ -13,6 +13,7 @@ import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { CoordinatorOptions } from '../options.js';
 import type { EtcdLeaderKeyClient, EtcdLeaderKeyValue } from './election.js';
+import { EtcdStatusError, explainEtcdFailure } from './etcd-advice.js';
 
 const REQUEST_MS = 2000;
 const RESPONSE_CHARS_MAX = 256 * 1024;
@@ -82,6 +83,7 @@ export class EtcdLeaderKey implements EtcdLeaderKeyClient {
   ): Promise<z.output<S>> {
     const endpoints = this.options['etcd.endpoints'];
     const reasons: string[] = [];
+    const advice = new Set<string | undefined>();
     while (reasons.length < endpoints.length) {
       const url = new URL(`/v3/${path}`, endpoints[this.endpoint]);
       try {
@@ -94,10 +96,11 @@ export class EtcdLeaderKey implements EtcdLeaderKeyClient {
       } catch (error) {
         signal.throwIfAborted();
         reasons.push(`${url.host}: ${sanitiseForDisplay(getErrorMessage(error))}`);
+        advice.add(explainEtcdFailure(error, url));
         this.endpoint = (this.endpoint + 1) % endpoints.length;
       }
     }
-    throw standbyErrors('etcd', { reason: reasons.join('; ') });
+    throw standbyErrors('etcd', { reason: [reasons.join('; '), ...advice].filter(Boolean).join('. ') });
   }
 
   private async postAsUser(url: URL, body: object, signal: AbortSignal): Promise<string> {
@@ -135,7 +138,7 @@ export class EtcdLeaderKey implements EtcdLeaderKeyClient {
       text += part;
       if (text.length > RESPONSE_CHARS_MAX) throw new Error('the response from etcd is too large');
     }
-    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}, ${text.slice(0, 200)}`);
+    if (response.statusCode !== 200) throw new EtcdStatusError(response.statusCode ?? 0, text);
     return text;
   }
 }

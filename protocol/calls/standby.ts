@@ -73,6 +73,7 @@ export const standbyErrors = defineErrors('standby', {
     kind: 'unavailable',
     say: 'The etcd cluster cannot be used: {reason}.',
     mend: 'Check etcd and the etcd.* options. Until then a takeover needs `galaxy-coordinator promote`.',
+    isList: true,
   },
 });
 

@@ -23,8 +23,15 @@ async function freePorts(): Promise<number[]> {
   return ports;
 }
 
-/** Starts etcd. With `tls`, the server presents that certificate and requires it from clients too. */
-export async function startEtcd(folder: string, tls?: { cert: string; key: string }): Promise<RunningEtcd> {
+/**
+ * Starts etcd. With `tls`, the server presents that certificate, and requires one from clients that `ca` has signed, by
+ * default the same one.
+ */
+export async function startEtcd(
+  folder: string,
+  tls?: { cert: string; key: string; ca?: string },
+  more: Record<string, boolean> = {},
+): Promise<RunningEtcd> {
   const [clientPort, peerPort] = await freePorts();
   const url = `${tls ? 'https' : 'http'}://${ADDRESS}:${clientPort}`;
   const peerUrl = `http://${ADDRESS}:${peerPort}`;
@@ -35,7 +42,13 @@ export async function startEtcd(folder: string, tls?: { cert: string; key: strin
     'listen-peer-urls': peerUrl,
     'initial-advertise-peer-urls': peerUrl,
     'initial-cluster': `default=${peerUrl}`,
-    ...(tls && { 'cert-file': tls.cert, 'key-file': tls.key, 'trusted-ca-file': tls.cert, 'client-cert-auth': true }),
+    ...(tls && {
+      'cert-file': tls.cert,
+      'key-file': tls.key,
+      'trusted-ca-file': tls.ca ?? tls.cert,
+      'client-cert-auth': true,
+    }),
+    ...more,
   };
   const child = spawn(
     'etcd',

@@ -3,7 +3,9 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import https from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -108,5 +110,59 @@ itWithPrograms('etcd')(
     expect(await client.hold('second', await client.read(signal), signal)).toBe(true);
     await set('etcd.user', 'nobody');
     await expect(client.read(signal)).rejects.toThrow('authentication failed');
+  },
+);
+
+itWithPrograms('etcd', 'openssl')(
+  'each set-up that the HTTP gateway rejects is named with its remedy, and the remedy works',
+  async ({ signal }) => {
+    const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const issue = (name: string, subject: string, more: string[] = []) => {
+      const [cert, key] = [join(folder, `${name}.pem`), join(folder, `${name}.key`)];
+      const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj ${subject}`;
+      execFileSync('openssl', [...request.split(' '), '-out', cert, '-keyout', key, ...more], { stdio: 'ignore' });
+      return { cert, key };
+    };
+    const root = issue('ca', '/CN=ca');
+    const sign = (name: string, subject: string, usage: string) => {
+      const extensions = [`extendedKeyUsage=${usage}`, `subjectAltName=IP:${getLoopbackAddress(6, 1)}`];
+      const more = ['-CA', root.cert, '-CAkey', root.key, ...extensions.flatMap((one) => ['-addext', one])];
+      return { ...issue(name, subject, more), ca: root.cert };
+    };
+    const start = async (...setup: [tls?: ReturnType<typeof sign>, more?: Record<string, boolean>]) => {
+      const etcd = await startEtcd(folder, ...setup);
+      onTestFinished(etcd.stop);
+      return etcd.url;
+    };
+    const [serverOnly, proper, noGateway] = await Promise.all([
+      start(sign('server', '/CN=etcd', 'serverAuth')),
+      start(sign('both', '/CN=etcd', 'serverAuth,clientAuth')),
+      start(undefined, { 'enable-grpc-gateway': false }),
+    ]);
+    const [named, nameless] = [sign('named', '/CN=galaxy', 'clientAuth'), sign('nameless', '/O=galaxy', 'clientAuth')];
+    const hold = (url: string, { ca, cert, key }: typeof named, more: Partial<EtcdOptions> = {}) => {
+      const tls = { 'etcd.caFile': ca, 'etcd.certFile': cert, 'etcd.keyFile': key };
+      const options = testOptions(folder, { 'etcd.endpoints': [url], ...tls, ...more });
+      return new EtcdLeaderKey({ coordinator: 'test', clock: systemClock }, options).hold('first', undefined, signal);
+    };
+    await expect(hold(serverOnly, named)).rejects.toThrow(/server certificate.* serverAuth and clientAuth/);
+    await expect(hold(noGateway, named)).rejects.toThrow('enable-grpc-gateway: true');
+
+    const administer = async (path: string, body: object) => {
+      const [ca, cert, key] = [named.ca, named.cert, named.key].map((file) => readFileSync(file));
+      const sent = https.request(`${proper}/v3/auth/${path}`, { method: 'POST', ca, cert, key });
+      const [response] = await once(sent.end(JSON.stringify(body)), 'response');
+      expect(response.resume().statusCode).toBe(200);
+    };
+    for (const name of ['root', 'galaxy']) await administer('user/add', { name, password: 'secret', options: {} });
+    await administer('user/grant', { user: 'root', role: 'root' });
+    await administer('enable', {});
+    writeFileSync(join(folder, 'password'), 'secret');
+    const as = (name: string) => ({ 'etcd.user': name, 'etcd.passwordFile': join(folder, 'password') });
+    await expect(hold(proper, named, as('root'))).rejects.toThrow(/common name.* without one/);
+    await expect(hold(proper, nameless)).rejects.toThrow('Set etcd.user and etcd.passwordFile');
+    await expect(hold(proper, nameless, as('galaxy'))).rejects.toThrow('access to the prefix /distributed-galaxy/');
+    expect(await hold(proper, nameless, as('root'))).toBe(true);
   },
 );
