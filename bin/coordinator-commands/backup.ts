@@ -8,6 +8,7 @@ export function addCoordinatorBackupCommands(program: Command): void {
   addBackupCommands(program, {
     kind: 'coordinator',
     optionsOf: readCoordinatorOptions,
+    loadStandbyTest: async () => (await import('../../coordinator/directory/seat.js')).isRestoredAsStandby,
     openBucket: async (options) => {
       const { openBucket } = await import('../../coordinator/repository/bucket.js');
       return openBucket(options, { clock: systemClock, environment: process.env });

@@ -27,6 +27,8 @@ export interface AddBackupCommandsDeps<T> {
   optionsOf: (flags: CommonCliFlags) => { options: T; folder: string; configFile: string | undefined };
   /** Opens the repository's S3 bucket. Only the coordinator provides this. */
   openBucket?: (options: T) => Promise<ObjectStorageClient | undefined>;
+  /** Loads a test for the stored row which shows that a restored coordinator starts as the standby. */
+  loadStandbyTest?: () => Promise<(peerId: string, key: string, value: Uint8Array) => boolean>;
 }
 
 interface Flags extends CommonCliFlags {
@@ -42,7 +44,7 @@ const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
 export function addBackupCommands<T>(
   program: Command,
-  { kind, optionsOf, openBucket }: AddBackupCommandsDeps<T>,
+  { kind, optionsOf, openBucket, loadStandbyTest }: AddBackupCommandsDeps<T>,
 ): void {
   const name = `galaxy-${kind}`;
   const example = (...lines: string[]) => `\nExample:\n${lines.map((line) => `  $ ${name} ${line}\n`).join('')}`;
@@ -148,11 +150,25 @@ export function addBackupCommands<T>(
         const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
         const { restoreBackup } = await import('../../protocol/ops/backup/restore.js');
         const { snapshot: id, sharedFolder, skipBucket, skipDamaged } = flags;
+        const isStandbyRow = await loadStandbyTest?.();
+        let isStandby = false;
+        const onRow =
+          isStandbyRow &&
+          ((peerId: string, key: string, value: Uint8Array) => {
+            isStandby ||= isStandbyRow(peerId, key, value);
+          });
         const restored = await withLockedBackupTarget(deps, { path, kind, use: 'read' }, (target) =>
-          restoreBackup(deps, target, { folder: flags.data, snapshot: id, sharedFolder, skipBucket, skipDamaged }),
+          restoreBackup(deps, target, {
+            folder: flags.data,
+            snapshot: id,
+            sharedFolder,
+            skipBucket,
+            skipDamaged,
+            onRow,
+          }),
         );
         print({ ...restored, snapshot: summarizeBackupSnapshot(restored.snapshot) }, () => [
-          ...formatRestoreResult(restored, kind),
+          ...formatRestoreResult(restored, isStandby ? 'standby' : kind),
           `Next: ${getProgramLaunchCommand(name)} start --data ${restored.folder}`,
         ]);
         return 0;

@@ -88,7 +88,9 @@ export function formatPruneResult({ removed, kept, freed }: BackupPruneResult): 
   return `Removed ${pluralise(removed.length, 'snapshot')} and freed ${formatBytes(freed.bytes)}; ${kept.length} left.`;
 }
 
-const AFTER_RESTORE_NOTES: Record<DataFolderKind, string> = {
+const AFTER_RESTORE_NOTES: Record<DataFolderKind | 'standby', string> = {
+  standby:
+    'This network has a second coordinator machine, so this one starts as the standby and copies newer data from it. If the other machine is lost too, run `galaxy-coordinator promote` here after the start. Never use the old data folder again.',
   node: 'In a network, the node fetches newer data from the other nodes automatically. Never use the old data folder again.',
   coordinator:
     'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never use the old data folder again.',
@@ -96,10 +98,10 @@ const AFTER_RESTORE_NOTES: Record<DataFolderKind, string> = {
 
 export function formatRestoreResult(
   { folder, snapshot, leftOut, notes }: BackupRestoreResult,
-  kind: DataFolderKind,
+  kind: DataFolderKind | 'standby',
 ): string[] {
   return [
-    `Restored the ${kind} to ${folder} as of ${formatUtcDateTime(snapshot.takenAt)} (snapshot ${snapshot.id}).`,
+    `Restored the ${kind === 'node' ? kind : 'coordinator'} to ${folder} as of ${formatUtcDateTime(snapshot.takenAt)} (snapshot ${snapshot.id}).`,
     ...damageText('Skipped', leftOut),
     AFTER_RESTORE_NOTES[kind],
     ...notes.map(sanitiseForDisplay),

@@ -12,6 +12,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolderIdentity } from '../../protocol/runtime/data-folder.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
+import { DATABASE_KEY_NAMESPACE_SEPARATOR } from '../../protocol/runtime/store/level-db.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { parseStoredJson } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
@@ -293,6 +294,14 @@ export class CoordinatorRoleAndListTracker {
     this.roster = roster;
     this.listeners.tell();
   }
+}
+
+/** Whether this row of the backup of `coordinator` makes the restored machine start as the standby; see `open`. */
+export function isRestoredAsStandby(coordinator: string, key: string, value: Uint8Array): boolean {
+  if (key !== COORDINATOR_STORE_NAMESPACES.meta + DATABASE_KEY_NAMESPACE_SEPARATOR + KEY) return false;
+  const { seat, isActive, roster } = storedSeat.parse(parseStoredJson(value));
+  const seats = roster === undefined ? [] : verifyCoordinatorList(roster, { coordinator }).seats;
+  return !isActive || seats.some((one) => one.seat !== seat);
 }
 
 /**

@@ -60,6 +60,8 @@ export interface BackupRestoreOptions {
   skipBucket?: boolean | undefined;
   /** Skip and report damaged files. Damage to the store or the keys still fails the restore. */
   skipDamaged?: boolean | undefined;
+  /** Called with each row of the restored store, and the PeerId of its owner. */
+  onRow?: ((peerId: string, key: string, value: Uint8Array) => void) | undefined;
 }
 
 export interface BackupRestoreResult {
@@ -161,9 +163,12 @@ class Restore {
   private async writeStore(): Promise<void> {
     const { deps, target, snapshot } = this;
     const onBytes = createProgressCounter(deps, 'restoring the store', snapshot.tables.store.bytes);
+    const { onRow } = this.options;
     async function* pages() {
       for await (const rows of readSnapshotTableRows(target, snapshot.tables.store, BACKUP_TABLE_LABELS.store)) {
         deps.signal.throwIfAborted();
+        if (onRow)
+          for (const [key, value] of rows) onRow(snapshot.folder.peerId, Buffer.from(key).toString('utf8'), value);
         yield rows;
         onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
       }
