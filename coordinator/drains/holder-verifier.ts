@@ -19,8 +19,16 @@ export interface HolderContentQueries {
   held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>>;
   /** Reads one whole chunk and checks it against the blob's id; throws when it is wrong. */
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void>;
-  /** Returns the peer's version vector for an account: segment key → last sequence number. */
-  vector(peer: string, account: string, signal: AbortSignal): Promise<Readonly<Record<string, number>>>;
+  /**
+   * Returns the peer's version vector for an account: segment key → last sequence number. Omits a segment that is as
+   * long as in `known`, but ends in another hash.
+   */
+  vector(
+    peer: string,
+    account: string,
+    signal: AbortSignal,
+    known?: Pick<DrainInventoryItem, 'vector' | 'hashes'>,
+  ): Promise<Readonly<Record<string, number>>>;
 }
 
 export interface ReplicaHolderIdentity {
@@ -148,7 +156,7 @@ export class HolderCopyVerifier {
     const asking = Array.from({ length: VECTOR_CONCURRENCY }, async () => {
       for (const item of accounts) {
         // A holder may reject the query because it does not replicate this account, which is not a failure.
-        const query = this.withTimeout(asked, (limit) => this.deps.queries.vector(peer, item.id, limit));
+        const query = this.withTimeout(asked, (limit) => this.deps.queries.vector(peer, item.id, limit, item));
         const vector = await query.catch((error: unknown) => {
           signal.throwIfAborted();
           if (asked.aborted || isTimeout(error)) throw error;

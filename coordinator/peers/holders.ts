@@ -5,9 +5,9 @@ import { encodeBlobRequest, readBlobGetReply, readChunkHeader } from '../../prot
 import { IdleTimeoutStream } from '../../protocol/blobs/guarded-stream.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { chunkLength, getBlobManifestByteLength, isValidChunk, verifyManifest } from '../../protocol/blobs/manifest.js';
+import type { DrainInventoryItem } from '../../protocol/calls/handover.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { accountLogRpcCalls } from '../../protocol/log/exchange-calls.js';
-import type { VersionVector } from '../../protocol/log/segment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -74,9 +74,19 @@ export class DrainHolderQueryClient implements HolderContentQueries {
     }
   }
 
-  async vector(peer: string, account: string, signal: AbortSignal): Promise<Readonly<Record<string, number>>> {
-    if (this.isLocal(peer)) return positions(await this.deps.repository.accounts.vector(account));
-    return positions((await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, { account }, signal)).vector);
+  async vector(
+    peer: string,
+    account: string,
+    signal: AbortSignal,
+    known: Pick<DrainInventoryItem, 'vector' | 'hashes'> = {},
+  ): Promise<Readonly<Record<string, number>>> {
+    const held = this.isLocal(peer)
+      ? await this.deps.repository.accounts.vector(account)
+      : (await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, { account }, signal)).vector;
+    const unforked = Object.entries(held).filter(
+      ([segment, { seq, hash }]) => seq !== known.vector?.[segment] || hash.startsWith(known.hashes?.[segment] ?? ''),
+    );
+    return Object.fromEntries(unforked.map(([segment, { seq }]) => [segment, seq]));
   }
 
   private async checkLocal(id: string, chunk: number): Promise<void> {
@@ -92,8 +102,4 @@ export class DrainHolderQueryClient implements HolderContentQueries {
   private isLocal(peer: string): boolean {
     return peer === this.deps.host.peerId;
   }
-}
-
-function positions(vector: VersionVector): Record<string, number> {
-  return Object.fromEntries(Object.entries(vector).map(([segment, { seq }]) => [segment, seq]));
 }

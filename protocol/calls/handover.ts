@@ -39,6 +39,8 @@ export const drainInventoryItemSchema = z.object({
   bytes: z.number().int().nonnegative(),
   /** For an account, the version vector of all entries that the node accepted: segment key → last seq. */
   vector: z.record(z.string().max(80), z.number().int().nonnegative()).optional(),
+  /** Segment key → the start of the chain hash at that seq. Not in the Merkle root, because older versions omit it. */
+  hashes: z.record(z.string().max(80), z.string().max(64)).optional(),
   /** The institution that a local-only item must not leave. One copy at another of its nodes is required. */
   localTo: z.string().max(200).optional(),
 });

@@ -5,6 +5,7 @@ import { isDomainError } from '../runtime/errors.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { callPeer } from '../wire/rpc.js';
 import type { AccountLog } from './account-log.js';
+import { accountLogErrors } from './errors.js';
 import {
   ACCOUNT_LOG_READ_BYTES_MAX,
   accountLogExchangeErrors,
@@ -25,6 +26,8 @@ export interface AccountLogSendResult {
   entries: number;
   /** Set if the holder has entries that the sender lacks. */
   holderHasMore?: true;
+  /** The number of those entries. */
+  entriesAhead?: number;
 }
 
 export class AccountLogExchangeClient {
@@ -168,26 +171,66 @@ export class AccountLogExchangeClient {
     return [run, ...more].map(decodeEntryBatch);
   }
 
-  /** Sends a holder all entries of the account that it is missing. */
+  /**
+   * Sends a holder all entries of the account that it is missing. If the holder has another version of a segment, the
+   * others are sent before the error is thrown.
+   * @throws `log/chain-broken`, `log/untrusted`
+   */
   async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
     let entries = 0;
-    for (const name of Object.keys(ours).sort()) {
-      const wanted = ours[name]?.seq ?? 0;
-      let have = theirs[name]?.seq ?? 0;
-      while (have < wanted) {
-        const key = requireSegmentKey(name);
-        const runs = await collectShortBatches(this.deps.log, key, have + 1, ACCOUNT_LOG_READ_BYTES_MAX);
-        if (runs.length === 0) break;
-        await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: runs.map(encodeEntryBatch) }, signal);
-        const sent = runs.reduce((sum, run) => sum + run.entries.length, 0);
-        entries += sent;
-        have += sent;
+    let refused: unknown;
+    for (const [name, own] of Object.entries(ours).sort(([a], [b]) => (a < b ? -1 : 1))) {
+      const key = requireSegmentKey(name);
+      const { seq: have, hash } = theirs[name] ?? { seq: 0 };
+      try {
+        if (have < own.seq) entries += await this.sendSegment(peer, key, { have, wanted: own.seq }, signal);
+        else if (have > own.seq) await this.assertContinued(peer, key, own.seq, signal);
+        else if (hash !== own.hash) throw accountLogErrors('chain-broken', { segment: name, seq: have });
+      } catch (error) {
+        if (!isDomainError(error, 'log/chain-broken') && !isDomainError(error, 'log/untrusted')) throw error;
+        refused ??= error;
       }
     }
-    const holderHasMore = Object.entries(theirs).some(([name, { seq }]) => seq > (ours[name]?.seq ?? 0));
-    return { storeId, entries, ...(holderHasMore && { holderHasMore }) };
+    if (refused !== undefined) throw refused;
+    const entriesAhead = Object.entries(theirs).reduce(
+      (sum, [name, { seq }]) => sum + Math.max(0, seq - (ours[name]?.seq ?? 0)),
+      0,
+    );
+    return { storeId, entries, ...(entriesAhead > 0 && { holderHasMore: true, entriesAhead }) };
+  }
+
+  private async sendSegment(
+    peer: string,
+    key: AccountLogSegmentKey,
+    { have, wanted }: { have: number; wanted: number },
+    signal: AbortSignal,
+  ): Promise<number> {
+    let sent = 0;
+    while (have + sent < wanted) {
+      const runs = await collectShortBatches(this.deps.log, key, have + sent + 1, ACCOUNT_LOG_READ_BYTES_MAX);
+      if (runs.length === 0) break;
+      await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: runs.map(encodeEntryBatch) }, signal);
+      sent += runs.reduce((sum, run) => sum + run.entries.length, 0);
+    }
+    return sent;
+  }
+
+  /**
+   * Checks that the holder's longer copy of a segment contains this node's. A version vector has only the last hash, so
+   * the holder is offered this node's last entry, which it compares and does not store.
+   * @throws `log/chain-broken`
+   */
+  private async assertContinued(peer: string, key: AccountLogSegmentKey, seq: number, signal: AbortSignal) {
+    const last = await this.deps.log.read(key, seq, 1, seq);
+    if (last === undefined) return;
+    try {
+      await callPeer(this.deps.host, peer, accountLogRpcCalls.offer, { runs: [encodeEntryBatch(last)] }, signal);
+    } catch (error) {
+      // A holder that takes no entries from this node, such as one that is draining, says nothing about its copy.
+      if (!isDomainError(error, 'exchange/not-allowed') && !isDomainError(error, 'log/untrusted')) throw error;
+    }
   }
 }
 

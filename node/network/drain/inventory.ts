@@ -24,6 +24,10 @@ import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from '.
 /** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
 const PAGE_BYTES_MAX = LIBP2P_PROTOCOL_LIMITS.handover.messageBytesMax / 2;
 
+/** Limits on an account's chain hashes, so that its item still fits in one message. */
+const HASHED_SEGMENTS_MAX = 1000;
+const HASH_CHARS = 16;
+
 export interface DrainInventorySource {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   blobs: Pick<BlobStore, 'list' | 'damaged'>;
@@ -38,8 +42,13 @@ export async function* listDrainInventory(
   for await (const id of log.accounts()) accounts.push(id);
   for (const id of accounts.sort()) {
     signal?.throwIfAborted();
-    const vector = Object.entries(await log.vector(id)).map(([segment, { seq }]) => [segment, seq] as const);
-    yield { kind: 'account', id, bytes: 0, vector: Object.fromEntries(vector) };
+    const tips = Object.entries(await log.vector(id));
+    const vector = Object.fromEntries(tips.map(([segment, { seq }]) => [segment, seq]));
+    const hashes = tips
+      .filter(([, { hash }]) => hash !== '')
+      .slice(-HASHED_SEGMENTS_MAX)
+      .map(([segment, { hash }]) => [segment, hash.slice(0, HASH_CHARS)]);
+    yield { kind: 'account', id, bytes: 0, vector, ...(hashes.length > 0 && { hashes: Object.fromEntries(hashes) }) };
   }
   // Merge the few quarantined blobs into the sorted blob list.
   const damaged = [...blobs.damaged()].sort((a, b) => (a.id < b.id ? -1 : 1));

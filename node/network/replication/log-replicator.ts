@@ -381,8 +381,9 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     const queried = new Set<string>();
     const sendJournal: Send = (width, signal) =>
       this.sendPending(peer, worker, queried, width, signal).catch((error: unknown) => {
-        // Query the holder's position again, because it may have been restarted or reinstalled.
-        queried.clear();
+        // Query the holder's position again, because it may have been restarted or reinstalled. After a fork,
+        // its position counts entries that this node did not write, and must not pass as a confirmation.
+        if (!isDomainError(error, 'log/chain-broken')) queried.clear();
         progress.failed(error);
         // Do not reset this at shutdown, because the node's last announcement must still list its up-to-date partners.
         if (!signal.aborted) progress.hasCaughtUp = false;

@@ -1,5 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
+import { DrainHolderQueryClient } from '../../../../coordinator/peers/holders.js';
+import { listDrainInventory } from '../../../../node/network/drain/inventory.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import { accountLogRpcCalls } from '../../../../protocol/log/exchange-calls.js';
 import { AccountLogExchangeClient } from '../../../../protocol/log/exchange-client.js';
@@ -7,16 +9,26 @@ import {
   type AccountLogExchangePermissions,
   serveAccountLogProtocol,
 } from '../../../../protocol/log/exchange-server.js';
-import type { LogSegmentEntryBatch } from '../../../../protocol/log/segment.js';
+import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
+import {
+  encodeAccountLogEntry,
+  encodeLogEntryPayload,
+  extendChainHash,
+  hashSegmentHeader,
+  type LogSegmentEntryBatch,
+  toHex,
+} from '../../../../protocol/log/segment.js';
 import { splitEntryBatches } from '../../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { callPeer } from '../../../../protocol/wire/rpc.js';
 import {
   ACCOUNT,
+  createFakeAuthenticator,
   datasetCreated,
   historyCreated,
   historyRenamed,
+  leaseToken,
   openTestLog,
   readMissingBatches,
   removeTestLogs,
@@ -352,3 +364,53 @@ function asPlainObject(log: AccountLog): AccountLog {
     onApplied: (listener) => log.onApplied(listener),
   };
 }
+
+describe('offering an account to a holder with another version of a segment', () => {
+  const KEY = { account: ACCOUNT, epoch: 1, writer: 'eeeeeeeeeeeeeeee' };
+
+  /** Builds a segment of a third node, with one new history for each name. */
+  function forge(names: string): LogSegmentEntryBatch {
+    const header = { key: KEY, lease: leaseToken(ACCOUNT, 1, 'third'), base: {} };
+    const entries = [...names].map((name, index) =>
+      encodeAccountLogEntry(
+        { seq: index + 1, time: formatHybridTime(1_760_000_000_000 + index, 0), type: 'history.created', version: 1 },
+        encodeLogEntryPayload({ id: toHexEntityId(index + 1), name, createdAt: 1 }),
+      ),
+    );
+    const hash = toHex(entries.reduce((tip, bytes) => extendChainHash(tip, bytes), hashSegmentHeader(header)));
+    const head = createFakeAuthenticator('third').signHead({ ...KEY, seq: entries.length, hash });
+    return { ...header, from: 1, entries, head };
+  }
+
+  async function offerTo(theirs: string) {
+    const both = await pair();
+    await both.here.log.receive(forge('ab'));
+    await both.there.log.receive(forge(theirs));
+    await write(both.here, 1);
+    return { ...both, sent: both.exchange.offerAccount('there', ACCOUNT, timeout()) };
+  }
+
+  it.each(['x', 'ax', 'axc'])('fails if the holder has %s in place of ab, but sends the rest', async (theirs) => {
+    const { there, sent } = await offerTo(theirs);
+    await expect(sent).rejects.toMatchObject({ kind: 'untrusted' });
+    expect(Object.keys(await there.log.vector(ACCOUNT))).toHaveLength(2);
+  });
+
+  it('succeeds if the holder only has more', async () => {
+    expect(await (await offerTo('abcd')).sent).toMatchObject({ entries: 1, holderHasMore: true, entriesAhead: 2 });
+  });
+
+  it("is no copy in the coordinator's check of a drain either", async () => {
+    const [{ log: ours }, { log: theirs }] = [await openTestLog({ node: 'a' }), await openTestLog({ node: 'b' })];
+    await ours.receive(forge('ab'));
+    await theirs.receive(forge('ax'));
+    const blobs = { damaged: () => [], async *list() {} };
+    const { value: item } = await listDrainInventory({ log: ours, blobs }).next();
+    const count = async (accounts: AccountLog) => {
+      const deps = { host: { peerId: 'own' }, repository: { accounts }, clock: systemClock };
+      const vector = await new DrainHolderQueryClient(deps as never).vector('own', ACCOUNT, timeout(), item ?? {});
+      return Object.values(vector);
+    };
+    expect([await count(ours), await count(theirs)]).toEqual([[2], []]);
+  });
+});
