@@ -50,6 +50,13 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
   const problems = listing.peers.flatMap(({ name, problem }) =>
     problem === null ? [] : [`Problem at ${sanitiseForDisplay(name)}: ${sanitiseForDisplay(problem)}`],
   );
+  const localOnly = listing.peers.flatMap(({ name, localOnlyBytes }) =>
+    localOnlyBytes
+      ? [
+          `${sanitiseForDisplay(name)} also has ${formatBytes(localOnlyBytes)} of local-only data, with fewer copies because its institution has too few nodes.`,
+        ]
+      : [],
+  );
   const behind = formatPeerVersionSkew(listing.version ?? FIRST_RELEASE_VERSION, listing.peers);
   return [
     summary,
@@ -57,6 +64,7 @@ export function formatPeerTable(listing: PublicPeersPageData): string[] {
     '',
     ...formatColumns([header, ...rows]),
     ...(behind.length > 0 ? ['', ...behind] : []),
+    ...(localOnly.length > 0 ? ['', ...localOnly] : []),
     ...(away.length > 0 ? ['', ...away] : []),
     ...(problems.length > 0 ? ['', ...problems] : []),
     ...more,

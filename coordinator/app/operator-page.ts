@@ -14,7 +14,7 @@ import { addDashboardRoutes, addDashboardUnavailableRoutes, DashboardServer } fr
 import type { CoordinatorHttpServerDeps } from '../http/server.js';
 import { findNodesUnusableByBrowsers } from '../members/redirects.js';
 import { DrainHolderQueryClient } from '../peers/holders.js';
-import { formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
+import { formatStandbyName, formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
 import { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { NetworkEventLog } from '../watch/event-log.js';
@@ -23,6 +23,7 @@ import { GameDayDrillRunner } from '../watch/game-day.js';
 import { NodeLoadHistory } from '../watch/load-history.js';
 import { OperatorDashboardSessions } from '../watch/operator-sessions.js';
 import { DrainReceiptReader } from '../watch/receipt-book.js';
+import { RoleEventRecorder, type StandbySnapshot } from '../watch/role-events.js';
 import { explainUserRouting } from '../watch/routing-view.js';
 import { GeoTrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { CoordinatorCore } from './core.js';
@@ -106,6 +107,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
     let release: Cancel | undefined;
     lifecycle.add('events', events);
     lifecycle.add('chronicle', new NetworkEventRecorder({ ...core, events }));
+    lifecycle.add('role events', new RoleEventRecorder({ ...core, events, standby: () => describeStandby(core) }));
     lifecycle.add('load history', {
       start: async () => {
         release = registry.onChange(({ record, load, routable }) => {
@@ -144,6 +146,10 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
   };
 }
 
+function describeStandby({ seat, feeds }: CoordinatorCore): StandbySnapshot | undefined {
+  return seat.partner && { name: formatStandbyName(seat.partner), isConnected: feeds.directory.isFollowed };
+}
+
 function getDashboardSnapshot(
   core: CoordinatorCore,
   facts: NetworkUrlAndPeerProblemSource,
@@ -161,7 +167,12 @@ function getDashboardSnapshot(
       `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${formatBytes(repository.bytes)}.`,
   ];
   return {
-    nodes: peers,
+    // The feed sends only changed values, so a field that can vanish needs a value that says so.
+    nodes: peers.map((row) => ({
+      ...row,
+      localOnlyBytes: row.localOnlyBytes ?? 0,
+      isEntrance: Boolean(core.members.get(row.peerId)?.credential.entrance),
+    })),
     summary: {
       network,
       version: packageVersion(),

@@ -37,6 +37,7 @@ export interface PeerLoad {
   roomBytes?: number | undefined;
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: number;
+  localOnlyBytes?: number | undefined;
   sequence: number;
 }
 
@@ -132,6 +133,8 @@ export interface OperatorNodeListEntry {
   running: number;
   freeBytes: number;
   atRiskBytes: number;
+  /** Local-only bytes that lack copies because the institution has too few nodes. Absent if there are none. */
+  localOnlyBytes?: number | undefined;
   /** The version that the node last registered with. Empty before its first registration. */
   version: string;
   /** Whether the node is a current member with an older version than the coordinator. */
@@ -235,6 +238,7 @@ export function toOperatorNodeListEntry(peer: CoordinatorPeerView): OperatorNode
     running: peer.load?.running ?? 0,
     freeBytes: peer.load?.freeBytes ?? 0,
     atRiskBytes: peer.load?.atRiskBytes ?? 0,
+    ...(peer.load?.localOnlyBytes ? { localOnlyBytes: peer.load.localOnlyBytes } : {}),
     version: peer.record.version,
     isBehind: isBehind(peer),
   };

@@ -28,6 +28,9 @@ export interface DashboardNodeRow {
   running: number;
   freeBytes: number;
   atRiskBytes: number;
+  /** Local-only bytes that lack copies because the institution has too few nodes. Not part of `atRiskBytes`. */
+  localOnlyBytes?: number | undefined;
+  isEntrance?: boolean;
   version: string;
   isBehind?: boolean;
   accounts: number;

@@ -12,6 +12,7 @@ import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import { callPeer, defineRpcHandler } from '../../protocol/wire/rpc.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { LocalOnlyFileConfirmationPruner } from '../network/placement/local-files.js';
+import { LocalOnlyTally } from '../network/placement/local-tally.js';
 import { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { OwnDataPlacementRulePublisher } from '../network/placement/own-rule.js';
 import {
@@ -55,12 +56,21 @@ export function createDataPlacementServices(
     repository,
   }: { blobRules: BlobPlacementRules; blobReplicator: BlobReplicator; repository: RepositoryStore },
 ) {
-  const { core, ledger, record } = deps;
+  const { core, ledger, record, gate } = deps;
   const { options, live, store, log, placement: policy } = core;
   const { clock, logger } = core.runtime;
   const { host, peers, lanes } = network;
   const storeOf = (peer: string) => (peer === record.coordinator ? repository.current : peers.status(peer))?.storeId;
   const eviction = createEviction(deps, blobRules);
+  const isPaused = () => blobReplicator.isPaused();
+  const separate = new RestrictedAccountLogReplicator(
+    { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, gate, clock, logger },
+    live.follow(() => ({
+      partners: getAccountLogReplicaPeerCount(options['replication.copies']),
+      maySendTo: options['replication.maySendTo'],
+    })),
+  );
+  const localTally = new LocalOnlyTally({ holders: peers, separate, clock });
   const localFiles = new LocalOnlyFileConfirmationPruner({
     blobRules,
     store,
@@ -69,6 +79,7 @@ export function createDataPlacementServices(
     leases: core.guests,
     ledger,
     onReviewed: (blobs) => blobReplicator.changed(blobs),
+    tally: localTally,
     clock,
     logger,
   });
@@ -93,14 +104,6 @@ export function createDataPlacementServices(
     })),
   );
   live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
-  const isPaused = () => blobReplicator.isPaused();
-  const separate = new RestrictedAccountLogReplicator(
-    { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, clock, logger },
-    live.follow(() => ({
-      partners: getAccountLogReplicaPeerCount(options['replication.copies']),
-      maySendTo: options['replication.maySendTo'],
-    })),
-  );
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],
@@ -112,7 +115,7 @@ export function createDataPlacementServices(
     ['local-only files', localFiles],
     ['outside copies', outsideCopies],
   ];
-  return { policy, blobRules, exchange, separate, outsideCopies, beforeNetwork, afterNetwork };
+  return { policy, blobRules, exchange, separate, localTally, outsideCopies, beforeNetwork, afterNetwork };
 }
 
 async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwnerAccount[][]> {

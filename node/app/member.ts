@@ -22,11 +22,12 @@ import type { AccountFailback } from '../network/homes/failback.js';
 import type { AccountServedHereGate } from '../network/homes/home-gate.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { RemoteAccountReader } from '../network/homes/other-homes.js';
-import { describeStrandedChanges } from '../network/homes/stranded-changes.js';
+import { toWaitingChanges } from '../network/homes/stranded-changes.js';
 import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { DataLibraryAccountLogLocator } from '../network/institutions/library-links.js';
 import type { HomeNodePreference, JoinedNetworkClient, NodeNetworkMetrics } from '../network/network-client.js';
 import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
+import { describeOtherNode } from '../network/node-names.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
@@ -34,6 +35,7 @@ import type { PossibleFileHolders } from '../network/replication/file-search.js'
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { isHolderReachable } from '../network/replication/holders.js';
 import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
+import type { ReplicationStatus } from '../network/replication/replication.js';
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -215,6 +217,9 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   /** Returns a snapshot of the libp2p adapter's state, for the node's status page. */
   facts(): PeerNetworkStatusSnapshot {
     const { network } = this;
+    const { separate } = this.services.placement;
+    const nameOf = (peer: string) => network.peers.nameOf(peer);
+    const describe = (name: string) => describeOtherNode(name, network.peers.domain);
     return {
       name: this.deps.record.network,
       url: network.networkUrl,
@@ -238,11 +243,21 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
         comparedAgoMs: this.services.inventories.endedAgoMs(),
       },
       livenessOf: (peer) => network.peers.liveness(peer),
-      waitingFor: (account) =>
-        this.services.waiting
+      unfetched: separate.listUnfetched().map(({ peer, ...rest }) => ({ ...rest, name: nameOf(peer) })),
+      waitingFor: (account) => [
+        ...this.services.waiting
           .of(account)
-          .map((waiting) => ({ name: waiting.name, changes: waiting.changes, what: describeStrandedChanges(waiting) })),
+          .map((stranded) => toWaitingChanges(stranded, `${describe(stranded.name)} is back`)),
+        ...separate.listUnfetched(account).map(({ peer, changes }) => {
+          const name = nameOf(peer);
+          return toWaitingChanges({ name, changes, things: undefined }, `this node can fetch from ${describe(name)}`);
+        }),
+      ],
     };
+  }
+
+  separateLocalOnly(status: ReplicationStatus): ReplicationStatus {
+    return this.services.placement.localTally.separate(status);
   }
 
   figures(): NodeNetworkMetrics {

@@ -46,6 +46,7 @@ export function createReplication(
         isForeignSafe: (...args) => neighbours.now.logReplicator.isForeignSafe(...args),
         uploadsLeft,
         missingFiles,
+        separateLocalOnly: (status) => neighbours.now.separateLocalOnly(status),
       },
       live.follow(() => ({ copies: options['replication.copies'] })),
     ),
@@ -151,7 +152,7 @@ export async function startMemberNetworkClient(
 
 function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, drain }: NodeServices) {
   const { queued, running, slots } = jobs.counts();
-  const { atRisk } = replication.status();
+  const { atRisk, localOnly } = replication.shownStatus();
   return {
     state: drain.state,
     slots,
@@ -161,6 +162,7 @@ function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, 
     roomBytes: blobs.room(),
     atRiskBytes: atRisk.bytes,
     atRiskAgeMs: atRisk.oldestAgeMs,
+    localOnlyBytes: localOnly?.bytes,
     publicUrl: options.publicUrl,
   };
 }

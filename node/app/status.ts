@@ -31,7 +31,7 @@ export function createStatusReports(
     deletion: domain.deletion,
     scrub: domain.scrub,
     tasks: core.runtime.logger.tasks,
-    replication,
+    replication: { status: () => replication.shownStatus(), durability: (...item) => replication.durability(...item) },
     secondHolder,
     network: () => neighbours.now.facts(),
     isGoingAway: () => neighbours.now.absence?.isGoing ?? false,

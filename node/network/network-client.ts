@@ -39,6 +39,7 @@ import { SwitchableHolderList } from './replication/current-holders.js';
 import type { PossibleFileHolders } from './replication/file-search.js';
 import type { ReplicaHolderList } from './replication/holders.js';
 import type { AccountLogReplicator } from './replication/log-replicator.js';
+import type { ReplicationStatus } from './replication/replication.js';
 
 const nodeErrors = defineErrors('node', {
   alone: {
@@ -90,6 +91,8 @@ export interface NetworkDataReplicationClient {
   readonly outsideCopies?: Pick<OutsideInstitutionCopyEraser, 'begin' | 'list'>;
   /** The replication state of entries that other nodes wrote for accounts whose home is this node. */
   readonly logReplicator: Pick<AccountLogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
+  /** Counts the local-only data that its institution cannot copy further apart from the data at risk. */
+  separateLocalOnly(status: ReplicationStatus): ReplicationStatus;
   /** Whether replication is paused. */
   isPaused(): boolean;
   setPaused(paused: boolean): void;
@@ -235,6 +238,7 @@ export const standaloneNetworkClient: NetworkClient = {
   // A standalone node has no peers that could still need the blobs.
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
+  separateLocalOnly: (status) => status,
   asks: () => () => {},
   nodesWith: async () => [],
   namesOfNodesWith: async () => [],

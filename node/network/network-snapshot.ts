@@ -32,6 +32,8 @@ export interface PeerNetworkStatusSnapshot {
   repair?: ReplicaRepairStatus;
   /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
+  /** The changes to restricted accounts that other holders have, and that this node cannot fetch at the moment. */
+  unfetched?: { name: string; changes: number; reason: string }[];
   /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */
   waitingFor?: (account: string) => readonly UserChangesWaitingOnOtherNode[];
 }
@@ -60,4 +62,6 @@ export interface UserChangesWaitingOnOtherNode {
   changes: number;
   /** A readable summary of the changes, such as "2 datasets and 1 history". */
   what: string;
+  /** What the changes wait for, such as "Uppsala is back". */
+  until?: string;
 }

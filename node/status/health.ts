@@ -6,7 +6,9 @@ import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.j
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import type { JobIsolationProblem } from '../jobs/run-spec.js';
+import { describeOtherNode } from '../network/node-names.js';
 import type { NodeStatusReport } from './node-status.js';
+import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
 
 export interface NodeHealthIssue {
   /** Severity. `problem`: users are affected or data may be lost. `notice`: worth checking. */
@@ -54,7 +56,9 @@ const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>
 };
 
 export function findNodeHealthIssues(
-  report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers' | 'failingTasks'>,
+  report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers' | 'failingTasks' | 'unfetched'> & {
+    node?: { name: string };
+  },
   inputs: LocalNodeHealthCheckFacts,
 ): NodeHealthIssue[] {
   const { network, copies, scrub, peers } = report;
@@ -126,13 +130,20 @@ export function findNodeHealthIssues(
         'Check replication.maxBytesPerSecond and replication.hours, and that other nodes are reachable and have free space.',
       );
     }
+    for (const text of formatLocalOnlyData(copies))
+      note('notice', text, 'Add nodes to the institution, or keep backups.');
+    for (const text of formatUnfetchedChanges(report))
+      note('problem', text, 'The node retries. If this lasts, read the log here and at that holder.');
     if (network.reachable?.ok === false) {
       const { reason } = network.reachable;
       note('notice', `The public URL failed its check: ${reason}.`, getRejectedPublicUrlHint(reason));
     }
     const gone = peers.filter(({ liveness, awayUntil }) => liveness === 'dead' && awayUntil === undefined);
     if (gone.length > 0) {
-      const subject = gone.length === 1 ? `${gone[0]?.name} is` : `${gone.length} other nodes are`;
+      const subject =
+        gone.length === 1
+          ? `${describeOtherNode(gone[0]?.name ?? '', report.node?.name, 'The')} is`
+          : `${gone.length} other nodes are`;
       note(
         'notice',
         `${subject} not responding.`,

@@ -70,6 +70,11 @@ export function registerNetworkMetrics(metrics: Metrics, { neighbours, replicati
     'Size of the files that have too few copies.',
     () => copies()?.atRisk.bytes,
   );
+  metrics.gauge(
+    'galaxy_copies_local_only_bytes',
+    'Size of the local-only files that lack copies because the institution has too few nodes. Not counted as at risk.',
+    () => copies() && (copies()?.localOnly?.bytes ?? 0),
+  );
   metrics.gauge('galaxy_copies_at_risk_age_seconds', 'Age of the oldest file that has too few copies.', () =>
     msToSeconds(copies()?.atRisk.oldestAgeMs),
   );

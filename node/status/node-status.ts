@@ -16,6 +16,7 @@ import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deleti
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { HistoryContentsQuery } from '../data/datasets/contents.js';
 import { type LiveJobStates, NO_LIVE_JOB_STATES } from '../data/datasets/item-info.js';
@@ -119,6 +120,8 @@ export interface NodeStatusReport {
     atRisk: { objects: number; bytes: number; oldestAgeMs: number };
     /** The files of this node's users that no holder has. `atRisk` includes them. */
     lost?: { objects: number; bytes: number };
+    /** Local-only data that has fewer copies than wanted, and all that it can get. Neither safe nor in `atRisk`. */
+    localOnly?: { objects: number; bytes: number; accounts: number; reason: string };
     /** Number of account changes (names, jobs, tags) with fewer than `wanted` copies on other holders. */
     logEntriesAtRisk: number;
     /**
@@ -135,6 +138,8 @@ export interface NodeStatusReport {
   repair: ReplicaRepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
   waitingElsewhere: UserChangesWaitingOnOtherNode[];
+  /** Changes to restricted accounts that cannot be fetched from their holders. Included only for administrators. */
+  unfetched?: PeerNetworkStatusSnapshot['unfetched'];
   /** The background tasks that keep failing. Included only for administrators. */
   failingTasks?: FailingTask[];
 }
@@ -198,8 +203,8 @@ export class NodeStatusReporter {
         wanted: copies.copies,
         paused: copies.paused,
         accepted: {
-          objects: copies.safe.blobs + copies.atRisk.blobs,
-          bytes: copies.safe.bytes + copies.atRisk.bytes,
+          objects: copies.safe.blobs + copies.atRisk.blobs + (copies.localOnly?.blobs ?? 0),
+          bytes: copies.safe.bytes + copies.atRisk.bytes + (copies.localOnly?.bytes ?? 0),
         },
         safe: { objects: copies.safe.blobs, bytes: copies.safe.bytes },
         atRisk: {
@@ -209,6 +214,7 @@ export class NodeStatusReporter {
         },
         ...(copies.lost && { lost: copies.lost }),
         logEntriesAtRisk: copies.logAtRisk,
+        ...describeLocalOnly(copies),
         ...(network && secondHolder && { hasSecondHolder: secondHolder.isAvailable(account) }),
       },
       disk: { objects: disk.blobs, bytes: disk.bytes, freeBytes: disk.freeBytes },
@@ -217,6 +223,7 @@ export class NodeStatusReporter {
       repair: network?.repair ?? null,
       drain: drain === undefined || drain.state === 'serving' ? null : withoutReceipt(drain),
       waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
+      ...(admin && network?.unfetched?.length ? { unfetched: network.unfetched } : {}),
       ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
     };
   }
@@ -298,6 +305,13 @@ export function buildNodeStatusPeerEntries(
         ...(admin && kind === 'node' ? { details } : {}),
       };
     });
+}
+
+function describeLocalOnly({ localOnly, copies }: ReplicationStatus): Pick<NodeStatusReport['copies'], 'localOnly'> {
+  if (localOnly === undefined) return {};
+  const { blobs, bytes, accounts, nodes } = localOnly;
+  const reason = `it must stay in this institution, which has ${pluralise(nodes, 'node')} and needs ${copies + 1} to make it safe`;
+  return { localOnly: { objects: blobs, bytes, accounts, reason } };
 }
 
 function versionsOf(own: string, { coordinatorVersion }: PeerNetworkStatusSnapshot) {

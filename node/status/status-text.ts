@@ -7,7 +7,9 @@ import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url
 import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
+import { describeOtherNode } from '../network/node-names.js';
 import type { NodeStatusReport } from './node-status.js';
+import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
 import { formatCoordinatorVersionWarning } from './version-text.js';
 
 /** Maximum number of peers that the status report lists by name. */
@@ -32,14 +34,16 @@ export function formatNodeStatus(
     );
     const gone = peers
       .filter((peer) => peer.liveness === 'dead' && peer.awayUntil === undefined)
-      .map(({ name }) => name);
+      .map(({ name }) => describeOtherNode(name, node.name));
     if (gone.length > 0) {
       const by = network.registered ? 'the coordinator' : 'the members';
       lines.push(`Down, according to ${by}: ${formatNames(gone)}`);
     }
     for (const { name, awayUntil } of peers) {
       if (awayUntil !== undefined)
-        lines.push(`${name} is temporarily away, expected back by ${formatUtcDateTime(awayUntil)}`);
+        lines.push(
+          `${describeOtherNode(name, node.name, 'The')} is temporarily away, expected back by ${formatUtcDateTime(awayUntil)}`,
+        );
     }
     if (network.guests)
       lines.push(`Temporary home for ${pluralise(network.guests, 'account')} whose home node is down`);
@@ -58,6 +62,7 @@ export function formatNodeStatus(
         ? 'At risk: nothing'
         : `At risk: ${pluralise(atRisk.objects, 'file')}, ${formatBytes(atRisk.bytes)}, the oldest for ${formatDuration(atRisk.oldestAgeMs)}; ${pluralise(copies.logEntriesAtRisk, 'change')}`,
     );
+    lines.push(...formatLocalOnlyData(copies), ...formatUnfetchedChanges(report));
     if (report.repair) lines.push(...repairText(report.repair), ...comparisonText(report.repair));
     if (copies.paused) lines.push('Replication is paused (replication.paused).');
     else if (copies.hasSecondHolder === false)

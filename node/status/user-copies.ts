@@ -47,7 +47,7 @@ export class UserDataLocationDescriber {
       place,
       await this.summary(view),
       ...this.limits(view.account),
-      ...waitingElsewhere.map(({ name, what }) => `Unavailable until ${name} is back online: ${what}.`),
+      ...waitingElsewhere.map(({ name, what, until = `${name} is back` }) => `Unavailable until ${until}: ${what}.`),
     ];
   }
 

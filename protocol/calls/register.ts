@@ -43,6 +43,8 @@ export const peerLoadSchema = z.object({
   roomBytes: z.number().int().nonnegative().optional(),
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: z.number().int().nonnegative(),
+  /** Local-only bytes that lack copies because their institution has too few nodes. Not part of `atRiskBytes`. */
+  localOnlyBytes: z.number().int().nonnegative().optional(),
   /** Increases by one with each heartbeat of a process. */
   sequence: z.number().int().nonnegative(),
 });

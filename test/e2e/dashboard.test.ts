@@ -215,6 +215,8 @@ describe('the operator of a real network', () => {
     expect(await findDashboardViewProblems(browser, 'standby')).toEqual([]);
     await standby.stop();
     await shows('The standby is not responding.');
+    await page.locator('code', { hasText: 'galaxy-coordinator standby remove' }).waitFor();
+    await shows('The standby at Basel is not responding');
   });
 
   it('stays signed in over a restart of the coordinator, finds the events again, and signs out', async () => {

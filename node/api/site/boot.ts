@@ -1,6 +1,7 @@
 /** Builds the bootstrap data for Galaxy's web client: the user, the configuration and the CSRF token. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { describeOtherNode } from '../../network/node-names.js';
 import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
@@ -41,7 +42,7 @@ export function createClientBootstrap(
       entrances: detour?.entrances(),
       notice:
         home &&
-        `${home} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${home} or the network's coordinator is back.`,
+        `${describeOtherNode(home, deps.identity.name, 'The')} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,
     };
     return {
       mustSignIn: via === 'anonymous' && !request.session?.visitor,

@@ -3,10 +3,13 @@
  * open → closing (no new accounts, uploads or replicas) → frozen (no log entries either). Cancelling the drain reopens
  * the gate.
  */
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+
 export type DrainGateIncomingDataKind = 'accounts' | 'replicas' | 'entries';
 
 export class DrainIncomingDataGate {
   private level: 'open' | 'closing' | 'frozen' = 'open';
+  private readonly listeners = new Listeners();
 
   close(): void {
     if (this.level === 'open') this.level = 'closing';
@@ -14,10 +17,17 @@ export class DrainIncomingDataGate {
 
   freeze(): void {
     this.level = 'frozen';
+    this.listeners.tell();
   }
 
   open(): void {
     this.level = 'open';
+    this.listeners.tell();
+  }
+
+  /** Registers a listener that is called when `frozen` may have changed. */
+  onChange(listener: () => void): () => void {
+    return this.listeners.add(listener);
   }
 
   get frozen(): boolean {

@@ -64,8 +64,14 @@ export function formatDrainReceiptSummary({
   copiesLeast,
   root,
 }: VerifiedDrainReceipt): string[] {
+  // The coordinator accepts fewer copies than were asked for only of local-only items.
+  const hasLocalOnly = copiesLeast < copiesAsked;
+  const holders = `${pluralise(Math.max(copiesLeast, copiesAsked), 'other verified holder')} (${copiesAsked} required)`;
+  const except = hasLocalOnly
+    ? ', except local-only data, which needs 1 and has it, at another node of the institution'
+    : '';
   return [
-    `Receipt ${number}: ${pluralise(blobs, 'object')} (${formatBytes(bytes)}) and ${pluralise(accounts, 'account')}, each with at least ${pluralise(copiesLeast, 'other verified holder')} (${copiesAsked} required).`,
+    `Receipt ${number}: ${pluralise(blobs, 'object')} (${formatBytes(bytes)}) and ${pluralise(accounts, 'account')}, each with at least ${holders}${except}.`,
     `Merkle root of the inventory: ${root}`,
   ];
 }

@@ -9,6 +9,7 @@ import { throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
+import type { UserChangesWaitingOnOtherNode } from '../network-snapshot.js';
 
 export interface StrandedAccountChanges {
   /** The name of the institution whose unreachable node has the account changes that this node lacks. */
@@ -27,6 +28,10 @@ export function describeStrandedChanges({ changes, things }: StrandedAccountChan
   const more = unnamed === 1 ? '1 change' : `${unnamed} changes`;
   if (named === '') return more;
   return unnamed > 0 ? `${named}, and ${more} more` : named;
+}
+
+export function toWaitingChanges(stranded: StrandedAccountChanges, until: string): UserChangesWaitingOnOtherNode {
+  return { name: stranded.name, changes: stranded.changes, what: describeStrandedChanges(stranded), until };
 }
 
 const POLL_MS = 3000;

@@ -8,6 +8,7 @@ import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { entityIdSchema, getNodeNumberFromId } from '../../../protocol/wire/ids.js';
+import { describeOtherNode } from '../node-names.js';
 import { accountHomeErrors } from './home-errors.js';
 import type { StrandedAccountChangesTracker } from './stranded-changes.js';
 
@@ -28,7 +29,7 @@ export class UnreachableNodeItemDetector {
       self: string;
       log: Pick<AccountLog, 'writingNodes'>;
       waiting: Pick<StrandedAccountChangesTracker, 'of'>;
-      peers: { status(peer: string): PeerStatus | undefined; nameOf(peer: string): string };
+      peers: { status(peer: string): PeerStatus | undefined; nameOf(peer: string): string; domain?: string };
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
     },
@@ -52,7 +53,9 @@ export class UnreachableNodeItemDetector {
     )
       return error;
     const node = await this.findLikelyNode(view.account, id, DERIVED.test(`${error.code} ${error.data.what}`));
-    return node === undefined ? error : accountHomeErrors('waits-elsewhere', { id, node });
+    return node === undefined
+      ? error
+      : accountHomeErrors('waits-elsewhere', { id, node: describeOtherNode(node, this.deps.peers.domain) });
   }
 
   private async findLikelyNode(account: string, id: string, mayBeDerived: boolean): Promise<string | undefined> {

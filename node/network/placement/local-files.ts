@@ -16,6 +16,7 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { HeldAccountLeases } from '../../accounts/held-leases.js';
 import type { BlobTrackedForReplication, ReplicationLedger } from '../replication/ledger.js';
 import { getReferencedBlobs } from '../replication/replication.js';
+import type { LocalOnlyTally } from './local-tally.js';
 
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
@@ -30,6 +31,8 @@ export interface LocalOnlyFileConfirmationPrunerDeps {
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
   /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
+  /** Programs written against 0.3.0 omit it. */
+  tally: Pick<LocalOnlyTally, 'set' | 'listFiles'>;
   clock: Clock;
   logger: Logger;
 }
@@ -50,11 +53,14 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { blobRules, log, ledger, leases, clock } = this.deps;
+    const { blobRules, log, ledger, leases, tally, clock } = this.deps;
     const { policy } = blobRules;
     this.releases.push(
       policy.rules.onChange(() => this.wakeup.wake()),
-      ledger.onChange(({ blobs }) => blobs.length > 0 && policy.hasLocalOnly && this.add(blobs)),
+      ledger.onChange(({ blobs, holder }) => {
+        if (blobs.length > 0 && policy.hasLocalOnly) this.add(blobs);
+        if (holder !== undefined && tally) this.add(tally.listFiles());
+      }),
       log.onApplied(({ entries }) => {
         if (policy.hasLocalOnly)
           this.add(entries.flatMap((entry) => getReferencedBlobs(entry).map(({ blob }) => blob)));
@@ -106,7 +112,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
     return needs;
   }
 
-  private add(blobs: readonly string[]): void {
+  private add(blobs: Iterable<string>): void {
     for (const blob of blobs) this.waiting.add(blob);
     this.wakeup.wake();
   }
@@ -129,6 +135,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
         throw error;
       }
     }
+    if (!policy.hasLocalOnly) for (const blob of this.deps.tally?.listFiles() ?? []) this.waiting.add(blob);
     const blobs = [...this.waiting];
     this.waiting.clear();
     try {
@@ -141,11 +148,15 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   private async review(blobs: string[]): Promise<void> {
-    const { blobRules, ledger } = this.deps;
+    const { blobRules, ledger, tally } = this.deps;
     const { policy } = blobRules;
     const own = policy.institutionOfPeer(policy.self);
     const tracked = await ledger.find(blobs);
     const rules = await blobRules.of([...tracked.keys()]);
+    for (const blob of blobs) {
+      const isLocal = own !== undefined && rules.get(blob)?.localTo === own;
+      tally?.set(blob, isLocal ? tracked.get(blob) : undefined);
+    }
     await this.keepOnly(tracked, (blob, institution) => {
       const localTo = rules.get(blob)?.localTo;
       return localTo === undefined ? institution !== own : institution === localTo;

@@ -19,19 +19,19 @@ import type { AccountLogTransport } from '../homes/log-collector.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
 import {
   createInstitutionFailureDomainLookup,
+  findHolder,
   isHolderReachable,
   type ReplicaHolderList,
   type SingleAccountLogPushChannel,
 } from '../replication/holders.js';
 import { chooseHolders } from '../replication/placement.js';
 import type { AccountLogReplicaPeer } from '../replication/second-holder.js';
+import { HolderFetches, type UnfetchedChanges } from './holder-fetches.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const TRANSFER_MS = 10 * 60_000;
 const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
-/** Fetches back off further, because each attempt downloads entries again that this node may keep rejecting. */
-const FETCH_RETRY = { firstMs: 250, mostMs: 5 * 60_000 };
 
 export interface RestrictedAccountLogReplicatorDeps {
   policy: DataPlacementPolicy;
@@ -43,6 +43,8 @@ export interface RestrictedAccountLogReplicatorDeps {
   /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
   isPaused(): boolean;
+  /** Programs written against 0.3.0 omit it. */
+  gate: { readonly frozen: boolean; onChange(listener: () => void): () => void };
   clock: Clock;
   logger: Logger;
 }
@@ -59,10 +61,7 @@ interface ReplicationState {
   confirmed: Map<string, Confirmation>;
   /** The peers to which the account's log is being sent, each with its number of consecutive failures. */
   sending: Map<string, number>;
-  /** The holders that have entries which this node lacks. */
-  ahead: Set<string>;
-  /** The holders from which those entries are being fetched. */
-  fetching: Set<string>;
+  fetches: HolderFetches;
 }
 
 export class RestrictedAccountLogReplicator implements LifecycleService {
@@ -85,7 +84,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { store, log, leases, holders, policy } = this.deps;
+    const { store, log, leases, holders, policy, gate } = this.deps;
     for await (const [account] of store.iterate(SEPARATE_NAMESPACE)) this.withheld.add(account);
     this.releases.push(
       log.onApplied(({ account }) => this.review(account, true)),
@@ -93,6 +92,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
       holders.onChange(() => this.reviewAll()),
       policy.rules.onChange(() => this.reviewAll()),
     );
+    if (gate) this.releases.push(gate.onChange(() => this.reviewAll()));
     this.reviewAll();
   }
 
@@ -168,6 +168,28 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     return [...this.served.keys()].filter((account) => !this.isSafe(account, copies, domainOf)).length;
   }
 
+  /** Counts the local-only accounts that lack copies, although all `siblings` other nodes of the institution have one. */
+  countLocalOnly(copies: number, siblings: number): number {
+    const domainOf = createInstitutionFailureDomainLookup(this.deps.holders);
+    return [...this.served.keys()].filter(
+      (account) =>
+        this.deps.policy.isLocalOnly(account) &&
+        this.isSafe(account, siblings, domainOf) &&
+        !this.isSafe(account, copies, domainOf),
+    ).length;
+  }
+
+  /**
+   * Lists the changes, of one account or of all, that holders have and this node cannot fetch. A holder that has left
+   * is omitted, because its drain passed them on.
+   */
+  listUnfetched(account?: string): UnfetchedChanges[] {
+    const states = account === undefined ? [...this.served.values()] : [this.served.get(account) ?? []].flat();
+    return states
+      .flatMap(({ fetches }) => fetches.listUnfetched())
+      .filter(({ peer }) => findHolder(this.deps.holders, peer)?.serving);
+  }
+
   /** Counts the accounts that have no copy and no allowed holder. A shutdown does not wait for them. */
   unplaceable(domainOf: FailureDomainLookup): number {
     return [...this.served.keys()].filter((one) => this.holdersFor(one).length === 0 && !this.isSafe(one, 1, domainOf))
@@ -207,21 +229,17 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   }
 
   private review(account: string, hasChanged = false): void {
+    const known = this.served.get(account);
     if (!this.has(account) || this.deps.leases.current(account) === undefined) {
       this.served.delete(account);
+      known?.fetches.review();
       return;
     }
-    const copies: ReplicationState = this.served.get(account) ?? {
-      change: 0,
-      confirmed: new Map(),
-      sending: new Map(),
-      ahead: new Set(),
-      fetching: new Set(),
-    };
+    const copies = known ?? this.createState(account);
     this.served.set(account, copies);
     if (hasChanged) copies.change += 1;
+    copies.fetches.review();
     for (const peer of this.holdersFor(account)) {
-      this.startFetch(account, copies, peer);
       if (copies.sending.has(peer) || !this.isDue(account, copies, peer)) continue;
       copies.sending.set(peer, 0);
       this.startSend(account, copies, peer);
@@ -237,10 +255,7 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
   }
 
   private isDue(account: string, copies: ReplicationState, peer: string): boolean {
-    return !this.isUpToDateAt(account, peer) && this.mayTransfer(account, copies, peer);
-  }
-
-  private mayTransfer(account: string, copies: ReplicationState, peer: string): boolean {
+    if (this.isUpToDateAt(account, peer)) return false;
     return !this.deps.isPaused() && this.served.get(account) === copies && this.holdersFor(account).includes(peer);
   }
 
@@ -280,50 +295,31 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
     return limits;
   }
 
-  /**
-   * Fetches the entries that only a holder has. One that was unreachable during the takeover may have some, and no
-   * repository forwards those of a local-only account. A failure does not affect the holder's confirmation. After a
-   * pause or the holder's absence, `review` starts the fetch again.
-   */
-  private startFetch(account: string, copies: ReplicationState, peer: string): void {
+  private createState(account: string): ReplicationState {
     const { lane, clock, logger } = this.deps;
-    const isWanted = () => copies.ahead.has(peer) && this.mayTransfer(account, copies, peer);
-    if (copies.fetching.has(peer) || !isWanted()) return;
-    copies.fetching.add(peer);
-    const pull = async (signal: AbortSignal) => {
-      // The conditions may have changed while this fetch waited for its turn.
-      if (signal.aborted || !isWanted()) return;
-      // Clear the mark first, so that entries which the holder reports during the pull cause another one.
-      copies.ahead.delete(peer);
-      await runWithTimeout(clock, TRANSFER_MS, signal, (deadline) => lane.pull(peer, account, deadline));
-    };
-    const retryMs = (count: number) => getExponentialDelayMs(count, FETCH_RETRY);
-    let failures = 0;
-    const pass = async (signal: AbortSignal) => {
-      if (!isWanted()) {
-        copies.fetching.delete(peer);
-        return 'done';
-      }
-      try {
-        await this.limitsOf(peer).fetch.run(() => pull(signal));
-        return 'again';
-      } catch (error) {
-        copies.ahead.add(peer);
-        if (failures++ === 0 && !signal.aborted)
-          logger.warn(
-            { account, peer, reason: describeError(error) },
-            'failed to fetch changes to an account that only a holder has; will retry',
-          );
-        throwIfUnexpected([error]);
-        return retryMs(failures);
-      }
-    };
-    this.background.repeat('fetch a restricted log', { clock, retryMs, details: { account, peer }, pass });
+    const fetches = new HolderFetches({
+      account,
+      pull: (peer, signal) => runWithTimeout(clock, TRANSFER_MS, signal, (limit) => lane.pull(peer, account, limit)),
+      findObstacle: (peer) => {
+        if (this.served.get(account)?.fetches !== fetches) return 'The account has moved.';
+        // New entries would be missing from the inventory of the drain.
+        if (this.deps.gate?.frozen) return 'This node is leaving the network.';
+        if (this.deps.isPaused()) return 'Replication is paused.';
+        return this.holdersFor(account).includes(peer) ? undefined : 'The holder is not available.';
+      },
+      limitOf: (peer) => this.limitsOf(peer).fetch,
+      background: this.background,
+      clock,
+      logger,
+    });
+    return { change: 0, confirmed: new Map(), sending: new Map(), fetches };
   }
 
   private startSend(account: string, copies: ReplicationState, peer: string): void {
     const { log, lane, clock, logger, storeOf } = this.deps;
     const offer = async (signal: AbortSignal) => {
+      // The conditions may have changed while this offer waited for its turn.
+      if (signal.aborted || !this.isDue(account, copies, peer)) return;
       const { change } = copies;
       const storeId = storeOf(peer);
       const journal = (await log.writers()).find(({ writer }) => writer === log.writer);
@@ -331,8 +327,8 @@ export class RestrictedAccountLogReplicator implements LifecycleService {
         lane.offerAccount(peer, account, deadline),
       );
       copies.confirmed.set(peer, { change, storeId, journal });
-      if (sent.holderHasMore) copies.ahead.add(peer);
-      this.startFetch(account, copies, peer);
+      if (sent.holderHasMore) copies.fetches.add(peer, sent.entriesAhead ?? 1);
+      else copies.fetches.drop(peer);
     };
     const retryMs = (count: number) => getExponentialDelayMs(count, RETRY);
     let failures = 0;

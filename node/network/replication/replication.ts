@@ -47,6 +47,8 @@ export interface ReplicationStatus extends SafeAndAtRiskBlobTotals {
   /** The files that no holder has. `atRisk` includes them. */
   lost?: { objects: number; bytes: number };
   paused: boolean;
+  /** Local-only data that lacks copies because its institution has only `nodes` nodes. Not part of the other counts. */
+  localOnly?: { blobs: number; bytes: number; accounts: number; nodes: number };
 }
 
 const ITEMS_PER_STEP = 500;
@@ -82,6 +84,8 @@ export class ReplicationDurabilityTracker implements LifecycleService {
        */
       uploadsLeft: () => number;
       missingFiles?: () => Pick<MissingFileTracker, 'isLost' | 'countLost'>;
+      /** Counts local-only data apart. Programs written against 0.3.0 omit it. */
+      separateLocalOnly: (status: ReplicationStatus) => ReplicationStatus;
     },
     private readonly options: { copies: number },
   ) {
@@ -142,18 +146,24 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     const { copies } = this.options;
     const count = this.countFor(copies);
     count.atRisk.blobs += this.deps.uploadsLeft?.() ?? 0;
-    const status = { ...count, lost: this.countLost(), copies, paused: this.deps.paused() };
+    return { ...count, lost: this.countLost(), copies, paused: this.deps.paused() };
+  }
+
+  /** Returns the status as it is shown, with the local-only data that cannot get more copies counted apart. */
+  shownStatus(): ReplicationStatus {
+    const all = this.status();
+    const status = (this.deps.placement?.hasLocalOnly && this.deps.separateLocalOnly?.(all)) || all;
     this.last = { status, atMs: this.deps.clock.monotonic() };
     return status;
   }
 
   /**
-   * Returns the cached status if it is at most `ageMaxMs` old. Recomputing it visits every account adopted from another
-   * home.
+   * Returns the cached `shownStatus` if it is at most `ageMaxMs` old. Recomputing it visits every account adopted from
+   * another home.
    */
   recentStatus(ageMaxMs: number): ReplicationStatus {
     const { last } = this;
-    return last !== undefined && this.deps.clock.monotonic() - last.atMs <= ageMaxMs ? last.status : this.status();
+    return last !== undefined && this.deps.clock.monotonic() - last.atMs <= ageMaxMs ? last.status : this.shownStatus();
   }
 
   /** Returns the age of the oldest file that exists only on this node, or 0 if there is none. */

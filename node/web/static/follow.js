@@ -116,7 +116,8 @@
       const status = response?.ok ? await response.json().catch(() => {}) : undefined;
       const waiting = status?.waitingElsewhere ?? [];
       const lines = waiting.map(
-        ({ name, changes, what }) => `${what} ${changes === 1 ? 'is' : 'are'} unavailable until ${name} is back.`,
+        ({ name, changes, what, until = `${name} is back` }) =>
+          `${what} ${changes === 1 ? 'is' : 'are'} unavailable until ${until}.`,
       );
       if (lost > 0) lines.unshift(`${counted(lost)} may not have been saved: please check.`);
       if (warning && !following) {

@@ -55,6 +55,31 @@ describe('a local-only account', () => {
       },
     ));
 
+  it('is counted apart from the data at risk while its institution has too few nodes, unless one of them is down', () =>
+    play(async (scene) => {
+      const { home, anna, file } = await localUser(scene);
+      anna.isLocalOnly = true;
+      const shown = () => home.parts.replication.shownStatus();
+      expect(shown()).toMatchObject({
+        atRisk: { blobs: 0, bytes: 0, oldestAgeMs: 0 },
+        logAtRisk: 0,
+        localOnly: { blobs: 1, bytes: 'genome of a patient\n'.length, accounts: 1, nodes: 2 },
+      });
+      expect(scene.world.coordinator.running.peers().peers).toContainEqual(
+        expect.objectContaining({ peerId: home.key.peerId, atRiskBytes: 0, localOnlyBytes: 20 }),
+      );
+      const sibling = scene.node('Delft');
+      sibling.kill();
+      await scene.world.pass(30_000);
+      expect([shown().atRisk.blobs, shown().localOnly]).toEqual([1, undefined]);
+      await scene.restart(sibling);
+      await runLocalOnlyCommand(scene, home, anna, false);
+      anna.isLocalOnly = false;
+      await scene.world.pass(10_000);
+      await scene.untilSafe(anna, home);
+      expect([listFileHolders(scene, file).length > 2, shown().localOnly]).toEqual([true, undefined]);
+    }));
+
   it('recovers from a holder that was down while its home was restored from a backup', () =>
     play(async (scene) => {
       const { home, anna } = await localUser(scene);

@@ -14,13 +14,17 @@ const isResponding = computed(() => props.node.presence === 'alive');
   <tr>
     <th scope="row">
       <a class="plain-link" :href="`#/nodes/${node.peerId}`">{{ node.name }}</a>
+      <span v-if="node.isEntrance" class="tag role">entrance</span>
       <p v-if="getStatusReason(node)" class="quiet">{{ capitalise(getStatusReason(node)) }}</p>
     </th>
     <td><StateMark :mark="NODE_STATUS_STYLES[getNodeStatus(node)]" /></td>
     <td class="number">{{ isResponding ? `${node.running} / ${node.slots}` : '–' }}</td>
     <td class="number wide">{{ isResponding ? formatCount(node.queued) : '–' }}</td>
     <td class="number wide">{{ formatCount(node.accounts) }}</td>
-    <td class="number wide">{{ node.atRiskBytes > 0 ? formatBytes(node.atRiskBytes) : '–' }}</td>
+    <td class="number wide">
+      {{ node.atRiskBytes > 0 ? formatBytes(node.atRiskBytes) : '–' }}
+      <p v-if="node.localOnlyBytes" class="quiet">{{ formatBytes(node.localOnlyBytes) }} local-only</p>
+    </td>
     <td class="number wide">{{ isResponding ? formatBytes(node.freeBytes) : '–' }}</td>
     <td class="wide version-column">{{ node.version || '–' }} <span v-if="node.isBehind" class="tag">behind</span></td>
   </tr>

@@ -43,7 +43,7 @@ function sortBy({ title, look }: Column): void {
 }
 
 function matches(node: DashboardNodeRow, words: string): boolean {
-  const state = `${NODE_STATUS_STYLES[getNodeStatus(node)].label} ${node.isBehind ? 'behind' : ''}`;
+  const state = `${NODE_STATUS_STYLES[getNodeStatus(node)].label} ${node.isBehind ? 'behind' : ''} ${node.isEntrance ? 'entrance' : ''}`;
   return (
     `${node.name} ${state} ${node.version}`.toLowerCase().includes(words) || node.peerId.toLowerCase().startsWith(words)
   );

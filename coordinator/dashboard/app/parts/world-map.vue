@@ -61,7 +61,11 @@ function worstFirst({ members }: MapMarkerCluster): DashboardNodeRow[] {
 
 function titleOf(cluster: MapMarkerCluster): string {
   const members = worstFirst(cluster);
-  const lines = members.slice(0, 8).map((node) => `${node.name}: ${NODE_STATUS_STYLES[getNodeStatus(node)].label}`);
+  const lines = members
+    .slice(0, 8)
+    .map(
+      (node) => `${node.name}${node.isEntrance ? ' (entrance)' : ''}: ${NODE_STATUS_STYLES[getNodeStatus(node)].label}`,
+    );
   return [...lines, ...(members.length > 8 ? [`and ${members.length - 8} more`] : [])].join('\n');
 }
 
@@ -129,6 +133,7 @@ const legend = computed(() => {
     label: `${NODE_STATUS_STYLES[one].label} ${counts.get(one)}`,
   }));
 });
+const entrances = computed(() => [...props.nodes.values()].filter(({ isEntrance }) => isEntrance).length);
 const unplaced = computed(() => [...props.nodes.values()].filter(({ location }) => location === null).length);
 
 function zoom(factor: number): void {
@@ -200,7 +205,7 @@ function enter({ members }: MapMarkerCluster): void {
         @pointerup="enter(one.cluster)"
       >
         <title>{{ titleOf(one.cluster) }}</title>
-        <circle r="10" />
+        <circle r="10" :class="{ entrance: one.cluster.members.some(({ node }) => node.isEntrance) }" />
         <path :class="one.mark.tone" :d="one.mark.shape" />
         <text v-if="one.cluster.members.length > 1" x="8" y="-10">{{ countOf(one.cluster) }}</text>
         <text v-if="labels[index]" class="label" :x="labels[index].x" :y="labels[index].y">
@@ -216,6 +221,10 @@ function enter({ members }: MapMarkerCluster): void {
   </div>
   <div class="legend">
     <StateMark v-for="mark in legend" :key="mark.shape" :mark="mark" />
+    <span v-if="entrances" class="mark"
+      ><svg viewBox="-7 -7 14 14" aria-hidden="true"><circle class="entrance" r="5.5" fill="none" /></svg>
+      Entrance {{ entrances }}</span
+    >
     <span v-if="arcs.length" class="mark"
       ><svg class="way" viewBox="0 0 14 14" aria-hidden="true"><path d="M0 11Q7 0 14 7" stroke-width="2" /></svg>
       Visitors</span

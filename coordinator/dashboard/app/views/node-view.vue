@@ -59,6 +59,11 @@ const facts = computed(() => {
     ['Jobs', `${node.value.running} running in ${node.value.slots} slots, ${formatCount(node.value.queued)} waiting`],
     ['Accounts', formatCount(node.value.accounts)],
     ['At risk', formatBytes(node.value.atRiskBytes)],
+    [
+      'Local-only',
+      node.value.localOnlyBytes && `${formatBytes(node.value.localOnlyBytes)}, with too few nodes in its institution`,
+    ],
+    ['Entrance', node.value.isEntrance && 'Approved'],
     ['Free', formatBytes(node.value.freeBytes)],
     ['Version', version && `${version}${isBehind ? ' (behind)' : ''}`],
     ['Location', location ? formatCoordinates(location) : 'Unknown'],

@@ -4,6 +4,7 @@ import { computed } from 'vue';
 import { formatBytes, formatCoordinates, formatCount, pluralise } from '../format.js';
 import { connectionError, nodes, summary, ways } from '../live.js';
 import { getNodeStatus } from '../node-status.js';
+import CodeText from '../parts/code-text.vue';
 import EventList from '../parts/event-list.vue';
 import NodeTable from '../parts/node-table.vue';
 import WorldMap from '../parts/world-map.vue';
@@ -21,6 +22,7 @@ const totals = computed(() => {
     queued: 0,
     accounts: 0,
     atRisk: 0,
+    localOnly: 0,
   };
   for (const node of nodes.value.values()) {
     const standing = getNodeStatus(node);
@@ -28,6 +30,7 @@ const totals = computed(() => {
     if (standing === 'revoked' || standing === 'drained') continue;
     sums.members += 1;
     sums.atRisk += node.atRiskBytes;
+    sums.localOnly += node.localOnlyBytes ?? 0;
     if (standing === 'dead' || standing === 'silent') sums.lost += 1;
     if (standing === 'troubled') sums.troubled += 1;
     if (node.presence !== 'alive') continue;
@@ -65,20 +68,26 @@ const figures = computed(() => {
 
 <template>
   <h1 aria-live="polite">{{ headline }}</h1>
-  <p v-for="notice in summary?.notices" :key="notice" class="note warn">{{ notice }}</p>
+  <p v-for="notice in summary?.notices" :key="notice" class="note warn"><CodeText :text="notice" /></p>
   <dl class="figures card">
     <div v-for="figure in figures" :key="figure.name" :data-figure="figure.name">
       <dt>{{ figure.name }}</dt>
       <dd><strong>{{ figure.value }}</strong> <span class="quiet">{{ figure.more }}</span></dd>
     </div>
   </dl>
+  <p v-if="totals.localOnly > 0" class="card" data-local-only>
+    Local-only: {{ formatBytes(totals.localOnly) }}, not counted as at risk. This data has fewer copies, because it must
+    stay in an institution that has too few nodes.
+  </p>
   <p v-if="summary?.standby" class="card" data-standby>{{ summary.standby }}</p>
   <section v-if="summary?.redirects?.length" class="card" aria-label="Redirects">
     <h2>Redirects</h2>
     <p class="quiet">
       The users of a node that cannot receive redirects are served through the coordinator, which is slower.
     </p>
-    <p v-for="{ problem, remedy } in summary.redirects" :key="problem" class="note warn">{{ problem }} {{ remedy }}</p>
+    <p v-for="{ problem, remedy } in summary.redirects" :key="problem" class="note warn">
+      <CodeText :text="`${problem} ${remedy}`" />
+    </p>
   </section>
   <div class="columns">
     <section class="card" aria-label="Map">

@@ -20,15 +20,19 @@ let network;
 let failures = 0;
 
 function drawSafety({ copies, network: joined, waitingElsewhere }) {
-  const { accepted, safe, atRisk, wanted, logEntriesAtRisk } = copies;
+  const { accepted, safe, atRisk, wanted, logEntriesAtRisk, localOnly } = copies;
   const others = wanted === 1 ? 'one other place' : `${wanted} other places`;
+  const rest = localOnly ? ' except local-only data' : '';
   let sentence;
   if (accepted.objects === 0 && (!joined || logEntriesAtRisk === 0)) sentence = 'No data is stored here yet.';
   else if (!joined) sentence = `Everything (${formatBytes(accepted.bytes)}) is on this machine only.`;
-  else if (atRisk.objects === 0 && logEntriesAtRisk === 0) sentence = `Everything is safe: it is in ${others} too.`;
+  else if (atRisk.objects === 0 && logEntriesAtRisk === 0)
+    sentence = `Everything${rest} is safe: it is in ${others} too.`;
   else if (atRisk.objects === 0)
-    sentence = `All files are in ${others} too. Not copied yet: ${formatCount(logEntriesAtRisk, 'change')}.`;
+    sentence = `All files${rest} are in ${others} too. Not copied yet: ${formatCount(logEntriesAtRisk, 'change')}.`;
   else sentence = `${formatBytes(atRisk.bytes)} are not copied to enough other places yet.`;
+  if (localOnly)
+    sentence += ` Local-only data (${formatBytes(localOnly.bytes)}) has fewer copies, because ${localOnly.reason}.`;
   if (copies.hasSecondHolder === false && !copies.paused) {
     sentence += ' No other node is accepting copies, so new changes are on this machine only.';
   }
@@ -63,9 +67,9 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
   );
   setVisible('waiting', waitingElsewhere.length > 0);
   renderIfChanged('waiting', waitingElsewhere, () =>
-    waitingElsewhere.map(({ name, changes, what }) => {
+    waitingElsewhere.map(({ name, changes, what, until = `${name} is back` }) => {
       const verb = changes === 1 ? 'is' : 'are';
-      return createElement('li', [createStatusDot('wait'), `${what} ${verb} unavailable until ${name} is back.`]);
+      return createElement('li', [createStatusDot('wait'), `${what} ${verb} unavailable until ${until}.`]);
     }),
   );
 }

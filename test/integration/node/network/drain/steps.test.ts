@@ -606,6 +606,9 @@ describe("the coordinator's real code", () => {
     expect(formatDrainReceiptSummary(verifyOwnDrainReceipt(text, expected))[0]).toBe(
       'Receipt 7: 12 objects (5.0 kB) and 3 accounts, each with at least 2 other verified holders (2 required).',
     );
+    expect(formatDrainReceiptSummary({ ...verifyOwnDrainReceipt(text, expected), copiesLeast: 1 })[0]).toContain(
+      'at least 2 other verified holders (2 required), except local-only data, which needs 1',
+    );
     for (const wrong of [
       { coordinator: node.peerId },
       { node: coordinator.peerId },

@@ -1,0 +1,10 @@
+<script setup lang="ts">
+/** A message of the coordinator, in which backticks enclose commands. */
+defineProps<{ text: string }>();
+</script>
+
+<template>
+  <component :is="index % 2 === 1 ? 'code' : 'span'" v-for="(part, index) in text.split('`')" :key="index">{{
+    part
+  }}</component>
+</template>
