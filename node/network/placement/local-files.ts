@@ -31,8 +31,8 @@ export interface LocalOnlyFileConfirmationPrunerDeps {
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
   /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
-  /** Programs written against 0.3.0 omit it. */
-  tally: Pick<LocalOnlyTally, 'set' | 'listFiles'>;
+  /** Is told which of the reviewed files are local-only, for the status. */
+  tally?: Pick<LocalOnlyTally, 'set' | 'listFiles'>;
   clock: Clock;
   logger: Logger;
 }

@@ -84,8 +84,8 @@ export class ReplicationDurabilityTracker implements LifecycleService {
        */
       uploadsLeft: () => number;
       missingFiles?: () => Pick<MissingFileTracker, 'isLost' | 'countLost'>;
-      /** Counts local-only data apart. Programs written against 0.3.0 omit it. */
-      separateLocalOnly: (status: ReplicationStatus) => ReplicationStatus;
+      /** Counts local-only data apart. */
+      separateLocalOnly?: (status: ReplicationStatus) => ReplicationStatus;
     },
     private readonly options: { copies: number },
   ) {

@@ -168,7 +168,8 @@ class Restore {
       for await (const rows of readSnapshotTableRows(target, snapshot.tables.store, BACKUP_TABLE_LABELS.store)) {
         deps.signal.throwIfAborted();
         if (onRow)
-          for (const [key, value] of rows) onRow(snapshot.folder.peerId, Buffer.from(key).toString('utf8'), value);
+          for (const [key, value] of rows)
+            onRow(String(snapshot.folder.peerId), Buffer.from(key).toString('utf8'), value);
         yield rows;
         onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
       }

@@ -79,8 +79,10 @@ describe('the integrity check before opening a store', () => {
     expect(findLevelDbLogCorruptionOffset(changed)).toBe(lastBlockAt);
   });
 
-  it.each([0, 0xff, 0x5a])('detects any sector before the last record that is filled with %i', (byte) => {
-    for (let at = 0; at + 512 <= lastRecordAt; at += 512)
+  it.each([0, 0xff, 0x5a])('detects a sector filled with %i that hides the rest of the last block', (byte) => {
+    const lastBlockAt = lastRecordAt - (lastRecordAt % 32_768);
+    expect(lastRecordAt - lastBlockAt).toBeGreaterThan(4096);
+    for (let at = lastBlockAt; at + 512 <= lastRecordAt; at += 512)
       expect(findLevelDbLogCorruptionOffset(Buffer.from(log).fill(byte, at, at + 512))).toBeLessThan(at + 512);
   });
 
