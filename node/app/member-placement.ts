@@ -20,6 +20,7 @@ import {
   type RestrictedAccountLogReplicatorDeps,
 } from '../network/placement/separate-logs.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { ReplicaHolderList } from '../network/replication/holders.js';
 import { getAccountLogReplicaPeerCount } from '../network/replication/replicators.js';
 import type { RepositoryStore } from '../network/replication/repository-store.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -54,7 +55,13 @@ export function createDataPlacementServices(
     blobRules,
     blobReplicator,
     repository,
-  }: { blobRules: BlobPlacementRules; blobReplicator: BlobReplicator; repository: RepositoryStore },
+    holders,
+  }: {
+    blobRules: BlobPlacementRules;
+    blobReplicator: BlobReplicator;
+    repository: RepositoryStore;
+    holders: ReplicaHolderList;
+  },
 ) {
   const { core, ledger, record, gate } = deps;
   const { options, live, store, log, placement: policy } = core;
@@ -64,13 +71,13 @@ export function createDataPlacementServices(
   const eviction = createEviction(deps, blobRules);
   const isPaused = () => blobReplicator.isPaused();
   const separate = new RestrictedAccountLogReplicator(
-    { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, gate, clock, logger },
+    { policy, store, log, leases: deps.leases, lane: lanes, holders, storeOf, isPaused, gate, clock, logger },
     live.follow(() => ({
       partners: getAccountLogReplicaPeerCount(options['replication.copies']),
       maySendTo: options['replication.maySendTo'],
     })),
   );
-  const localTally = new LocalOnlyTally({ holders: peers, separate, clock });
+  const localTally = new LocalOnlyTally({ holders, separate, clock });
   const localFiles = new LocalOnlyFileConfirmationPruner({
     blobRules,
     store,

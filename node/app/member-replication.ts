@@ -69,6 +69,7 @@ export function createMemberReplication(
     blobRules,
     blobReplicator,
     repository,
+    holders,
   });
   const { separate } = placement;
   const logReplicator = new AccountLogReplicator(

@@ -71,7 +71,7 @@ describe('a local-only account', () => {
       const sibling = scene.node('Delft');
       sibling.kill();
       await scene.world.pass(30_000);
-      expect([shown().atRisk.blobs, shown().localOnly]).toEqual([1, undefined]);
+      expect([shown().atRisk.blobs, shown().logAtRisk, shown().localOnly]).toEqual([1, 1, undefined]);
       await scene.restart(sibling);
       await runLocalOnlyCommand(scene, home, anna, false);
       anna.isLocalOnly = false;
