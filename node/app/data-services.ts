@@ -23,6 +23,7 @@ import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NodeBlobDeletionPolicy } from '../network/deletion/deletion-policy.js';
 import type { ReplicationLedger } from '../network/replication/ledger.js';
+import { findUnsharedPageIds } from '../workflows/invocations/report-ids.js';
 import type { NodeCore } from './core.js';
 import type { ToolServices } from './tool-services.js';
 
@@ -92,6 +93,7 @@ export function createShareableItemDeps(core: NodeCore) {
       isLocalOnly: (account) => core.placement.isLocalOnly(account),
       isForeign: (account) => !core.isOwnUser(account),
       isReadById: (owner) => options['sharing.readById'] && core.isOwnUser(owner),
+      findUnsharedPageIds,
       onRead: (read) => void core.audit.record({ type: 'read', ...read }),
     }),
   );

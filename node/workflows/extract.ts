@@ -3,7 +3,11 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
-import { findDataReferencePaths, UNAVAILABLE_INPUT_REF } from '../data/provenance/job-references.js';
+import {
+  findDataReferencePaths,
+  getReusableJobParams,
+  UNAVAILABLE_INPUT_REF,
+} from '../data/provenance/job-references.js';
 import { findHistoryItem, getCopiedFromChain, type HistoryItemRecord } from '../data/provenance/lineage.js';
 import { type ExtractedWorkflowToolStep, groupJobsIntoSteps, StepOutputsByHistoryItem } from './extract-steps.js';
 
@@ -71,7 +75,7 @@ export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtr
       type: 'tool',
       tool_id: job.tool,
       tool_version: job.toolVersion,
-      tool_state: withoutData(toolState(job.params), '', connections),
+      tool_state: withoutData(toolState(getReusableJobParams(view, job)), '', connections),
       input_connections: { ...connections },
     };
     numbers.set(step, add(fields, Object.values(connections).flat()));

@@ -3,11 +3,10 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { z } from 'zod';
-import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { type ErrorKind, isDomainError } from '../../../protocol/runtime/errors.js';
 import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js';
-import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -15,8 +14,10 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing } from '../http/seek-tools.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
+import { copyOutsideInputs } from './outside-inputs.js';
 
-const libraryInputs = z.object({ 'library datasets': z.array(entityId).max(1000) });
+/** The kinds of error that are raised before any job is accepted. */
+const REJECTION_KINDS = new Set<ErrorKind>(['bad-request', 'malformed-id', 'forbidden', 'too-large']);
 
 /** Finds a tool by id and version, or the newest for `latest`. As in Galaxy, an unknown version counts as none. */
 export function findTool(
@@ -73,7 +74,13 @@ export async function runTool(
   options: { reuses?: boolean | null | undefined; credentials?: string[] | null | undefined } = {},
 ): Promise<ToolRunResult | undefined> {
   const { rerun_remap_job_id: failed } = inputs;
-  const resolved = await withLibraryCopies(deps, reply.request, history, inputs);
+  const resolved = await copyOutsideInputs(
+    deps,
+    requireUserOrAnonymousAccount(reply.request),
+    history,
+    inputs,
+    tool.inputs,
+  );
   const result = await submitToolRun(deps, caller, {
     id: reply.request.id,
     history,
@@ -84,43 +91,14 @@ export async function runTool(
     usesJobCache: options.reuses === true || String(inputs.use_cached_job).toLowerCase() === 'true',
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
     replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
+  }).catch(async (error: unknown) => {
+    if (isDomainError(error) && REJECTION_KINDS.has(error.kind)) await resolved.discardCopies();
+    throw error;
   });
   if (!('errors' in result)) return result;
-  // Each refused request would otherwise leave another copy of the library datasets in the history.
-  for (const id of resolved.copies) await deps.datasets.delete(caller.account, id, { purge: true, stopsJob: false });
+  // Each refused request would otherwise leave another copy of the outside inputs in the history.
+  await resolved.discardCopies();
   const reasons = Object.entries(result.errors).map(([parameter, reason]) => `${parameter}: ${reason}`);
   reply.code(400).send({ err_msg: reasons.join(' '), err_code: 400008, err_data: result.errors });
   return undefined;
-}
-
-/** Copies the library datasets among the inputs into the history, as Galaxy does, and refers to the copies. */
-async function withLibraryCopies(
-  { libraries }: Pick<ApiDeps, 'libraries'>,
-  request: FastifyRequest,
-  history: string,
-  inputs: JsonObject,
-): Promise<{ inputs: JsonObject; copies: string[] }> {
-  const copies: string[] = [];
-  if (findLibraryReferences(inputs).length === 0) return { inputs, copies };
-  const caller = requireUserOrAnonymousAccount(request);
-  const changed = structuredClone(inputs);
-  const references = findLibraryReferences(changed);
-  const ids = parseRequestInput(libraryInputs, { 'library datasets': references.map(({ id }) => id) })[
-    'library datasets'
-  ];
-  // Find all datasets first, so that nothing is copied if the caller may not read one of them.
-  const found = await Promise.all(
-    [...new Set(ids)].map(async (id) => ({ id, place: await libraries.dataset(caller, id) })),
-  );
-  for (const { id, place } of found) {
-    const [copy] = await libraries.copyDatasets(caller, place, [place.dataset], history);
-    if (copy) copies.push(copy.id);
-    for (const reference of references) if (reference.id === id) Object.assign(reference, { src: 'hda', id: copy?.id });
-  }
-  return { inputs: changed, copies };
-}
-
-function findLibraryReferences(value: JsonValue): JsonObject[] {
-  if (isObject(value) && (value.src === 'ldda' || value.src === 'ld')) return [value];
-  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(findLibraryReferences) : [];
 }

@@ -2,12 +2,16 @@
  * Routes for landing requests: an external site stores a prepared run (`POST /api/…_landings`), which a user claims
  * after signing in. The creating routes are unauthenticated and allow any origin, because the site's pages call them.
  */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { LandingRequestContent } from '../../../protocol/account/kinds/landing.js';
 import type { LandingRequestKind } from '../../data/landings/landings.js';
 import { findToolStateProblem } from '../../data/landings/tool-state.js';
+import { mapDataReferences } from '../../data/provenance/job-references.js';
+import { findHistoryItem } from '../../data/provenance/lineage.js';
+import { blankPlantedIds, listMentionedIds } from '../../data/sharing/planted-ids.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -22,6 +26,8 @@ import { toFetchTargets, urlDataInputListSchema, withUrlFieldAliases } from './l
 type Uses = WorkflowDepKeys | 'uploads' | 'sheds' | 'landings';
 
 const FETCH_TOOL = '__DATA_FETCH__';
+/** Maximum number of a landing's ids that are looked up in the network. Further ones are blanked. */
+const PUBLIC_INPUTS_MAX = 100;
 
 const state = z.record(z.string().max(1024), z.json()).nullish();
 const webAddress = z.url({ protocol: /^https?$/ }).max(4096);
@@ -56,11 +62,15 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     content: LandingRequestContent,
     options: { client_secret?: string | null | undefined; public?: boolean | null | undefined },
   ) => {
-    const uuid = await landings.create(content, {
-      secret: options.client_secret ?? undefined,
-      isPublic: options.public ?? false,
-      from: request.clientAddress,
-    });
+    const { account: author } = request.caller;
+    const uuid = await landings.create(
+      { ...content, ...(author && { author }) },
+      {
+        secret: options.client_secret ?? undefined,
+        isPublic: options.public ?? false,
+        from: request.clientAddress,
+      },
+    );
     return serializeLanding(uuid, content, false);
   };
   const createUpload = (request: FastifyRequest, targets: unknown[], options: z.output<z.ZodObject<typeof common>>) => {
@@ -129,7 +139,7 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
       return serializeLanding(
         uuid,
-        await resolveWorkflow(deps, request, content, createDisconnectSignal(reply)),
+        await prepareForCaller(deps, request, content, createDisconnectSignal(reply)),
         isClaimed,
       );
     });
@@ -141,15 +151,40 @@ export const landingRequestRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       // The client sends a claim on every page load, so a reload must return the existing claim.
       if (caller.via === 'session') {
         const own = landings.own(caller.view, runs, uuid);
-        if (own) return serializeLanding(uuid, await resolveWorkflow(deps, request, own, signal), true);
+        if (own) return serializeLanding(uuid, await prepareForCaller(deps, request, own, signal), true);
       }
       const content = await landings.claim(caller, runs, uuid, secret ?? undefined);
-      const runnable = await resolveWorkflow(deps, request, content, signal);
+      const runnable = await prepareForCaller(deps, request, content, signal);
       await landings.keep(caller.account, uuid, content);
       return serializeLanding(uuid, runnable, true);
     });
   }
 };
+
+/**
+ * Resolves a landing's workflow, and blanks the ids of data that is not public unless the caller created the landing.
+ * Anybody can create one, so it must not preselect data with the caller's rights.
+ */
+async function prepareForCaller(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  landing: LandingRequestContent,
+  signal: AbortSignal,
+): Promise<LandingRequestContent> {
+  const content = await resolveWorkflow(deps, request, landing, signal);
+  const { view } = request.caller;
+  if (view === undefined || view.account === content.author) return content;
+  const referenced = new Set<unknown>();
+  mapDataReferences(content.state, ({ id }) => referenced.add(id).size);
+  const named = listMentionedIds(JSON.stringify(content.state));
+  const planted = new Set(named.filter((id) => referenced.has(id) || findHistoryItem(view, id)));
+  const visitor = { view: undefined, admin: false };
+  for (const id of [...planted].slice(0, PUBLIC_INPUTS_MAX)) {
+    const isPublic = (kind: 'dataset' | 'collection') => deps.histories.items.holderIfReadable(visitor, kind, id);
+    if ((await isPublic('dataset')) || (await isPublic('collection'))) planted.delete(id);
+  }
+  return { ...content, state: blankPlantedIds(content.state, (id) => planted.has(id)) };
+}
 
 /** Resolves a landing's workflow URL by importing the workflow into the caller's account, unless already imported. */
 async function resolveWorkflow(

@@ -1,12 +1,17 @@
 /** Routes for Galaxy Pages and their revisions: /api/pages. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
 import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { checkEmbeddedItems } from '../../data/pages/embedded-items.js';
 import { pageErrors } from '../../data/pages/errors.js';
 import { type GalaxyPageContent, getPageRevision } from '../../data/pages/pages.js';
+import { blankPlantedIds } from '../../data/sharing/planted-ids.js';
+import { extractEmbeddedGalaxyItemIds } from '../../data/sharing/references.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { convertInvocationReportToPageText } from '../../workflows/invocations/report.js';
+import { blankForeignReportIds, findIdsOutsideRun } from '../../workflows/invocations/report-ids.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -61,6 +66,23 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     return caller;
   };
 
+  /** Blanks the ids of the reader's items that the author may not read, which a copy of the text would share. */
+  const withoutPlantedIds = <T extends { content?: string | null | undefined }>(
+    request: FastifyRequest,
+    author: AccountView,
+    shown: T,
+  ): T => {
+    const { view } = request.caller;
+    if (view === undefined || view.account === author.account) return shown;
+    const known = histories.items.visibleTo({ view: author, admin: false, request: request.id }, view);
+    const ids = [...new Set(extractEmbeddedGalaxyItemIds(shown.content ?? ''))];
+    const kinds = ['dataset', 'collection', 'job', 'history'] as const;
+    const planted = new Set(ids.filter((id) => kinds.some((kind) => view.get(kind, id) && !known.get(kind, id))));
+    if (planted.size === 0) return shown;
+    const content = blankPlantedIds(shown.content ?? '', (id) => planted.has(id));
+    return { ...shown, content, ...('content_editor' in shown && { content_editor: content }) };
+  };
+
   app.get('/api/pages', async (request, reply) => {
     const query = parseRequestInput(options['api.strictGalaxy'] ? strictListQuery : listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, pages.shown, query);
@@ -86,9 +108,14 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
       ...rest
     } = parseRequestInput(createBody, request.body);
     if (history) histories.own(view, history);
-    const given = { title: title ?? '', slug, annotation, history, invocation };
+    const run =
+      invocation && (!rest.content || view.get('invocation', invocation))
+        ? invocations.get(view, invocation)
+        : undefined;
     const report =
-      invocation && !rest.content ? convertInvocationReportToPageText(invocations.get(view, invocation)) : undefined;
+      run && !rest.content ? await blankForeignReportIds(run, convertInvocationReportToPageText(run)) : undefined;
+    const unsharedIds = run ? findIdsOutsideRun(run, report ?? rest.content ?? '') : [];
+    const given = { title: title ?? '', slug, annotation, history, invocation, unsharedIds };
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     checkEmbeddedItems(format, rest.content ?? '');
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
@@ -100,7 +127,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
 
   app.get('/api/pages/:id', async (request) => {
     const { view, record } = await readable(request);
-    return serializePageDetails(view, pages.get(view, record.id));
+    return withoutPlantedIds(request, view, serializePageDetails(view, pages.get(view, record.id)));
   });
 
   app.get('/api/pages/:id.pdf', async (request) => {
@@ -157,7 +184,8 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
   app.get('/api/pages/:id/revisions/:revision', async (request) => {
     const { view, record } = await readable(request);
     const page = pages.get(view, record.id);
-    return serializePageRevisionDetails(getPageRevision(page, entityIdParam(request.params, 'revision')));
+    const revision = getPageRevision(page, entityIdParam(request.params, 'revision'));
+    return withoutPlantedIds(request, view, serializePageRevisionDetails(revision));
   });
 
   app.post('/api/pages/:id/revisions/:revision/revert', async (request) => {

@@ -13,6 +13,7 @@ import {
   type InvocationExportFormat,
 } from '../../data/model-store/exports.js';
 import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
+import { markAsForeign } from '../../workflows/authorship.js';
 import {
   buildInvocationExportData,
   buildWorkflowArchiveMembers,
@@ -82,7 +83,8 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
     const imported = await invocations.importStore(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: input.discarded_data ?? undefined,
-      keep: (view, definition) => workflows.kept(view, definition),
+      keep: (view, definition) =>
+        workflows.kept(view, workflows.findVersion(view, definition) ? definition : markAsForeign(definition)),
     });
     return imported.map(({ id }) => {
       const invocation = invocations.get(caller.view, id);

@@ -12,7 +12,9 @@ import { checkUploadCollectionShape } from '../../jobs/upload/plan.js';
 import { parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
+import { blankForeignStepIds } from '../../workflows/authorship.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { rejectBlankedStepData } from '../../workflows/invocations/chosen-data.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { resolveElementInputs } from '../../workflows/invocations/element-inputs.js';
@@ -21,7 +23,7 @@ import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/i
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
-import { validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
+import { getStepStatesBeforeRun, validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
 import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import { UNNAMED_EMBEDDED_TOOL } from '../../workflows/step-model.js';
 import { buildWorkflowVersionDrafts, findVersionNumber, loadWorkflowDefinition } from '../../workflows/versions.js';
@@ -30,9 +32,11 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
+import { copyOutsideInputs } from '../tools/outside-inputs.js';
 import { planFetchTargets } from '../uploads/fetch-request.js';
 import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
+import { rejectForeignDefaults } from './foreign-defaults.js';
 
 const object = acceptJsonString(z.record(z.string(), z.json()).nullable());
 
@@ -80,7 +84,12 @@ export async function prepareInvocations(
 ): Promise<PreparedInvocations> {
   const caller = requireSignedInUser(request);
   const payload = parseRequestInput(body, request.body);
-  const { name, definition, workflow, version, drafts } = await resolveInvokedVersion(deps, request, id, payload);
+  const { name, definition, workflow, version, drafts, isShared } = await resolveInvokedVersion(
+    deps,
+    request,
+    id,
+    payload,
+  );
   await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
   const runs = runsIn(payload, definition).map((run) => resolveElementInputs(caller.view, run));
   if (runs.length === 0 && deps.options['api.strictGalaxy']) {
@@ -94,14 +103,27 @@ export async function prepareInvocations(
   const isTold = wantsNotice(payload);
   // Validate all runs before creating anything for any of them.
   const context = createToolParameterDataLookup(caller.view, '', deps);
+  const authored = { workflow, version, definition };
+  const blanked = await blankForeignStepIds(caller.view, authored, isShared);
   for (const run of runs) {
     await checkDataInputs(deps, caller, definition, run);
+    if (blanked !== definition) {
+      const inputs = Object.entries(run.inputs).map(([index, value]) => [index, { kind: 'value', value }]);
+      const steps = getStepStatesBeforeRun(blanked, { ...run, inputs: Object.fromEntries(inputs) });
+      rejectBlankedStepData(
+        deps.toolbox,
+        context,
+        steps,
+        ({ tool }) => tool && findStepTool(deps.toolbox, caller.view, tool),
+      );
+    }
     validateWorkflowParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
       inputs: run.inputs,
       isCorrected: payload.allow_tool_state_corrections ?? false,
     });
   }
   const complete = runs.map((run) => applyDefaultInputData(definition, run));
+  await rejectForeignDefaults(deps, caller.view, { ...authored, isShared }, runs, complete);
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
   for (const run of complete) {
@@ -132,11 +154,13 @@ async function resolveInvokedVersion(
   request: FastifyRequest,
   named: string,
   payload: Body,
-): Promise<WorkflowVersionRefWithDrafts & { name: string; definition: WorkflowDefinition }> {
+): Promise<WorkflowVersionRefWithDrafts & { name: string; definition: WorkflowDefinition; isShared: boolean }> {
   const caller = requireSignedInUser(request);
   const { view, record } = await workflows.readable(request.caller, named);
   const inner = workflows.inner(view, record.id, named);
-  if (inner) return { name: inner.name, definition: inner, ...workflows.kept(caller.view, inner, { hidden: true }) };
+  const isShared = view.account !== caller.account;
+  if (inner)
+    return { name: inner.name, definition: inner, isShared, ...workflows.kept(caller.view, inner, { hidden: true }) };
   const { versions } = workflows.get(view, record.id);
   const chosen = versions.at(payload.version ?? findVersionNumber(view, versions, named, payload.instance) ?? -1);
   if (chosen === undefined || chosen.isWithheld)
@@ -146,11 +170,11 @@ async function resolveInvokedVersion(
     ? workflows.definition(view, record.id, versions.indexOf(chosen)).definition
     : loadWorkflowDefinition(view, chosen.id);
   // When running another user's workflow, the caller stores a copy of that version.
-  const id = view.account === caller.account ? chosen.id : deriveEntityId(caller.account, chosen.id);
+  const id = isShared ? deriveEntityId(caller.account, chosen.id) : chosen.id;
   const drafts = caller.view.get('workflowVersion', id)
     ? []
     : buildWorkflowVersionDrafts({ ...chosen, id }, definition);
-  return { name: record.name, definition, workflow: record.id, version: id, drafts };
+  return { name: record.name, definition, workflow: record.id, version: id, drafts, isShared };
 }
 
 function runsIn(payload: Body, definition: WorkflowDefinition): NormalizedInvocationRequest[] {
@@ -284,9 +308,11 @@ async function checkDataInputs(
     for (const { src, id } of read.references) {
       const reason = wrongKind(caller.view, { src, id: parseRequestInput(entityId, id) }, step?.type);
       if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
-      const holder = src === 'hdca' ? undefined : await deps.histories.holderOf(caller, id);
-      const exists = src === 'hdca' ? caller.view.get('collection', id) : holder?.get('dataset', id);
-      if (!exists) {
+      const { items } = deps.histories;
+      const holder = await (src === 'hdca'
+        ? items.holderIfReadable(caller, 'collection', id)
+        : items.holderOf(caller, id));
+      if (holder === undefined) {
         const what = `${src === 'hdca' ? 'collection' : 'dataset'} for ${parameter.replace('The', 'the')}`;
         throw invocationErrors('not-found', { what, id });
       }
@@ -342,7 +368,9 @@ async function resolveRunData(
     inputs[index] = isValue ? { kind: 'value', value } : await resolveDataInput(deps, request, value, to);
     if (remoteInput(value)) fetched.push({ step: Number(index), data: inputs[index] });
   }
-  const parameters = structuredClone(run.parameters);
+  const caller = requireSignedInUser(request);
+  const { inputs: copied } = await copyOutsideInputs(deps, caller, to.history, run.parameters);
+  const parameters = structuredClone(copied) as typeof run.parameters;
   for (const [index, values] of Object.entries(parameters)) {
     for (const [path, value] of Object.entries(values)) {
       const data = remoteInput(value) && (await resolveDataInput(deps, request, value, to));
@@ -376,9 +404,14 @@ async function resolveDataInput(
   if (named === undefined) return { kind: 'value', value: null };
   const id = parseRequestInput(entityId, named.id);
   if (named.src === 'hdca') {
-    const record = collections.record(caller.view, id);
-    if (!isCopied || record.history === history) return { kind: 'collection', id };
-    return { kind: 'collection', id: (await collections.copy(caller.account, id, { history, copyElements: true })).id };
+    const view = (await histories.items.collectionHolder(caller, id)) ?? caller.view;
+    const record = collections.record(view, id);
+    const isOwn = view.account === caller.account;
+    if (isOwn && (!isCopied || record.history === history)) return { kind: 'collection', id };
+    const from = isOwn ? {} : { from: { view, mayRead: histories.items.readableBy(caller, view) } };
+    if (!isOwn) await collections.waitUntilPopulated([{ view, id }]);
+    const copy = await collections.copy(caller.account, id, { history, copyElements: true, ...from });
+    return { kind: 'collection', id: copy.id };
   }
   const source = datasets.held(await histories.holderOf(caller, id), id);
   const isHere = source.account === caller.account && (!isCopied || source.get('dataset', id)?.history === history);

@@ -1,4 +1,5 @@
 /** /api/invocations, and the same below /api/workflows/{id}, where older clients look for it. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { type AccountView, getLastChangeTime, type InvocationRecord } from '../../../protocol/account/records.js';
@@ -15,6 +16,7 @@ import {
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
 import { buildInvocationReport } from '../../workflows/invocations/report.js';
+import { blankForeignReportIds } from '../../workflows/invocations/report-ids.js';
 import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workflows/versions.js';
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -311,10 +313,10 @@ function createFilter(
   };
 }
 
-function report(invocation: ResolvedWorkflowInvocation) {
+async function report(invocation: ResolvedWorkflowInvocation) {
   const { view, record, definition } = invocation;
   const name = view.get('workflow', record.workflow)?.name ?? definition.name;
-  const markdown = buildInvocationReport(invocation);
+  const markdown = await blankForeignReportIds(invocation, buildInvocationReport(invocation));
   return {
     id: record.workflow,
     model_class: 'Report',

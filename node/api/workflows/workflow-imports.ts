@@ -9,6 +9,7 @@ import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
+import { markAsForeign } from '../../workflows/authorship.js';
 import { mapWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { createSubworkflowResolver } from '../../workflows/from-editor.js';
 import { getVersionSubstitutions } from '../../workflows/missing.js';
@@ -158,18 +159,22 @@ async function createFromRequest(
   createWorkflowSizeBudget().check('bytes', file?.size ?? 0);
   await getCallerFairShare(request).reserve('document');
   if (file)
-    return buildImportResponse(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
+    return buildImportResponse(
+      deps,
+      request,
+      await add(deps, request, await readFile(file.path, 'utf8'), fields, 'file'),
+    );
   if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(INLINE_BASE64_URL_SCHEME)) {
     const text = Buffer.from(fields.archive_source.slice(INLINE_BASE64_URL_SCHEME.length), 'base64').toString('utf8');
-    return buildImportResponse(deps, request, await add(deps, request, text, fields));
+    return buildImportResponse(deps, request, await add(deps, request, text, fields, 'file'));
   }
   const url = parseRequestInput(z.string().max(4096), fields.archive_source);
   if (url === 'trs_tool') {
     const { text, source } = await fetchFromRegistry(deps, parseRequestInput(registered, fields), signal);
-    return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source }));
+    return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source }, 'file'));
   }
   const text = await fetchLinkedWorkflow(deps, url, signal);
-  return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source: url }));
+  return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source: url }, 'file'));
 }
 
 /** Fetches a link to a workflow file. The address of a version in a registry is accepted as well. */
@@ -231,7 +236,7 @@ export async function findOrImportWorkflow(
     by === 'trs_url'
       ? await fetchFromRegistry(deps, { trs_url: address }, signal)
       : { text: await fetchLinkedWorkflow(deps, address, signal), source: address };
-  return newestId(await add(deps, request, text, { source }));
+  return newestId(await add(deps, request, text, { source }, 'file'));
 }
 
 function newestId({ record, versions }: WorkflowWithVersions): string {
@@ -264,6 +269,7 @@ async function add(
   request: FastifyRequest,
   given: unknown,
   fields: Record<string, unknown>,
+  origin: 'request' | 'file' = 'request',
 ): Promise<ImportedWorkflow> {
   const { account, view } = requireSignedInUser(request);
   const { publish, importable, hidden, import_tools: installsTools } = parseRequestInput(importFlags, fields);
@@ -272,7 +278,9 @@ async function add(
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
   }
   await getCallerFairShare(request).turn();
-  const read = readWorkflow(given, createSubworkflowResolver(view));
+  // Anybody may have written a file, so it cannot embed one of the caller's workflows by its id.
+  const read =
+    origin === 'file' ? markAsForeign(readWorkflow(given)) : readWorkflow(given, createSubworkflowResolver(view));
   const failures = new Map<string, string>();
   if (installsTools) await installMissingTools(deps, read, fields, failures);
   // Following a link can import a workflow from a URL, so such a file adds its tools only on explicit request.
@@ -308,7 +316,7 @@ async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: stri
       };
     });
   return deps.workflows.create(account, {
-    ...definition,
+    ...(view.account === account ? definition : markAsForeign(definition)),
     steps: detached(definition),
     name: `imported: ${definition.name}`,
   });

@@ -8,6 +8,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
+import { blankForeignStepIds, markAsForeign } from '../../workflows/authorship.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
@@ -108,8 +109,12 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const { view, workflow, found } = await loadRequestedWorkflow(deps, request, query.version);
     const { record } = workflow;
     const { definition } = found;
+    const isShared = view.account !== request.caller.account;
     const exported = () =>
-      prepareWorkflowForExport(withImportSource(definition, record), createWorkflowExportDeps(deps, request.caller));
+      prepareWorkflowForExport(
+        withImportSource(isShared ? markAsForeign(definition) : definition, record),
+        createWorkflowExportDeps(deps, request.caller),
+      );
     const attach = (extension: string) => {
       const name = definition.name.replace(/[^\w.,^ @()-]/g, '_').slice(0, 150);
       return reply.header('content-disposition', `attachment; filename="Galaxy-Workflow-${name}.${extension}"`);
@@ -128,6 +133,9 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
       case 'run': {
         await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
         const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
+        // The form sends its values back, which would make another author's ids the user's own choice.
+        const authored = { workflow: record.id, version: workflow.versions[found.version]?.id ?? '', definition };
+        if (request.caller.view) found.definition = await blankForeignStepIds(request.caller.view, authored, isShared);
         return buildWorkflowRunForm(view, workflow, found, createEditorStepModelDeps(deps, request.caller, history));
       }
       case 'preview':

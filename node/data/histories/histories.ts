@@ -60,6 +60,7 @@ const OPEN_ACCESS: UserDataAccessSettings = {
   isReadById: () => false,
   isLocalOnly: () => false,
   isForeign: () => false,
+  findUnsharedPageIds: () => [],
 };
 
 export class Histories {

@@ -40,6 +40,11 @@ export const pageErrors = defineErrors('pages', {
     say: 'The page has {characters} characters, but the limit is {max}.',
     mend: 'Split the text into several pages.',
   },
+  'too-many-ids': {
+    kind: 'bad-request',
+    say: 'The report refers to more than {max} items that are not part of its run.',
+    mend: "Remove these ids from the workflow's report.",
+  },
   'too-many': {
     kind: 'bad-request',
     say: 'You already have the maximum of {max} pages.',

@@ -3,8 +3,10 @@
  * Every save adds a permanent revision, and the newest one is shown. The text is stored in parts, because log entries
  * are limited in size.
  */
+
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { PAGE_UNSHARED_IDS_MAX } from '../../../protocol/account/kinds/page.js';
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
@@ -69,12 +71,14 @@ export class GalaxyPageService {
    */
   async create(
     account: string,
-    given: GalaxyPageUpdate & Pick<PageRecord, 'history' | 'invocation'>,
+    given: GalaxyPageUpdate & Pick<PageRecord, 'history' | 'invocation' | 'unsharedIds'>,
     text: GalaxyPageContent,
   ): Promise<GalaxyPageWithRevisions> {
     const id = this.deps.ids.next();
     const title = given.title?.trim();
     if (!title) throw pageErrors('no-title');
+    if ((given.unsharedIds?.length ?? 0) > PAGE_UNSHARED_IDS_MAX)
+      throw pageErrors('too-many-ids', { max: PAGE_UNSHARED_IDS_MAX });
     const { view } = await this.deps.log.append(account, (now) => {
       const known = [...now.list('page')].filter(({ deleted }) => !deleted);
       if (known.length >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });

@@ -1,17 +1,18 @@
 /** Rewrites a job's references to datasets and collections. All functions are pure. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { JobRecord } from '../../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isUploadJob } from '../datasets/job-state.js';
+import { BLANK_ID, blankPlantedIds, listMentionedIds } from '../sharing/planted-ids.js';
 import { withoutUrlSecrets } from '../sharing/url-secrets.js';
-import type { HistoryItemKind, ReadPermissionCheck } from './lineage.js';
+import { findHistoryItem, type HistoryItemKind, type ReadPermissionCheck } from './lineage.js';
 
 /**
  * Placeholder for a job input that is restricted or was not copied. A null would mean "no input was given", and a rerun
  * would then silently omit the input or use a default.
  */
-export const UNAVAILABLE_INPUT_REF = { src: 'hda', id: '0000000000000000' } as const;
+export const UNAVAILABLE_INPUT_REF = { src: 'hda', id: BLANK_ID } as const;
 
 /** Returns the replacement id for an item, or undefined to omit the item. */
 export type HistoryItemIdMapper = (kind: HistoryItemKind, id: string) => string | undefined;
@@ -51,6 +52,20 @@ export function findDataReferencePaths(params: JsonObject, matches: (reference: 
     return reference;
   });
   return paths;
+}
+
+/**
+ * Returns a job's parameters for reuse by the owner of `view`. Unless the job ran in that account, its author may have
+ * written the id of one of the user's items in a form that no import translates, so those ids are blanked.
+ */
+export function getReusableJobParams(view: AccountView, job: JobRecord): JsonObject {
+  const own = view.get('job', job.id);
+  const isImported = own?.outcome?.epoch === 0 && Object.keys({ ...own.attempts, ...own.outcome.outputs }).length === 0;
+  if (own && !isImported) return job.params;
+  const inputs = new Set(Object.values(job.inputs).flatMap((items) => items.map(({ id }) => id)));
+  const loose = listMentionedIds(JSON.stringify(mapDataReferences(job.params, () => null)));
+  const planted = new Set(loose.filter((id) => !inputs.has(id) && findHistoryItem(view, id)));
+  return planted.size === 0 ? job.params : blankPlantedIds(job.params, (id) => planted.has(id));
 }
 
 export function remapJobItemIds(job: JobRecord, rename: HistoryItemIdMapper, renameOutput = rename): JobRecord {

@@ -1,7 +1,7 @@
 /** Rewrites a job to refer to the copies of its inputs and outputs that a reader owns or may read. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { type HistoryItemIdMapper, redactJob, remapJobItemIds } from './job-references.js';
+import { getReusableJobParams, type HistoryItemIdMapper, redactJob, remapJobItemIds } from './job-references.js';
 import {
   findHistoryItem,
   type HistoryItemCopyIndex,
@@ -55,9 +55,10 @@ export async function buildRerunParams(
   history: string,
 ): Promise<JsonObject> {
   const isInHistory = (id: string) => findHistoryItem(view, id)?.history === history;
-  if (Object.values(job.inputs).every((list) => list.every(({ id }) => isInHistory(id)))) return job.params;
+  const params = getReusableJobParams(view, job);
+  if (Object.values(job.inputs).every((list) => list.every(({ id }) => isInHistory(id)))) return params;
   const copies = await indexCopiesInHistory(view, history);
-  return remapJobItemIds(job, (_, id) => (isInHistory(id) ? id : (copies.find(id, owner) ?? id))).params;
+  return remapJobItemIds({ ...job, params }, (_, id) => (isInHistory(id) ? id : (copies.find(id, owner) ?? id))).params;
 }
 
 function isLive(record: { deleted?: boolean | undefined; purged?: boolean } | undefined): boolean {

@@ -22,7 +22,7 @@ import { isUploadJob } from '../datasets/job-state.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { remoteAccountReadErrors } from './errors.js';
 import { getOwnerView } from './owner-view.js';
-import { getIndirectlySharedIds, iterateIndirectShares } from './references.js';
+import { getIndirectlySharedIds, iterateIndirectShares, type UnsharedPageIdFinder } from './references.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
 import { getRemovalStamp, getSharingStart, NEVER_SHARED } from './sharing-start.js';
 
@@ -62,6 +62,7 @@ export interface UserDataAccessSettings {
   isLocalOnly(account: string): boolean;
   /** Whether the user belongs to another institution than this node. */
   isForeign(account: string): boolean;
+  findUnsharedPageIds: UnsharedPageIdFinder;
   /** Audits a read of another user's record. Called by the services, never by the access checks in this file. */
   onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
 }
@@ -144,7 +145,11 @@ function isReferenced(
 ): boolean {
   const known = referencesOfRequests.get(reader);
   if (known?.view === view) return known.ids.has(id);
-  const ids = getIndirectlySharedIds(view, (shown) => mayRead(reader, view.account, shown, policy));
+  const ids = getIndirectlySharedIds(
+    view,
+    (shown) => mayRead(reader, view.account, shown, policy),
+    policy.findUnsharedPageIds,
+  );
   if (reader.request !== undefined) referencesOfRequests.set(reader, { view, ids });
   return ids.has(id);
 }
@@ -187,7 +192,8 @@ function findReferenceStarts(
   const known = startsOfRequests.get(reader);
   if (known?.view === view) return known.starts;
   const starts = new Map<string, HybridTimeWriterStamp>();
-  for (const share of iterateIndirectShares(view, (shown) => mayRead(reader, view.account, shown, policy))) {
+  const isReadable = (shown: SharingFields) => mayRead(reader, view.account, shown, policy);
+  for (const share of iterateIndirectShares(view, isReadable, policy.findUnsharedPageIds)) {
     const start = findSharingStart(reader, view, share.kind, share.record, policy);
     for (const id of share.ids) if (start < (starts.get(id) ?? NEVER_SHARED)) starts.set(id, start);
   }

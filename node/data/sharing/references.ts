@@ -6,6 +6,8 @@
 import type {
   AccountView,
   CollectionRecord,
+  PageRecord,
+  PageRevisionRecord,
   ShareableItemKind,
   SharingFields,
 } from '../../../protocol/account/records.js';
@@ -25,13 +27,21 @@ export function extractEmbeddedGalaxyItemIds(text: string): string[] {
   return Array.from(text.matchAll(REFERENCE), ([, id]) => id as string);
 }
 
+/** Works out the `unsharedIds` of a page that an earlier release stored, from its first revision. */
+export type UnsharedPageIdFinder = (
+  view: AccountView,
+  page: PageRecord,
+  first: PageRevisionRecord,
+) => readonly string[];
+
 /** The ids that the readable histories, pages and visualizations of an owner refer to. */
 export function getIndirectlySharedIds(
   view: AccountView,
   isReadable: (shareable: SharingFields) => boolean,
+  findUnsharedIds?: UnsharedPageIdFinder,
 ): ReadonlySet<string> {
   const found = new Set<string>();
-  for (const { ids } of iterateIndirectShares(view, isReadable)) for (const id of ids) found.add(id);
+  for (const { ids } of iterateIndirectShares(view, isReadable, findUnsharedIds)) for (const id of ids) found.add(id);
   return found;
 }
 
@@ -39,6 +49,7 @@ export function getIndirectlySharedIds(
 export function* iterateIndirectShares(
   view: AccountView,
   isReadable: (shareable: SharingFields) => boolean,
+  findUnsharedIds: UnsharedPageIdFinder | undefined,
 ): Iterable<{ kind: ShareableItemKind; record: SharingFields & { id: string }; ids: readonly string[] }> {
   const idsOf = (record: object, list: () => string[]) => {
     const ids = idsByRecord.get(record) ?? list();
@@ -53,11 +64,15 @@ export function* iterateIndirectShares(
   }
   // Revisions are listed oldest first, so each map keeps the current one.
   const pages = [...view.list('page')].filter(isReadable);
-  const texts = new Map(pages.length > 0 ? Array.from(view.list('pageRevision'), (one) => [one.page, one]) : []);
+  const revisions = pages.length > 0 ? [...view.list('pageRevision')] : [];
+  const texts = new Map(revisions.map((one) => [one.page, one]));
+  const firstTexts = new Map(revisions.reverse().map((one) => [one.page, one]));
   for (const page of pages) {
-    const revision = texts.get(page.id);
-    const ids = revision && idsOf(revision, () => extractEmbeddedGalaxyItemIds((revision.text ?? []).join('')));
-    yield* withElements('page', page, ids ?? []);
+    const [first, revision] = [firstTexts.get(page.id), texts.get(page.id)];
+    if (first === undefined || revision === undefined) continue;
+    const unshared = new Set(page.unsharedIds ?? findUnsharedIds?.(view, page, first));
+    const ids = idsOf(revision, () => extractEmbeddedGalaxyItemIds((revision.text ?? []).join('')));
+    yield* withElements('page', page, unshared.size > 0 ? ids.filter((id) => !unshared.has(id)) : ids);
   }
   const saved = [...view.list('visualization')].filter(isReadable);
   const configs = new Map(

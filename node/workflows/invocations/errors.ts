@@ -9,6 +9,11 @@ export const invocationErrors = defineErrors('invocations', {
     say: 'The workflow cannot be run: {reason}.',
     mend: 'Correct this in the run form or the workflow editor, then run the workflow again.',
   },
+  'foreign-data': {
+    kind: 'bad-request',
+    say: 'The workflow cannot be run: {place} names data that you did not choose, and you did not write that part of the workflow.',
+    mend: 'Choose the data yourself, in the expanded run form or in the inputs or parameters of the request.',
+  },
   'tools-missing': {
     isList: true,
     kind: 'bad-request',

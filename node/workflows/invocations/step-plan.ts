@@ -25,6 +25,7 @@ import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
 import { isConditionOrOrderingInput } from '../step-parameters.js';
+import { ChosenStepData } from './chosen-data.js';
 import { invocationErrors } from './errors.js';
 import { type MappedJobInput, mapStepOverCollections, type StepInputsForCollectionElement } from './mapping.js';
 import { type ResolvedWorkflowInvocation, resolveInputStepValue } from './progress.js';
@@ -113,10 +114,11 @@ export class WorkflowStepJobPlanner {
       },
     );
     this.deps.values.expect(slices);
+    const chosen = new ChosenStepData(this.invocation, this.tool, connected, this.requested);
     const jobs: PlannedWorkflowStepJob[] = [];
     let [bytes, yieldedAt] = [0, 0];
     for (const slice of slices) {
-      const planned = await this.jobOf(slice);
+      const planned = await this.jobOf(slice, chosen);
       jobs.push(planned);
       bytes += getJsonByteLength(planned.job.state);
       if (bytes > STEP_BYTES_MAX)
@@ -129,7 +131,7 @@ export class WorkflowStepJobPlanner {
     }
     // Without elements there is no job, but the empty outputs need their names and types.
     const unmapped = new Map([...connected].filter(([path]) => !mapOver?.over.some((one) => one.path === path)));
-    const pattern = slices.length === 0 ? await this.jobOf({ inputs: unmapped, isSkipped: true }) : undefined;
+    const pattern = slices.length === 0 ? await this.jobOf({ inputs: unmapped, isSkipped: true }, chosen) : undefined;
     const expansion = {
       jobs: jobs.map(({ job }) => job),
       errors: {},
@@ -142,7 +144,7 @@ export class WorkflowStepJobPlanner {
     return { ...plan, jobs, runLevels };
   }
 
-  private async jobOf(slice: StepInputsForCollectionElement): Promise<PlannedWorkflowStepJob> {
+  private async jobOf(slice: StepInputsForCollectionElement, chosen: ChosenStepData): Promise<PlannedWorkflowStepJob> {
     const { toolbox, context, isolate, values } = this.deps;
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
@@ -169,6 +171,7 @@ export class WorkflowStepJobPlanner {
         inputs: 'A batch of values must be given with the request, not stored in a step.',
       });
     if (job === undefined) throw this.invalidParameters(errors);
+    await chosen.check(job, inputs, step.when !== undefined);
     // Each mapped element may select a different case of a conditional, so rule out a connection only by the cases that
     // the workflow itself fixes.
     const finder = this.finder(new Map([...inputs.keys()].map((path) => [path, []])));

@@ -22,6 +22,8 @@ export const landingRequestContentSchema = z.object({
   state: jsonObject,
   /** The external site that created the landing request, as reported by that site. */
   origin: z.string().max(4096).optional(),
+  /** The account that created the landing request, if its creator was signed in. Absent up to 0.3.0. */
+  author: entityId.optional(),
 });
 export type LandingRequestContent = z.output<typeof landingRequestContentSchema>;
 

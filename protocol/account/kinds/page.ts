@@ -24,12 +24,16 @@ const fields = {
   slug: z.string().max(255).nullable().optional(),
 };
 
+export const PAGE_UNSHARED_IDS_MAX = 1000;
+
 const created = z.object({
   id: entityId,
   createdAt: timestampSchema,
   history: entityId.optional(),
   /** The invocation whose report the page started from. */
   invocation: entityId.optional(),
+  /** Ids in that report that are not items of the run. The page never shares them. Absent up to 0.3.0. */
+  unsharedIds: z.array(entityId).max(PAGE_UNSHARED_IDS_MAX).optional(),
   ...fields,
   title: accountRecordNameSchema,
 });

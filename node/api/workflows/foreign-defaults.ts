@@ -1,0 +1,46 @@
+/** Checks the default data of a workflow, which is fetched or copied with the rights of the user who runs it. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { formatFileSourceUri, isFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { type AuthoredWorkflow, findOwnSelectors, listSelectors } from '../../workflows/authorship.js';
+import { invocationErrors } from '../../workflows/invocations/errors.js';
+import type { NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
+import { type FileSourceAccessDeps, getCallerFileSources } from '../uploads/allowed-sources.js';
+
+/**
+ * Rejects a default that another author wrote, if it names stored data or a restricted file source. `completed` has the
+ * `requested` runs with their defaults.
+ * @throws `invocations/foreign-data`
+ */
+export async function rejectForeignDefaults(
+  deps: FileSourceAccessDeps,
+  view: AccountView,
+  workflow: AuthoredWorkflow & { isShared: boolean },
+  requested: readonly NormalizedInvocationRequest[],
+  completed: readonly NormalizedInvocationRequest[],
+): Promise<void> {
+  const defaults = new Map<JsonObject, string>();
+  const addDefaults = (values: JsonObject, given: JsonObject | undefined, stepOf: (key: string) => string) => {
+    for (const [key, value] of Object.entries(values))
+      if (isObject(value) && value !== given?.[key]) defaults.set(value, stepOf(key));
+  };
+  for (const [index, { inputs, parameters }] of completed.entries()) {
+    const given = requested[index];
+    addDefaults(inputs, given?.inputs, (step) => step);
+    for (const [step, values] of Object.entries(parameters)) addDefaults(values, given?.parameters[step], () => step);
+  }
+  const open = getCallerFileSources(deps, {}).map((source) => `${formatFileSourceUri(source)}/`);
+  let own: ReadonlySet<string> | undefined;
+  for (const [value, step] of defaults) {
+    // Without a `src` other than `url`, the default is a download, and an id in it is only a part of a name.
+    const isStored = value.src !== undefined && value.src !== 'url';
+    const selectors = listSelectors(value).filter((one) =>
+      isFileSourceUri(one) ? !open.some((prefix) => one.startsWith(prefix)) : isStored,
+    );
+    if (selectors.length === 0) continue;
+    own ??= workflow.isShared ? new Set() : await findOwnSelectors(view, workflow);
+    if (!selectors.every((one) => own?.has(one)))
+      throw invocationErrors('foreign-data', { place: `the default data of step ${Number(step) + 1}` });
+  }
+}
