@@ -48,7 +48,7 @@ async function run(workflow: string, request: object = {}) {
   const jobs = [...view.list('job')].filter((job) => !before.has(job.id));
   const read = jobs.flatMap(({ inputs }) => Object.values(inputs).flatMap((items) => items.map((one) => one.id)));
   const problem = refusal ?? JSON.stringify(view.get('invocation', id)?.ended?.messages);
-  return { id, read, problem, output: jobs[0]?.outputs.out ?? '' };
+  return { id, read, problem, output: jobs.find(({ tool }) => tool === 'both')?.outputs.out ?? '' };
 }
 const REFUSED = { read: [], problem: expect.stringContaining('names data that you did not choose') };
 
