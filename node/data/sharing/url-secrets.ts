@@ -6,8 +6,8 @@ const URL_IN_TEXT = /\b(?!gxfiles:)[a-z][a-z0-9]{1,15}:\/\/\S+/gi;
 const CLOSING_PUNCTUATION = /[.,:;)\]"']{0,3}$/;
 
 /**
- * The origin of a dataset as it is shown. A deferred dataset's URL without its query names other content, so it is moved
- * to `bareUri`, which nothing downloads or exports.
+ * The origin of a dataset as it is shown. A URL without its query names other content, so it is moved to `bareUri`, which
+ * nothing downloads, copies or exports. Otherwise the import of an export without files would fetch it.
  */
 export type ShownOrigin = NonNullable<DatasetContent['origin']> & { bareUri?: string };
 
@@ -26,11 +26,11 @@ export function withoutUrlSecrets(text: string): string {
 
 /** Removes the secrets of the source URL from a dataset's origin, original file name and Info. */
 export function withoutSourceSecrets(content: DatasetContent): DatasetContent {
-  const { origin: { uri, hashes } = {}, createdFrom, info, deferred } = content;
+  const { origin: { uri, hashes } = {}, createdFrom, info } = content;
   const shown = { ...content, info: withoutUrlSecrets(info) };
   if (createdFrom !== undefined) shown.createdFrom = withoutUrlSecrets(createdFrom);
   if (uri === undefined) return shown;
   const bare = toBareUrl(uri);
-  const origin: ShownOrigin = deferred && bare !== uri ? { bareUri: bare } : { uri: bare };
+  const origin: ShownOrigin = bare === uri ? { uri } : { bareUri: bare };
   return { ...shown, origin: { ...origin, ...(hashes && { hashes }) } };
 }

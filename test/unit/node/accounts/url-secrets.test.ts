@@ -1,4 +1,5 @@
 /** Tests that the secrets of URLs reach no database in clear, and that every node of a network can use them. */
+
 import { gunzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
 import { prepareAnonymousDataCopy } from '../../../../node/accounts/anonymous-data-copy.js';
@@ -8,10 +9,12 @@ import type { NewNotification } from '../../../../node/accounts/notifications/no
 import { ClearSecretNotifier } from '../../../../node/accounts/url-secrets/notices.js';
 import { hasUnsharedKey, UrlSecrets } from '../../../../node/accounts/url-secrets/url-secrets.js';
 import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
+import { withoutSourceSecrets } from '../../../../node/data/sharing/url-secrets.js';
 import { resolveUpload, truncateUrlForMessage } from '../../../../node/jobs/upload/plan.js';
 import { resolveDownloadUrl } from '../../../../node/remote/zip-member.js';
 import { parseGaWorkflow } from '../../../../node/workflows/ga.js';
 import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../../../node/workflows/versions.js';
+import { datasetContentSchema } from '../../../../protocol/account/content.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { hasUrlSecret } from '../../../../protocol/account/url-secrets.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
@@ -109,6 +112,11 @@ describe('recognising secrets', () => {
     ['gxfiles://lab/why?.txt', false],
     ['Why? See https://example.org', false],
   ])('%s: %s', (text, isSecret) => expect(hasUrlSecret(text)).toBe(isSecret));
+
+  it('gives other readers no URL to fetch, because it names another file without its query', () => {
+    const content = datasetContentSchema.parse({ ...singleFileContent('b'), origin: { uri: SIGNED } });
+    expect(withoutSourceSecrets(content).origin).toEqual({ bareUri: PLAIN });
+  });
 
   it('keeps them out of names and messages', async () => {
     const pasted = SIGNED.replace('//', '//ada:TOPSECRET@');
