@@ -77,5 +77,6 @@ export const NETWORK_E2E_FILES = [
   'upgrade-large-account',
   'upgrade-rights',
   'upgrade',
+  'url-secrets',
   'usage',
 ];
