@@ -1,5 +1,6 @@
 /** Formats the e-mail with which a user reports a failed job. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 
 const LOG_CHARS_MAX = 8192;
 
@@ -38,10 +39,17 @@ export function buildJobErrorReport(
 export type ErrorReportField = [name: string, value: string | number | null | undefined];
 export type ErrorReportSection = [title: string, text: string | undefined];
 
-/** Formats the fields and sections of a report as plain text, omitting those without a value. */
+/**
+ * Formats the fields and sections of a report as plain text, omitting those without a value. Fields and titles contain
+ * names that users chose, and stay on one line so that a name cannot pass for another field.
+ */
 export function formatErrorReport(fields: readonly ErrorReportField[], texts: readonly ErrorReportSection[]): string {
   return [
-    fields.flatMap(([name, value]) => (value == null ? [] : [`${name}: ${value}`])).join('\n'),
-    ...texts.flatMap(([title, text]) => (text ? [`${title}\n${'-'.repeat(20)}\n${text.slice(0, LOG_CHARS_MAX)}`] : [])),
+    fields
+      .flatMap(([name, value]) => (value == null ? [] : [withoutControlCharacters(`${name}: ${value}`)]))
+      .join('\n'),
+    ...texts.flatMap(([title, text]) =>
+      text ? [`${withoutControlCharacters(title)}\n${'-'.repeat(20)}\n${text.slice(0, LOG_CHARS_MAX)}`] : [],
+    ),
   ].join('\n\n');
 }

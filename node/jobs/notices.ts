@@ -13,6 +13,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 
@@ -148,7 +149,7 @@ function* unsent(view: AccountView): Iterable<string> {
 }
 
 function composeEmail(view: AccountView, jobs: readonly JobRecord[], url: string): { subject: string; text: string } {
-  const history = view.get('history', jobs[0]?.history ?? '')?.name ?? '';
+  const history = withoutControlCharacters(view.get('history', jobs[0]?.history ?? '')?.name ?? '');
   const failed = jobs.filter(({ outcome }) => outcome?.state !== 'ok' && outcome?.state !== 'skipped').length;
   const lines = jobs.slice(0, LISTED_JOBS_MAX).map((job) => {
     const datasets = Object.values(job.outputs).flatMap((id) => view.get('dataset', id) ?? []);
@@ -161,7 +162,7 @@ function composeEmail(view: AccountView, jobs: readonly JobRecord[], url: string
     subject: `Galaxy: ${pluralise(jobs.length, 'job')} in "${history.slice(0, 200)}" finished`,
     text: [
       `${pluralise(jobs.length, 'job')} in your history "${history}" finished, ${result}:`,
-      [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n'),
+      [...lines.map(withoutControlCharacters), ...(more > 0 ? [`and ${more} more`] : [])].join('\n'),
       url,
     ].join('\n\n'),
   };

@@ -12,6 +12,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
@@ -36,11 +37,14 @@ export const mailErrors = defineErrors('mail', {
   },
 });
 
+const SUBJECT_CHARS_MAX = 500;
+const TEXT_CHARS_MAX = 64 * 1024;
+
 const letter = z.object({
   id: z.string().min(1).max(64),
   to: z.string().max(320),
-  subject: z.string().max(500),
-  text: z.string().max(64 * 1024),
+  subject: z.string().max(SUBJECT_CHARS_MAX),
+  text: z.string().max(TEXT_CHARS_MAX),
   replyTo: z.string().max(320).optional(),
   /** When the unsent message expires, in milliseconds since 1970. */
   until: z.number(),
@@ -133,7 +137,10 @@ export class OutgoingMailQueue implements LifecycleService {
       );
       throw mailErrors('full', { max: QUEUED_EMAILS_MAX });
     }
-    const item = { letter: letter.parse(message), tries: 0, due: 0 };
+    // Subjects and texts quote names and logs, which can have line breaks and any length.
+    const subject = shorten(withoutControlCharacters(message.subject), SUBJECT_CHARS_MAX);
+    const text = shorten(message.text, TEXT_CHARS_MAX);
+    const item = { letter: letter.parse({ ...message, subject, text }), tries: 0, due: 0 };
     const before = this.waiting.get(message.id);
     // Reserve the queue slot before the await, so that concurrent sends cannot exceed the limit.
     this.waiting.set(message.id, { ...item, due: Number.POSITIVE_INFINITY });
@@ -218,4 +225,8 @@ export class OutgoingMailQueue implements LifecycleService {
       this.finished.delete(key);
     }
   }
+}
+
+function shorten(text: string, max: number): string {
+  return text.length > max ? `${text.slice(0, max - 1)}…` : text;
 }

@@ -1,6 +1,7 @@
 /** The notification sent when an invocation finishes, if its owner requested one. No I/O. */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
 import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from './progress.js';
@@ -14,8 +15,8 @@ export function buildCompletionNotification(invocation: ResolvedWorkflowInvocati
   if (getNotificationPreferences(view).message?.enabled === false) return [];
   const states = getAllInvocationJobs(invocation).map((id) => view.get('job', id)?.outcome?.state ?? 'deleted');
   const failed = states.filter((state) => state !== 'ok' && state !== 'skipped').length;
-  const name = view.get('workflow', record.workflow)?.name ?? definition.name;
-  const history = view.get('history', record.history)?.name ?? '';
+  const name = withoutControlCharacters(view.get('workflow', record.workflow)?.name ?? definition.name);
+  const history = withoutControlCharacters(view.get('history', record.history)?.name ?? '');
   const outcome =
     failed === 0
       ? 'All jobs finished successfully'

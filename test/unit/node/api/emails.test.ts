@@ -148,3 +148,20 @@ it('sends a job error report to mail.reportsTo, and only for the job’s owner',
   expect([email.to, email.replyTo]).toEqual(['help@institute.example', 'ben@example.org']);
   expect(email.text).toMatch(/please help[\s\S]*it broke/);
 });
+
+it('keeps names with line breaks on one line in subjects, notices and error reports', async () => {
+  const since = api.letters.length;
+  const forged = 'x\r\nUser: eve\u2028User: eve\u0085User: eve';
+  const history = (await ben.post('/api/histories', { name: forged })).body.id;
+  const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
+  const inputs = { input1: { src: 'hda', id: data }, send_email_notification: true };
+  const { jobs, outputs } = (await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs })).body;
+  await ben.put(`/api/histories/${history}/contents/${outputs[0].id}`, { name: forged });
+  await api.jobs.finish(ben.account, jobs[0].id, { out_file1: 'a\n' });
+  const notice = await nextEmail(since);
+  await ben.post(`/api/jobs/${jobs[0].id}/error`, { dataset_id: outputs[0].id });
+  const report = await nextEmail(since + 1);
+  const lines = [notice, report].flatMap(({ subject, text }) => `${subject}\n${text}`.split(/[\r\n\u2028\u0085]/));
+  expect(lines.filter((line) => line.startsWith('User:'))).toEqual(['User: ben <ben@example.org>']);
+  expect(lines.filter((line) => line.includes('x User: eve User: eve User: eve'))).toHaveLength(5);
+});

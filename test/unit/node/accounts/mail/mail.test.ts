@@ -15,6 +15,7 @@ import {
 } from '../../../../../node/accounts/mail/mail.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../../node/options.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { createDeferred } from '../../../../../protocol/runtime/waiting/deferred.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 import { openSmtpServer, type SmtpServer } from '../../../../support/smtp-server.js';
@@ -146,4 +147,19 @@ it('drops unpersisted messages to an erased address', async () => {
   for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(message(`${n}`), { persist: false });
   await sender.erase('Ada@example.org');
   await expect(sender.send(message())).resolves.toBeUndefined();
+});
+
+it('puts a subject on one line, and shortens a subject or text that is too long instead of rejecting it', async () => {
+  const letters: MailMessage[] = [];
+  const carried = createDeferred();
+  const carry = async (letter: MailMessage) => {
+    letters.push(letter);
+    carried.end();
+    return 'accepted' as const;
+  };
+  const sender = await startMail({ carry });
+  await sender.send({ ...message(), subject: `a\u2028b\r\n${'c'.repeat(600)}`, text: 'line\n'.repeat(20_000) });
+  await carried.ended;
+  const { subject, text } = letters[0] as MailMessage;
+  expect([subject, text.length, text.at(-1)]).toEqual([`a b ${'c'.repeat(495)}…`, 65_536, '…']);
 });
