@@ -56,7 +56,7 @@ export const jobErrors = defineErrors('jobs', {
   },
   'too-many-outputs': {
     kind: 'too-large',
-    say: 'Job {index} in this request would create {count} datasets, which is more than can be recorded for one job.',
+    say: 'Job {index} in this request would create {count} datasets, which is more than can be recorded for one job: its outcome is limited to {max} bytes.',
     mend: 'Run the tool on fewer collection elements at a time.',
   },
   'partly-accepted': {

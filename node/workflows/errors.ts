@@ -47,7 +47,7 @@ export const workflowErrors = defineErrors('workflows', {
   },
   'too-large': {
     kind: 'too-large',
-    say: 'The workflow is too large: it has {bytes} bytes, and the limit is {max}.',
+    say: 'The workflow is too large: it has {bytes} bytes, and the limit is {max} (workflow.bytes).',
     mend: 'Split it into several workflows.',
   },
 });

@@ -13,7 +13,7 @@ import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { convertFormat2Input, isFormat2InputStepType } from './format2-inputs.js';
-import { parseStepToolState } from './ga.js';
+import { parseStepToolState, SUBWORKFLOW_DEPTH_MAX } from './ga.js';
 import { setStepValueAtPath } from './step-defaults.js';
 
 interface Fields {
@@ -200,7 +200,11 @@ function step(
   };
   if (run == null) return { ...common, type: rest.type ?? 'tool' };
   if (depth >= DEPTH_MAX)
-    throw createBadStepError(id, { label: name === undefined ? undefined : scalarText(name) }, 'is nested too deeply');
+    throw createBadStepError(
+      id,
+      { label: name === undefined ? undefined : scalarText(name) },
+      `is nested more than ${SUBWORKFLOW_DEPTH_MAX} subworkflows deep`,
+    );
   const inner = typeof run === 'string' ? graph.named.get(localName(run)) : run;
   if (typeof run === 'string') assertJsonWithinBudget(inner, graph.budget);
   if (isObject(inner) && ('@import' in inner || '$import' in inner)) {

@@ -151,7 +151,11 @@ function readLevel(given: unknown, context: ParseContext, depth: number): Workfl
   const read = entries.map(([place, one], index) => {
     context.steps += 1;
     if (context.steps > WORKFLOW_STEPS_MAX)
-      throw createBadStepError(index, getRawLabel(one), `exceeds the limit of ${WORKFLOW_STEPS_MAX} steps`);
+      throw createBadStepError(
+        index,
+        getRawLabel(one),
+        `exceeds the limit of ${WORKFLOW_STEPS_MAX} steps (workflow.steps)`,
+      );
     const parsed = parseToFirstIssue(stepFields, one);
     if (parsed.issue !== undefined)
       throw createBadStepError(index, getRawLabel(one), `is malformed: ${issueText(parsed.issue)}`);

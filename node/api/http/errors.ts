@@ -189,12 +189,13 @@ const BY_CODE: Record<string, { status: number; code: number }> = {
   'pages/slug-taken': { status: 400, code: 400006 },
 };
 
-const BODY_LIMIT = `the body is limited to ${API_BODY_BYTES_MAX / 2 ** 20} MiB; send files as uploads`;
+const BODY_LIMIT = `the body is limited to ${API_BODY_BYTES_MAX / 2 ** 20} MiB (request.bytes); send files as uploads`;
 /** Maps the client-error codes of Fastify and its plugins to API errors. */
 const FASTIFY: Record<string, () => DomainError> = {
   FST_ERR_CTP_BODY_TOO_LARGE: () => apiErrors('too-large', { limit: BODY_LIMIT }),
   FST_REQ_FILE_TOO_LARGE: () => apiErrors('too-large', { limit: FILE_TOO_LARGE_REASON }),
-  FST_PARTS_LIMIT: () => apiErrors('too-large', { limit: 'a form has too many parts' }),
+  FST_PARTS_LIMIT: () =>
+    apiErrors('too-large', { limit: `a form has too many parts (at most ${FORM_PARTS_MAX} fields and as many files)` }),
 };
 
 export function toGalaxyErrorResponse(error: unknown): GalaxyErrorResponse {

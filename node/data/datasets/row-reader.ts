@@ -14,7 +14,7 @@ export const datasetRowErrors = defineErrors('rows', {
   },
   'too-far': {
     kind: 'too-large',
-    say: 'Row {row} of "{name}" is too far from the beginning to be looked up.',
+    say: 'Row {row} of "{name}" is too far from the beginning to be looked up: a request can skip at most {mebibytes} MiB.',
     mend: 'Read the preceding rows first, or extract the rows that you need with a tool.',
   },
   'no-text': {
@@ -72,7 +72,8 @@ export class DatasetRowReader {
         if (held > RESPONSE_BYTES_MAX)
           throw datasetRowErrors('too-many', { name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
         rows.push(decodeFileStartAsText(line));
-      } else if (at - from.at > SKIPPED_BYTES_MAX) throw datasetRowErrors('too-far', { name, row: request.offset });
+      } else if (at - from.at > SKIPPED_BYTES_MAX)
+        throw datasetRowErrors('too-far', { name, row: request.offset, mebibytes: SKIPPED_BYTES_MAX / 2 ** 20 });
       row += 1;
       if (row >= end) break;
     }

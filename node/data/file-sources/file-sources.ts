@@ -97,7 +97,8 @@ export function parseFileSourceUri<S extends FileSource>(sources: readonly S[], 
   const shown = { uri: uri.slice(0, 200) };
   if (!isFileSourceUri(uri))
     throw fileSourceErrors('bad-path', { ...shown, reason: `it does not begin with ${SCHEME}` });
-  if (uri.length > URI_CHARS_MAX) throw fileSourceErrors('bad-path', { ...shown, reason: 'it is too long' });
+  if (uri.length > URI_CHARS_MAX)
+    throw fileSourceErrors('bad-path', { ...shown, reason: `it is longer than ${URI_CHARS_MAX} characters` });
   const source = sources.find((one) => one.id === id);
   if (source === undefined) throw fileSourceErrors('unknown', { id: id.slice(0, 100) });
   const names = parts.filter((part) => part !== '' && part !== '.');

@@ -116,7 +116,8 @@ export async function readBagItPayload(all: readonly ExtractedArchiveFile[]): Pr
   const algorithm = ALGORITHMS.find((one) => byPath.has(`manifest-${one}.txt`));
   if (algorithm === undefined) throw new Error('The BagIt bag has no MD5, SHA-1, SHA-256 or SHA-512 manifest.');
   const list = byPath.get(`manifest-${algorithm}.txt`) ?? '';
-  if ((await stat(list)).size > MANIFEST_BYTES_MAX) throw new Error('The manifest of the BagIt bag is too large.');
+  if ((await stat(list)).size > MANIFEST_BYTES_MAX)
+    throw new Error(`The manifest of the BagIt bag is larger than ${MANIFEST_BYTES_MAX / 2 ** 20} MiB.`);
   const manifest = await readFile(list, 'utf8');
   for (const line of manifest.split(/\r?\n/)) {
     const [, hash, path = ''] = /^([0-9a-fA-F]+)\s+\*?(.+)$/.exec(line) ?? [];

@@ -70,7 +70,7 @@ export function assertJobsFitInLogEntries(submissions: readonly JobSubmission[],
     const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
     if (computeSmallestJobOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX) {
-      throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length });
+      throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length, max: JOB_OUTCOME_BYTES_MAX });
     }
   }
 }

@@ -188,7 +188,8 @@ export function combineBatchInputs(axes: readonly BatchInputDimension[]): BatchI
   if (mismatch)
     return { path: mismatch.path, wrong: 'This collection has a different structure from the other input collection.' };
   if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_PER_TOOL_RUN_REQUEST_MAX) {
-    return { path: axes[0]?.path ?? '', wrong: `One request may start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs.` };
+    const wrong = `One request may start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs (run.jobs). Split the inputs, and run the tool on each part.`;
+    return { path: axes[0]?.path ?? '', wrong };
   }
   let chosen = Array.from(
     { length },

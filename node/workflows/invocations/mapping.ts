@@ -84,7 +84,7 @@ export function mapStepOverCollections(
   const main = axes.find(({ levels }) => levels === deepest) ?? ofRuns;
   if (main === undefined) return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0 };
   if (main.places.length > JOBS_PER_TOOL_RUN_REQUEST_MAX) {
-    const reason = `a step can start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs, but ${describeCollection(main)} would need more`;
+    const reason = `a step can start at most ${JOBS_PER_TOOL_RUN_REQUEST_MAX} jobs (run.jobs), but ${describeCollection(main)} would need more`;
     throw invocationErrors('cannot-run', { reason });
   }
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));

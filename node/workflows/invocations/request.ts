@@ -225,10 +225,11 @@ function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObj
     linked.map((batch) => ({ batch, value: batch.values[at] ?? null })),
   );
   for (const batch of batches.filter(({ isLinked }) => !isLinked)) {
-    if (runs.length * batch.values.length > RUNS_MAX) throw cannotRun(`one request can start at most ${RUNS_MAX} runs`);
+    if (runs.length * batch.values.length > RUNS_MAX)
+      throw cannotRun(`one request can start at most ${RUNS_MAX} runs (run.invocations)`);
     runs = runs.flatMap((run) => batch.values.map((value) => [...run, { batch, value }]));
   }
-  if (runs.length > RUNS_MAX) throw cannotRun(`one request can start at most ${RUNS_MAX} runs`);
+  if (runs.length > RUNS_MAX) throw cannotRun(`one request can start at most ${RUNS_MAX} runs (run.invocations)`);
   return runs.map((choices) => {
     const run: Unbatched = {
       inputs: { ...inputs },

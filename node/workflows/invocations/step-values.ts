@@ -46,7 +46,10 @@ export class WorkflowStepDatasetValueReader {
     const dataset = this.context.dataset(id);
     const file = dataset?.record.purged ? undefined : getPrimaryFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
-      const fault = file && !file.linked ? 'is too large to use as' : 'has no stored content to use as';
+      const fault =
+        file && !file.linked
+          ? `is too large (over ${VALUE_BYTES_MAX} bytes) to use as`
+          : 'has no stored content to use as';
       const reason = `the dataset "${dataset?.record.name ?? id}" ${fault} the value of a parameter`;
       throw invocationErrors('cannot-run', { reason });
     }
