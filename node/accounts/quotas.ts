@@ -63,11 +63,9 @@ export class Quotas {
     const rights = this.rights.of(account) ?? own;
     if (rights.quota.size === 0) return undefined;
     const memberships = rights === own ? this.deps.roles.groupsOf(account) : listUserGroups(rights, account);
-    const groups = new Set(memberships.map(({ id }) => id));
-    const active = listByDeletedState(rights.quota, false);
-    const assigned = active.filter(
-      ({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)),
-    );
+    const byGroups = memberships.flatMap(({ id }) => rights.quota.find('groups', id));
+    const assigned = [...new Set([...rights.quota.find('users', account), ...byGroups])].filter(isActive);
+    const active = rights.quota.find('defaultFor', kind).filter(isActive);
     const nodes = { origin: this.rights.nodeOf(account), self: this.rights.self };
     const { quotas, byDefault } = selectApplicableQuotas({ active, given: assigned }, kind, nodes);
     return computeQuotaLimit(quotas, byDefault);
@@ -78,7 +76,7 @@ export class Quotas {
    * from its different nodes.
    */
   defaultFor(kind: DefaultQuotaUserKind): Quota | undefined {
-    return pickDefaultQuota(this.list({ deleted: false }), kind, this.rights.self);
+    return pickDefaultQuota(this.rights.own().quota.find('defaultFor', kind).filter(isActive), kind, this.rights.self);
   }
 
   /** Whether this institution's quotas apply to the account. False for a user covered by another institution's. */
@@ -125,17 +123,22 @@ export class Quotas {
 
   /** Removes the user from all quotas and purges the user's personal quota. */
   async removeUser(account: string): Promise<void> {
-    const personal = [...this.rights.own().quota.values()].find(({ name }) => name === getPersonalQuotaName(account));
+    const [personal] = this.rights.own().quota.find('name', getPersonalQuotaName(account));
     if (personal !== undefined) await this.remove(personal.id);
     await this.rights.update((own) => buildUserRemovalChanges(own, 'quota', account));
   }
 }
 
+function isActive({ deleted }: Quota): boolean {
+  return !deleted;
+}
+
 /** Returns the changes that unset the previous defaults when `quota` becomes the default for a kind of user. */
 function formerDefaults(own: RoleGroupQuotaSnapshot, quota: Quota): RoleGroupQuotaChange[] {
   if (quota.defaultFor === null || quota.deleted) return [];
-  return [...own.quota.values()]
-    .filter(({ id, defaultFor }) => id !== quota.id && defaultFor === quota.defaultFor)
+  return own.quota
+    .find('defaultFor', quota.defaultFor)
+    .filter(({ id }) => id !== quota.id)
     .map((before) => ({ kind: 'quota', id: before.id, before, after: { ...before, defaultFor: null } }));
 }
 

@@ -24,7 +24,7 @@ const ENTRIES_MAX = 10_000;
 export class UserRoleAndGroupService {
   private readonly rights: RoleGroupQuotaStore;
   /** The roles of each account, cached for as long as the snapshot is current. */
-  private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, Map<string, string[]>>();
+  private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, Map<string, ReadonlySet<string>>>();
 
   constructor(private readonly deps: { store: KeyValueStore; ids: { next(): string }; rights?: RoleGroupQuotaStore }) {
     this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
@@ -37,9 +37,7 @@ export class UserRoleAndGroupService {
   /** Returns the user's role ids, direct or through groups, that are valid for accessing the data of `owner`. */
   of(account: string, owner = account): ReadonlySet<string> {
     const found = new Set<string>();
-    // Use only the logs of this node's, the user's and the owner's institutions, which each request refreshes. Any
-    // other log could be stale and still list a user who was removed from a role.
-    for (const rights of new Set([this.rights.own(), this.rights.of(account), this.rights.of(owner)])) {
+    for (const rights of this.getCurrentRights(account, owner)) {
       for (const id of rights ? this.getAssignedRoles(rights, account) : []) {
         if (this.rights.defining(id, owner) === rights) found.add(id);
       }
@@ -47,9 +45,16 @@ export class UserRoleAndGroupService {
     return found;
   }
 
+  /** Whether `of` includes the role. The cost does not depend on how many roles and groups the user has. */
+  has(account: string, role: string, owner = account): boolean {
+    const rights = this.rights.defining(role, owner);
+    if (rights === undefined || !this.getCurrentRights(account, owner).has(rights)) return false;
+    return this.getAssignedRoles(rights, account).has(role);
+  }
+
   /** Returns the user's role and group names for job routing rules. Only this institution's names are included. */
   namesOf(account: string): { roles: string[]; groups: string[] } {
-    const roles = this.getAssignedRoles(this.rights.own(), account).flatMap((id) => this.get(id)?.name ?? []);
+    const roles = [...this.getAssignedRoles(this.rights.own(), account)].flatMap((id) => this.get(id)?.name ?? []);
     return { roles, groups: this.groupsOf(account).map(({ name }) => name) };
   }
 
@@ -64,6 +69,11 @@ export class UserRoleAndGroupService {
 
   group(id: string): UserGroup | undefined {
     return this.rights.own().group.get(id);
+  }
+
+  /** Returns the group with this name, which may be a deleted one. */
+  groupNamed(name: string): UserGroup | undefined {
+    return this.rights.own().group.find('name', name)[0];
   }
 
   /** Lists the active or the deleted roles in order of creation. */
@@ -145,13 +155,21 @@ export class UserRoleAndGroupService {
     return after;
   }
 
-  private getAssignedRoles(rights: RoleGroupQuotaSnapshot, account: string): string[] {
-    const cache = this.roleCache.get(rights) ?? new Map<string, string[]>();
+  /**
+   * Returns the rights of this node's, the user's and the owner's institutions, which each request refreshes. Any other
+   * log could be stale and still list a user who was removed from a role.
+   */
+  private getCurrentRights(account: string, owner: string): Set<RoleGroupQuotaSnapshot | undefined> {
+    return new Set([this.rights.own(), this.rights.of(account), this.rights.of(owner)]);
+  }
+
+  private getAssignedRoles(rights: RoleGroupQuotaSnapshot, account: string): ReadonlySet<string> {
+    const cache = this.roleCache.get(rights) ?? new Map<string, ReadonlySet<string>>();
     const known = cache.get(account);
     if (known) return known;
-    const direct = [...rights.role.values()].filter(({ users }) => users.includes(account)).map(({ id }) => id);
+    const direct = rights.role.find('users', account).map(({ id }) => id);
     const byGroups = listUserGroups(rights, account).flatMap(({ roles }) => roles);
-    const found = [...new Set([...direct, ...byGroups])].filter((id) => rights.role.get(id)?.deleted === false);
+    const found = new Set([...direct, ...byGroups].filter((id) => rights.role.get(id)?.deleted === false));
     if (cache.size >= ENTRIES_MAX) cache.clear();
     this.roleCache.set(rights, cache.set(account, found));
     return found;
@@ -163,18 +181,20 @@ function buildCreateChange(own: RoleGroupQuotaSnapshot, kind: 'role' | 'group', 
   return { kind, id: after.id, after };
 }
 
+type Named = { id: string; name: string };
+
 /**
  * Checks that a role, group or quota name is unused, and that a new record does not exceed the count limit.
  * @throws `accounts/name-taken`, `accounts/quota-exists`, `accounts/too-many`
  */
 export function assertRoleGroupQuotaNameAvailable(
   kind: string,
-  known: ReadonlyMap<string, { id: string; name: string }>,
+  known: ReadonlyMap<string, Named> & { find?(field: 'name', name: string): Named[] },
   name: string,
   except?: string,
 ): void {
   if (except === undefined && known.size >= ENTRIES_MAX) throw accountErrors('too-many', { kind, max: ENTRIES_MAX });
-  for (const one of known.values()) {
+  for (const one of known.find?.('name', name) ?? known.values()) {
     if (one.name !== name || one.id === except) continue;
     throw kind === 'quota' ? accountErrors('quota-exists', { name }) : accountErrors('name-taken', { kind, name });
   }

@@ -87,7 +87,7 @@ export function createShareableItemDeps(core: NodeCore) {
   const { clock } = core.runtime;
   const community = live.follow(
     (): UserDataAccessSettings => ({
-      rolesOf: (account, owner) => accounts.roles.of(account, owner),
+      rolesOf: (account, owner) => ({ has: (role) => accounts.roles.has(account, role, owner) }),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],
       isLocalOnly: (account) => core.placement.isLocalOnly(account),

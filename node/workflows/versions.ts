@@ -9,6 +9,7 @@ import {
   WORKFLOW_DEFINITION_PART_CHARS as PART_CHARS,
   UUIDS_PER_WORKFLOW_VERSION_MAX,
 } from '../../protocol/account/kinds/workflow.js';
+import { listRecordGroup, type RecordGrouping } from '../../protocol/account/record-groups.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
@@ -19,6 +20,8 @@ import { listStepsAllowingSubstituteTools, markStepsAllowingSubstituteTools } fr
 /** Maximum size of a workflow as JSON. A typical step takes about 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
 export const WORKFLOW_UUID_PATTERN = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+
+const BY_WORKFLOW: RecordGrouping<'workflowVersion'> = { kind: 'workflowVersion', keyOf: ({ workflow }) => workflow };
 
 const definitionCache = new WeakMap<object, WorkflowDefinition>();
 
@@ -62,7 +65,7 @@ function uuidsIn({ uuid, steps }: WorkflowDefinition): string[] {
  * Returns a workflow's versions, oldest first, so the index is the version number. Omits versions with missing parts.
  */
 export function listWorkflowVersions(view: AccountView, workflow: string): WorkflowVersionRecord[] {
-  return [...view.list('workflowVersion')].filter((one) => one.workflow === workflow && hasAllDefinitionParts(one));
+  return listRecordGroup(view, BY_WORKFLOW, workflow).filter(hasAllDefinitionParts);
 }
 
 /**

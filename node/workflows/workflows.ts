@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogEntryPayload } from '../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
+import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../protocol/account/record-groups.js';
 import type { AccountView, WorkflowRecord, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { normalizeTag } from '../data/datasets/tag-text.js';
@@ -43,6 +44,8 @@ type Version = Parameters<typeof buildWorkflowVersionDrafts>[0];
 
 const WORKFLOWS_MAX = 10_000;
 const VERSIONS_MAX = 5_000;
+const ACTIVE: RecordGrouping<'workflow'> = { kind: 'workflow', keyOf: ({ deleted }) => (deleted ? undefined : '') };
+const BY_UUID: RecordGrouping<'workflowVersion'> = { kind: 'workflowVersion', keyOf: ({ uuids }) => uuids?.[0] };
 
 export class Workflows {
   /** Sharing and access checks for workflows. */
@@ -165,8 +168,8 @@ export class Workflows {
   /** Finds a version that is identical to the definition, among the workflows that are not deleted. */
   findVersion(view: AccountView, definition: WorkflowDefinition): WorkflowVersionRecord | undefined {
     const wanted = serializeGaWorkflow(definition);
-    return [...view.list('workflowVersion')].find((one) => {
-      if (one.uuids?.[0] !== definition.uuid.toLowerCase() || !hasAllDefinitionParts(one)) return false;
+    return listRecordGroup(view, BY_UUID, definition.uuid.toLowerCase()).find((one) => {
+      if (!hasAllDefinitionParts(one)) return false;
       const record = view.get('workflow', one.workflow);
       if (record === undefined || record.deleted) return false;
       return isDeepStrictEqual(serializeGaWorkflow(loadWorkflowDefinition(view, one.id)), wanted);
@@ -199,9 +202,7 @@ export class Workflows {
   ): DraftLogEntry[] {
     const { source, hidden, ...shown } = given;
     const id = version.workflow;
-    let known = 0;
-    for (const { deleted } of now.list('workflow')) if (!deleted) known += 1;
-    if (known >= WORKFLOWS_MAX) throw workflowErrors('too-many', { max: WORKFLOWS_MAX });
+    if (countRecordGroup(now, ACTIVE, '') >= WORKFLOWS_MAX) throw workflowErrors('too-many', { max: WORKFLOWS_MAX });
     const payload = {
       id,
       createdAt: version.createdAt,

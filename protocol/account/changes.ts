@@ -39,6 +39,8 @@ export interface AccountViewChangeFeed {
   followItems(history: string, options?: { changesOnly: boolean }): ChangedHistoryItemIds;
   /** Subscribes to job changes. The set starts with all job ids, then receives the id of each changed job. */
   followJobs(): Set<string>;
+  /** Subscribes to the records of a kind, as `followJobs` does to jobs. */
+  followRecords?(kind: string): Set<string>;
   /** Returns the ids of unfinished jobs without loading their records. */
   openJobIds(): Iterable<string>;
   /** Returns a job's outputs and the collections that contain them, without loading records. */

@@ -15,6 +15,7 @@ import {
   type AccountRecordsByKind,
   getAccountRecordKindDefinition,
 } from './kinds.js';
+import type { RecordGroupIndex, RecordGrouping } from './record-groups.js';
 
 export type { AccountRecord, ApiKeyRecord, RevokedSessionRecord } from './kinds/account.js';
 export { isAnonymousAccount } from './kinds/account.js';
@@ -41,6 +42,8 @@ export interface AccountView {
   get<K extends AccountRecordKind>(kind: K, id: string): AccountRecordsByKind[K] | undefined;
   /** Lists the records of a kind in creation order: by id, or by log position for revisions. */
   list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]>;
+  /** Returns the index of a grouping; see `listRecordGroup`. Not available on temporary views. */
+  groupsBy?(grouping: RecordGrouping): RecordGroupIndex;
   /** Returns a history's datasets and collections, unordered. Datasets are loaded on first access. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
   /** Returns a history's item ids without loading records. Includes items whose creation entry has not arrived. */

@@ -9,13 +9,16 @@ import type {
   ItemRefWithHistoryId,
 } from '../account/changes.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
+import type { RecordGroupIndex, RecordGrouping } from '../account/record-groups.js';
 import { findInsertionIndex } from './history-members.js';
 import type { AccountRecordIndex } from './record-index.js';
 import { type AccountRecordIndexEntry, isHistoryItemKind } from './record-index-entry.js';
 
 export class ViewChangeTracker implements AccountViewChangeFeed {
   private readonly itemSubscribers = new Map<string, ChangedHistoryItemIds[]>();
-  private readonly jobSubscribers: Set<string>[] = [];
+  private readonly recordSubscribers = new Map<string, Set<string>[]>();
+  /** The indexes of the view's groupings. They rely on subscriptions, and so must not outlive this tracker. */
+  readonly groups = new Map<RecordGrouping, RecordGroupIndex>();
 
   constructor(
     private readonly outlines: AccountRecordIndex,
@@ -23,7 +26,7 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
   ) {}
 
   get isFollowed(): boolean {
-    return this.itemSubscribers.size > 0 || this.jobSubscribers.length > 0;
+    return this.itemSubscribers.size > 0 || this.recordSubscribers.has('job');
   }
 
   /** @deprecated Kept for programs written against 0.2.0. */
@@ -59,8 +62,12 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
   }
 
   followJobs(): Set<string> {
-    const changed = new Set(this.outlines.inOrder('job'));
-    this.jobSubscribers.push(changed);
+    return this.followRecords('job');
+  }
+
+  followRecords(kind: string): Set<string> {
+    const changed = new Set(this.outlines.inOrder(kind));
+    this.recordSubscribers.set(kind, [...(this.recordSubscribers.get(kind) ?? []), changed]);
     return changed;
   }
 
@@ -89,7 +96,7 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
 
   /** Reports a changed record to subscribers. `history` is the history that contains it or that it has just left. */
   note(kind: string, id: string, history: string | undefined): void {
-    if (kind === 'job') for (const changed of this.jobSubscribers) changed.add(id);
+    for (const changed of this.recordSubscribers.get(kind) ?? []) changed.add(id);
     const following = history === undefined ? undefined : this.itemSubscribers.get(history);
     if (following !== undefined && isHistoryItemKind(kind)) for (const changed of following) changed[kind].add(id);
   }

@@ -6,12 +6,12 @@
  * would otherwise be rewritten 1,000 times.
  */
 
-import type { AccountViewChangeFeed } from '../account/changes.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
+import type { RecordGroupIndex, RecordGrouping } from '../account/record-groups.js';
 import type {
   AccountRecordKind,
   AccountRecordsByKind,
@@ -24,6 +24,7 @@ import { canonicalJson, deepFreeze } from './canonical.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { FutureUpdateTimeMask } from './future-timestamp-mask.js';
 import { mergeAccountRecordPatch, toPlainRecord } from './merge.js';
+import { FollowedRecordGroups } from './record-group-index.js';
 import { AccountRecordIndex, addRecordIndexEntries } from './record-index.js';
 import { type AccountRecordIndexEntry, isHistoryItemKind, toRecordIndexEntry } from './record-index-entry.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -147,7 +148,7 @@ export class MaterialisedAccountView implements AccountView {
     return this.loaded + Math.ceil(this.size / perRecord);
   }
 
-  get changes(): AccountViewChangeFeed {
+  get changes(): ViewChangeTracker {
     if (this.successor) return this.successor.changes;
     this.changeTracker ??= new ViewChangeTracker(this.outlines, (entry) => this.isSummary(entry));
     return this.changeTracker;
@@ -166,6 +167,25 @@ export class MaterialisedAccountView implements AccountView {
     const length = ids.length;
     for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as AccountRecordsByKind[K];
   }
+
+  /** Bound to this view, so that an object derived from it, which may hide records, never feeds a shared index. */
+  readonly groupsBy = (grouping: RecordGrouping): RecordGroupIndex => {
+    if (this.successor) return this.successor.groupsBy(grouping);
+    const { changes } = this;
+    const { kind } = grouping;
+    const index =
+      changes.groups.get(grouping) ??
+      new FollowedRecordGroups({
+        changed: changes.followRecords(kind),
+        keyOf: (id) => {
+          const record = this.get(kind, id);
+          return record && grouping.keyOf(record);
+        },
+        inListOrder: (ids) => (REVISIONS.has(kind) ? this.inLogOrder(kind, ids.sort()) : ids.sort()),
+      });
+    changes.groups.set(grouping, index);
+    return index;
+  };
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
     if (this.successor) return this.successor.items(history);
@@ -312,8 +332,8 @@ export class MaterialisedAccountView implements AccountView {
     return this.outlines.isSummary(entry) && this.shownTimes.of(applied) === applied;
   }
 
-  private inLogOrder(kind: AccountRecordKind): string[] {
-    const stamped = this.outlines.inOrder(kind).map((id) => ({ id, stamp: this.storedOf(kind, id)?.created ?? '' }));
+  private inLogOrder(kind: AccountRecordKind, ids = this.outlines.inOrder(kind)): string[] {
+    const stamped = ids.map((id) => ({ id, stamp: this.storedOf(kind, id)?.created ?? '' }));
     return stamped.sort((a, b) => Number(a.stamp > b.stamp) - Number(a.stamp < b.stamp)).map(({ id }) => id);
   }
 

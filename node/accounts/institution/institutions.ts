@@ -8,12 +8,14 @@
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getInstitutionRoleGroupQuotaLogId, isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { SignUpNodeAndInstitutionLookup, type SignUpNodeAndInstitutionLookupDeps } from './affiliations.js';
 import type { InstitutionLogLeaseSource } from './institution-lease.js';
+import { ROLE_GROUP_QUOTA_RECORD_KINDS } from './rights-entries.js';
 import { type InstitutionLogMigrationDeps, migrateStandaloneInstitutionLog } from './standalone-log.js';
 
 /** Fetches entries of an institution's log from other members. */
@@ -163,7 +165,14 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
    * evicted from the cache is replaced by a new object.
    */
   private async load(id: string): Promise<void> {
-    this.views.set(id, await this.deps.log.view(id));
+    let view = await this.deps.log.view(id);
+    if (view !== this.views.get(id)) {
+      // Access checks are synchronous, and the first one would otherwise read up to 30,000 records from disk at once.
+      const slices = new EventLoopYielder("loading an institution's log");
+      for (const kind of Object.values(ROLE_GROUP_QUOTA_RECORD_KINDS)) await slices.each(view.list(kind), () => {});
+      view = await this.deps.log.view(id);
+    }
+    this.views.set(id, view);
     this.listeners.tell(id);
   }
 }

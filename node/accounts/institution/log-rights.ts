@@ -1,19 +1,34 @@
 /** Stores roles, groups and quotas in the institution logs. */
+import type { AccountView } from '../../../protocol/account/records.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institutions.js';
 import {
   ROLE_GROUP_QUOTA_KINDS,
   type RoleGroupQuotaChange,
+  type RoleGroupQuotaKind,
   type RoleGroupQuotaSnapshot,
   type RoleGroupQuotaStore,
 } from './rights.js';
-import { buildRoleGroupQuotaEntries, readRoleGroupQuotaRecords } from './rights-entries.js';
+import {
+  buildRoleGroupQuotaEntries,
+  ROLE_GROUP_QUOTA_RECORD_KINDS,
+  RoleGroupQuotaRecordReader,
+} from './rights-entries.js';
 import { importLegacyRoleGroupQuotaRows } from './rights-migration.js';
 
+/** The roles, groups and quotas of one log, and the ids of its records that have changed since they were read. */
+interface FollowedLog {
+  feed: AccountView['changes'];
+  reader: RoleGroupQuotaRecordReader;
+  changed: [RoleGroupQuotaKind, Set<string>][];
+  snapshot: RoleGroupQuotaSnapshot;
+}
+
 export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
-  /** Cached roles, groups and quotas by log id. A snapshot is rebuilt on first use after a change. */
+  /** Cached roles, groups and quotas by log id. A snapshot is brought up to date on first use after a change. */
   private readonly snapshots = new Map<string, RoleGroupQuotaSnapshot>();
+  private readonly followed = new Map<string, FollowedLog>();
   private readonly writing = new Semaphore(1);
   private started: Promise<void> | undefined;
 
@@ -70,9 +85,30 @@ export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
   private snapshot(id: string | undefined): RoleGroupQuotaSnapshot | undefined {
     const view = id === undefined ? undefined : this.deps.institutions.loaded(id);
     if (view === undefined) return undefined;
-    const rights =
-      this.snapshots.get(view.account) ?? readRoleGroupQuotaRecords((kind) => view.list(kind), this.deps.self);
+    const rights = this.snapshots.get(view.account) ?? this.catchUp(view);
     this.snapshots.set(view.account, rights);
     return rights;
+  }
+
+  private catchUp(view: AccountView): RoleGroupQuotaSnapshot {
+    const known = this.followed.get(view.account);
+    // A view that was evicted, or replaced after a failed write, has another feed and is read again in full.
+    const log = known?.feed?.followRecords && known.feed === view.changes ? known : this.follow(view);
+    this.followed.set(view.account, log);
+    for (const [kind, ids] of log.changed) {
+      if (ids.size > 0) log.snapshot = { ...log.reader.tables };
+      for (const id of ids) log.reader.put(kind, id, view.get(ROLE_GROUP_QUOTA_RECORD_KINDS[kind], id));
+      ids.clear();
+    }
+    return log.snapshot;
+  }
+
+  private follow(view: AccountView): FollowedLog {
+    const reader = new RoleGroupQuotaRecordReader(this.deps.self);
+    const changed = ROLE_GROUP_QUOTA_KINDS.map((kind): FollowedLog['changed'][number] => {
+      const stored = ROLE_GROUP_QUOTA_RECORD_KINDS[kind];
+      return [kind, view.changes?.followRecords?.(stored) ?? new Set(Array.from(view.list(stored), ({ id }) => id))];
+    });
+    return { feed: view.changes, reader, changed, snapshot: reader.tables };
   }
 }

@@ -1,20 +1,23 @@
 /**
- * Converts between roles, groups and quotas and the entries and records of an institution's log. All functions are
- * pure.
+ * Converts between roles, groups and quotas and the entries and records of an institution's log. No I/O.
  */
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import {
   type ListIndexByUserRoleOrGroupId,
   USER_ROLE_GROUP_LIST_FIELDS,
 } from '../../../protocol/account/kinds/rights.js';
+import { IdsByKey } from '../../../protocol/account/record-groups.js';
 import type { AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import {
   buildRoleGroupQuotaSnapshot,
+  ROLE_GROUP_QUOTA_KINDS,
   ROLE_GROUP_QUOTA_SCHEMAS,
   type RoleGroupOrQuota,
   type RoleGroupQuotaChange,
+  type RoleGroupQuotaKind,
   type RoleGroupQuotaSnapshot,
 } from './rights.js';
+import type { RoleGroupQuotaTable } from './rights-table.js';
 
 export const ROLE_GROUP_QUOTA_RECORD_KINDS = { role: 'institutionRole', group: 'group', quota: 'quota' } as const;
 const ENTRY_TYPES = { role: 'institution_role.saved', group: 'group.saved', quota: 'quota.saved' };
@@ -61,39 +64,69 @@ function memberChanges(stored: ListIndexByUserRoleOrGroupId, before: ReadonlySet
   return [...removed.map((id) => [id, null] as const), ...added.map((id, index) => [id, next + index] as const)];
 }
 
+type StoredRecord = AccountRecordsByKind[RoleGroupQuotaRecordKind];
+
 /** Builds the roles, groups and quotas from a log's records, with names as displayed on the node `self`. */
 export function readRoleGroupQuotaRecords(
-  list: (kind: RoleGroupQuotaRecordKind) => Iterable<AccountRecordsByKind[RoleGroupQuotaRecordKind]>,
+  list: (kind: RoleGroupQuotaRecordKind) => Iterable<StoredRecord>,
   self: string,
 ): RoleGroupQuotaSnapshot {
-  return buildRoleGroupQuotaSnapshot((kind) => {
-    const records = [...list(ROLE_GROUP_QUOTA_RECORD_KINDS[kind])].filter(({ purged }) => !purged);
-    return withDistinctNames(
-      records.map((record) => ROLE_GROUP_QUOTA_SCHEMAS[kind].parse({ ...record, ...memberLists(record) })),
-      self,
-    );
-  });
+  const reader = new RoleGroupQuotaRecordReader(self);
+  for (const kind of ROLE_GROUP_QUOTA_KINDS) {
+    for (const record of list(ROLE_GROUP_QUOTA_RECORD_KINDS[kind])) reader.put(kind, record.id, record);
+  }
+  return reader.tables;
+}
+
+/** Keeps tables of roles, groups and quotas in step with a log's records, at a cost that follows the changed record. */
+export class RoleGroupQuotaRecordReader {
+  readonly tables = buildRoleGroupQuotaSnapshot(() => []);
+  /** The stored names, and the ids that have each. Ids and names are prefixed with the kind. */
+  private readonly names = new Map<string, string>();
+  private readonly namesakes = new IdsByKey();
+
+  constructor(private readonly self: string) {}
+
+  put(kind: RoleGroupQuotaKind, id: string, record: StoredRecord | undefined): void {
+    const table = this.tables[kind] as RoleGroupQuotaTable<RoleGroupOrQuota>;
+    const after =
+      record && !record.purged
+        ? ROLE_GROUP_QUOTA_SCHEMAS[kind].parse({ ...record, ...memberLists(record) })
+        : undefined;
+    const formerName = this.names.get(kind + id);
+    if (formerName !== undefined) this.namesakes.delete(kind + formerName, id);
+    if (after === undefined) {
+      table.delete(id);
+      this.names.delete(kind + id);
+    } else {
+      table.set(id, after);
+      this.names.set(kind + id, after.name);
+      this.namesakes.add(kind + after.name, id);
+    }
+    for (const name of new Set([formerName, after?.name])) {
+      if (name !== undefined) this.distinguish(table, name, this.namesakes.get(kind + name));
+    }
+  }
+
+  /**
+   * Disambiguates records that two nodes gave the same name; merging them, or matching both in a job rule, would widen
+   * rights. The record imported from this node, or else the oldest, retains the name. The others get an id suffix.
+   */
+  private distinguish(table: RoleGroupQuotaTable<RoleGroupOrQuota>, name: string, ids: Iterable<string>): void {
+    const isOwn = ({ importedFrom }: RoleGroupOrQuota) => Number(importedFrom === this.self);
+    const records = Array.from(ids, (id) => table.get(id) as RoleGroupOrQuota);
+    records.sort((a, b) => isOwn(b) - isOwn(a) || (a.id < b.id ? -1 : 1));
+    for (const [rank, one] of records.entries()) {
+      const shown = rank === 0 ? name : appendIdToName(name, one.id);
+      if (one.name !== shown) table.set(one.id, { ...one, name: shown });
+    }
+  }
 }
 
 function memberLists(record: MemberFields) {
   const inOrder = (members: ListIndexByUserRoleOrGroupId) =>
     Object.keys(members).sort((a, b) => (members[a] ?? 0) - (members[b] ?? 0) || (a < b ? -1 : 1));
   return Object.fromEntries(USER_ROLE_GROUP_LIST_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
-}
-
-/**
- * Disambiguates records that two nodes gave the same name; merging them, or matching both in a job rule, would widen
- * rights. The record imported from this node, or else the oldest, retains the name. The others get an id suffix.
- */
-function withDistinctNames(records: RoleGroupOrQuota[], self: string): RoleGroupOrQuota[] {
-  const isOwn = ({ importedFrom }: RoleGroupOrQuota) => Number(importedFrom === self);
-  const idByName = new Map<string, string>();
-  for (const { id, name } of [...records].sort((a, b) => isOwn(b) - isOwn(a) || (a.id < b.id ? -1 : 1))) {
-    if (!idByName.has(name)) idByName.set(name, id);
-  }
-  return records.map((one) =>
-    idByName.get(one.name) === one.id ? one : { ...one, name: appendIdToName(one.name, one.id) },
-  );
 }
 
 export function appendIdToName(name: string, id: string): string {

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { entityId } from '../../../protocol/account/kind.js';
 import { quotaFieldsSchema } from '../../../protocol/account/kinds/rights.js';
+import { RoleGroupQuotaTable } from './rights-table.js';
 
 const members = z.array(entityId);
 const common = z.object({
@@ -28,8 +29,15 @@ export type RoleGroupOrQuota<K extends RoleGroupQuotaKind = RoleGroupQuotaKind> 
   z.output<(typeof ROLE_GROUP_QUOTA_SCHEMAS)[K]>
 >;
 
-/** An immutable snapshot of an institution's roles, groups and quotas, by id. */
-export type RoleGroupQuotaSnapshot = { readonly [K in RoleGroupQuotaKind]: ReadonlyMap<string, RoleGroupOrQuota<K>> };
+/**
+ * An institution's roles, groups and quotas, by id. A change yields a new object, which may share its tables with the
+ * former one, so do not keep a snapshot across an `await`.
+ */
+export type RoleGroupQuotaSnapshot = {
+  readonly [K in RoleGroupQuotaKind]: ReadonlyMap<string, RoleGroupOrQuota<K>> &
+    Pick<RoleGroupQuotaTable<RoleGroupOrQuota<K>>, 'find'>;
+};
+export type RoleGroupQuotaTables = { readonly [K in RoleGroupQuotaKind]: RoleGroupQuotaTable<RoleGroupOrQuota<K>> };
 
 /** A change to a role, group or quota. Omit `before` to create the record, or `after` to purge it. */
 export interface RoleGroupQuotaChange {
@@ -60,14 +68,17 @@ export interface RoleGroupQuotaStore {
 
 export function buildRoleGroupQuotaSnapshot(
   recordsOf: (kind: RoleGroupQuotaKind) => Iterable<RoleGroupOrQuota>,
-): RoleGroupQuotaSnapshot {
-  const byId = <K extends RoleGroupQuotaKind>(kind: K) =>
-    new Map([...recordsOf(kind)].map((one) => [one.id, one as RoleGroupOrQuota<K>]));
-  return { role: byId('role'), group: byId('group'), quota: byId('quota') };
+): RoleGroupQuotaTables {
+  const byId = (kind: RoleGroupQuotaKind) => {
+    const table = new RoleGroupQuotaTable<RoleGroupOrQuota>();
+    for (const one of recordsOf(kind)) table.set(one.id, one);
+    return table;
+  };
+  return { role: byId('role'), group: byId('group'), quota: byId('quota') } as RoleGroupQuotaTables;
 }
 
 export function listUserGroups(rights: RoleGroupQuotaSnapshot, account: string): RoleGroupOrQuota<'group'>[] {
-  return [...rights.group.values()].filter(({ deleted, users }) => !deleted && users.includes(account));
+  return rights.group.find('users', account).filter(({ deleted }) => !deleted);
 }
 
 /** Returns the active or the deleted records in order of creation. */
@@ -80,12 +91,10 @@ export function buildUserRemovalChanges(
   kind: RoleGroupQuotaKind,
   account: string,
 ): RoleGroupQuotaChange[] {
-  return [...rights[kind].values()]
-    .filter(({ users }) => users.includes(account))
-    .map((before) => {
-      const users = before.users.filter((user) => user !== account);
-      return { kind, id: before.id, before, after: { ...before, users } };
-    });
+  return rights[kind].find('users', account).map((before) => {
+    const users = before.users.filter((user) => user !== account);
+    return { kind, id: before.id, before, after: { ...before, users } };
+  });
 }
 
 /** The name of the quota that `galaxy-node user quota` sets. */

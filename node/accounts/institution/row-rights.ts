@@ -34,7 +34,7 @@ export function toRoleGroupQuotaStoreOp({ kind, id: key, after }: RoleGroupQuota
 }
 
 export class RowBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
-  private rights = buildRoleGroupQuotaSnapshot(() => []);
+  private rights: RoleGroupQuotaSnapshot = buildRoleGroupQuotaSnapshot(() => []);
   private readonly writing = new Semaphore(1);
 
   constructor(private readonly store: KeyValueStore) {}

@@ -2,9 +2,10 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getLinkedFilePath } from '../../data/file-sources/linked-files.js';
-import { groupFoldersByParent, type LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
+import { listSubfolders } from '../../data/libraries/folder-tree.js';
+import type { LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
@@ -14,6 +15,7 @@ import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { LazyJsonList } from '../http/long-json.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
@@ -70,22 +72,32 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/libraries/:library/contents', async (request) => {
     const { caller } = request;
     const { view, library } = await libraries.get(caller, entityIdParam(request.params, 'library'));
-    const children = groupFoldersByParent(view);
-    const found: { id: string; type: string; name: string; url: string }[] = [];
-    const add = (type: 'folder' | 'file', id: string, name: string) => {
-      if (found.length < ITEMS_MAX) found.push({ id, type, name, url: url(library.id, id) });
-    };
-    const walk = (folder: Pick<LibraryFolderRecord, 'id'>, path: string) => {
-      add('folder', toApiLibraryFolderId(folder.id), path || '/');
-      for (const inner of children.get(folder.id) ?? []) if (!inner.deleted) walk(inner, `${path}/${inner.name}`);
-      for (const dataset of libraries.viewFor(caller, view).items(folder.id).datasets) {
-        if (!dataset.deleted && libraries.mayRead(caller, view, dataset)) {
-          add('file', dataset.id, `${path}/${dataset.name}`);
-        }
+    const shown = libraries.viewFor(caller, view);
+    const found: { type: 'folder' | 'file'; id: string; path: string; name: string }[] = [];
+    function* walk(folder: string, path: string, name: string): Generator<void, void> {
+      found.push({ type: 'folder', id: toApiLibraryFolderId(folder), path, name });
+      const inside = folder === library.root ? '' : `${path}/${name}`;
+      for (const inner of listSubfolders(view, folder)) {
+        if (!inner.deleted && found.length < ITEMS_MAX) yield* walk(inner.id, inside, inner.name);
       }
-    };
-    walk({ id: library.root }, '');
-    return found;
+      for (const id of view.itemIds(folder, 'dataset')) {
+        if (found.length >= ITEMS_MAX) return;
+        const dataset = shown.get('dataset', id);
+        if (dataset && !dataset.deleted && libraries.mayRead(caller, view, dataset)) {
+          found.push({ type: 'file', id, path: inside, name: dataset.name });
+        }
+        yield;
+      }
+      yield;
+    }
+    await new EventLoopYielder('listing a library').run(walk(library.root, '', ''));
+    // A path can have 50 long names, so each is joined only when it is sent.
+    return new LazyJsonList(found, ({ id, type, path, name }) => ({
+      id,
+      type,
+      name: `${path}/${name}`,
+      url: url(library.id, id),
+    }));
   });
 
   app.post('/api/libraries/:library/contents', async (request) => {

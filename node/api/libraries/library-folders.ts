@@ -1,13 +1,14 @@
 /** Routes for library folders and their direct contents: /api/folders. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import type { DatasetCopySource } from '../../data/libraries/dataset-copies.js';
+import { listSubfolders } from '../../data/libraries/folder-tree.js';
 import {
   getLibraryFolderPath,
-  groupFoldersByParent,
   type ItemWithPermissions,
   type LibraryFolderWithAccountView,
 } from '../../data/libraries/libraries.js';
@@ -145,30 +146,25 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const can = getLibraryItemRights(libraries, caller, owned, folder);
     const isShown = (item: ItemWithPermissions & { deleted?: boolean | undefined }) =>
       !item.deleted || (query.include_deleted && (can.modify || libraries.may(caller, view, item, 'modify')));
-    const children = groupFoldersByParent(view);
     const words = query.search_text?.toLowerCase() ?? '';
     const fits = (...texts: (string | undefined)[]) => texts.some((one) => one?.toLowerCase().includes(words));
-    const folders = (children.get(folder.id) ?? [])
-      .filter((one) => isShown(one) && fits(one.name, one.description))
-      .map(
-        (one): LibraryFolderItem =>
-          serializeLibraryFolderRow(
-            { ...owned, folder: one },
-            getLibraryItemRights(libraries, caller, owned, one),
-            children,
-          ),
-      );
     const shown = libraries.viewFor(caller, view);
-    const files = shown
-      .items(folder.id)
-      .datasets.filter((one) => isShown(one) && fits(one.name, one.message, one.info))
-      .filter((one) => libraries.mayRead(caller, view, one))
-      .map((one): LibraryFolderItem => {
-        const rights = getLibraryItemRights(libraries, caller, owned, one);
-        return serializeLibraryFileRow(datasets.facts(shown, one), caller.account, rights);
-      });
+    const slices = new EventLoopYielder('listing a library folder');
+    const [folders, files]: [LibraryFolderItem[], LibraryFolderItem[]] = [[], []];
+    await slices.each(listSubfolders(view, folder.id), (one) => {
+      if (!isShown(one) || !fits(one.name, one.description)) return;
+      const rights = getLibraryItemRights(libraries, caller, owned, one);
+      folders.push(serializeLibraryFolderRow({ ...owned, folder: one }, rights));
+    });
+    await slices.each(view.itemIds(folder.id, 'dataset'), (id) => {
+      const one = shown.get('dataset', id);
+      if (!one || !isShown(one) || !fits(one.name, one.message, one.info)) return;
+      if (!libraries.mayRead(caller, view, one)) return;
+      const rights = getLibraryItemRights(libraries, caller, owned, one);
+      files.push(serializeLibraryFileRow(datasets.facts(shown, one), caller.account, rights));
+    });
     const by = compare(query.order_by ?? query.sort_by ?? 'name', query.sort_desc ?? false);
-    const all = [...folders.sort(by), ...files.sort(by)];
+    const all = [...(await slices.sorted(folders, by)), ...(await slices.sorted(files, by))];
     const from = query.offset ?? 0;
     return {
       metadata: {
@@ -277,7 +273,7 @@ async function waitForUpload(
 /** Serialises a folder. `view` is the reader's, so that the count omits deleted and restricted items. */
 export function getLibraryFolderDetails(owned: LibraryFolderWithAccountView, view = owned.view) {
   const { folder } = owned;
-  const inner = groupFoldersByParent(owned.view).get(folder.id) ?? [];
+  const inner = listSubfolders(owned.view, folder.id);
   const folders = view.unfiltered ? inner.filter(({ deleted }) => !deleted) : inner;
   return serializeLibraryFolderDetails(owned, folders.length + view.items(folder.id).datasets.length);
 }

@@ -27,7 +27,7 @@ import {
   resolveInvocation,
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
-import { getLatestWorkflowVersionIds, loadWorkflowDefinition } from '../../workflows/versions.js';
+import { listWorkflowVersions, loadWorkflowDefinition } from '../../workflows/versions.js';
 import { getApiJobState, serializeJobSummary } from './job.js';
 import { formatGalaxyTime } from './time.js';
 
@@ -50,14 +50,11 @@ export function getInvocationApiState({ ended }: InvocationRecord, isNew = false
   return ended?.state ?? (isNew ? 'new' : 'ready');
 }
 
-/** Serialises an invocation summary. Pass `newest`, the latest version of each workflow, to reuse it across calls. */
+/** Serialises an invocation summary. For a list, pass `newest`, the latest version of each workflow. */
 export function serializeInvocationSummary(
   view: AccountView,
   record: InvocationRecord,
-  {
-    isNew = false,
-    newest = getLatestWorkflowVersionIds(view),
-  }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
+  { isNew = false, newest }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
 ): InvocationSummary {
   return {
     id: record.id,
@@ -110,13 +107,14 @@ export function serializeInvocationDetails(
 function getInvokedWorkflowId(
   view: AccountView,
   record: InvocationRecord,
-  newest: ReadonlyMap<string, string>,
+  newest?: ReadonlyMap<string, string>,
 ): string {
   const { workflow, version, parent } = record;
   if (view.get('workflow', workflow) === undefined) return workflow;
   const inner = parent && resolveInvocation(view, record, loadWorkflowDefinition)?.definition.uuid;
   if (inner) return inner;
-  return (newest.get(workflow) ?? version) > version ? version : workflow;
+  const latest = newest ? newest.get(workflow) : listWorkflowVersions(view, workflow).at(-1)?.id;
+  return (latest ?? version) > version ? version : workflow;
 }
 
 /** Serialises the workflow's marked outputs that are available so far. */
@@ -339,7 +337,7 @@ export function buildInvocationRerunRequest({
     inputs[step.label ?? index] = given.kind === 'value' ? given.value : { src: srcOf(given), id: given.id };
   }
   return {
-    workflow_id: getInvokedWorkflowId(view, record, getLatestWorkflowVersionIds(view)),
+    workflow_id: getInvokedWorkflowId(view, record),
     history_id: record.history,
     instance: true,
     inputs,

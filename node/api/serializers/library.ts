@@ -9,9 +9,9 @@ import {
 } from '../../../protocol/account/records.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import { listSubfolders } from '../../data/libraries/folder-tree.js';
 import {
   getLibraryFolderPath,
-  groupFoldersByParent,
   type LibraryDataset,
   type LibraryFolderWithAccountView,
   type LibraryWithAccountView,
@@ -82,14 +82,13 @@ export function serializeLibraryFolderDetails(
     library_path: getLibraryFolderPath(view, folder)
       .slice(1)
       .map(({ name }) => name),
-    update_time: formatGalaxyTime(getFolderChangeTime(view, folder, groupFoldersByParent(view))),
+    update_time: formatGalaxyTime(getFolderChangeTime(view, folder)),
   };
 }
 
 export function serializeLibraryFolderRow(
   { view, folder }: LibraryFolderWithAccountView,
   can: LibraryItemRights,
-  children = groupFoldersByParent(view),
 ): Schemas['FolderLibraryFolderItem'] {
   return {
     type: 'folder',
@@ -100,21 +99,17 @@ export function serializeLibraryFolderRow(
     can_modify: can.modify,
     can_manage: can.manage,
     create_time: formatGalaxyTime(getCreationTime(folder)),
-    update_time: formatGalaxyTime(getFolderChangeTime(view, folder, children)),
+    update_time: formatGalaxyTime(getFolderChangeTime(view, folder)),
   };
 }
 
 /** Returns when the folder or anything below it last changed. */
-function getFolderChangeTime(
-  view: AccountView,
-  folder: LibraryFolderRecord,
-  children: ReadonlyMap<string, LibraryFolderRecord[]>,
-): number {
-  const folders = new Set([folder]);
+function getFolderChangeTime(view: AccountView, folder: LibraryFolderRecord): number {
+  const folders = new Map([[folder.id, folder]]);
   let latest = 0;
-  for (const one of folders) {
+  for (const one of folders.values()) {
     latest = Math.max(latest, getLastChangeTime(one), view.changedAt(one.id));
-    for (const inner of children.get(one.id) ?? []) folders.add(inner);
+    for (const inner of listSubfolders(view, one.id)) folders.set(inner.id, inner);
   }
   return latest;
 }

@@ -209,13 +209,12 @@ function recipientsOf(
   { user_ids, group_ids, role_ids }: { user_ids: string[]; group_ids: string[]; role_ids: string[] },
 ): Set<string> {
   const groups = roles.listGroups({ deleted: false });
-  const named = groups.filter(
-    (group) => group_ids.includes(group.id) || group.roles.some((id) => role_ids.includes(id)),
-  );
+  const [groupIds, roleIds] = [new Set(group_ids), new Set(role_ids)];
+  const named = groups.filter((group) => groupIds.has(group.id) || group.roles.some((id) => roleIds.has(id)));
   return new Set([
     ...user_ids,
     ...named.flatMap(({ users }) => users),
-    ...role_ids.flatMap((id) => roles.get(id)?.users ?? []),
+    ...[...roleIds].flatMap((id) => roles.get(id)?.users ?? []),
   ]);
 }
 

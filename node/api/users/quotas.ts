@@ -221,9 +221,8 @@ async function usersOf(accounts: ApiDeps['accounts'], named: readonly string[]):
 
 /** Resolves group names or ids to group ids. */
 function groupsOf(accounts: ApiDeps['accounts'], named: readonly string[]): string[] {
-  const groups = accounts.roles.listGroups({ deleted: false });
   return named.map((text) => {
-    const group = groups.find(({ id, name }) => id === text || name === text);
+    const group = [accounts.roles.group(text), accounts.roles.groupNamed(text)].find((one) => one && !one.deleted);
     if (!group)
       throw apiErrors('bad-parameter', { parameter: 'in_groups', reason: `contains the unknown group "${text}"` });
     return group.id;

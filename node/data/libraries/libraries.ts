@@ -34,6 +34,7 @@ import {
   LIBRARY_DATASETS_PER_COPY_MAX,
 } from './dataset-copies.js';
 import { dataLibraryErrors } from './errors.js';
+import { countLibraryFolders, listSubfolders, preloadLibraryFolders } from './folder-tree.js';
 import { buildLibraryImportDrafts } from './import.js';
 import type { MultiAccountLibraryServices } from './library-finder.js';
 import { buildLibraryContributorLinkDrafts, DataLibraryLogWriter } from './library-writer.js';
@@ -105,6 +106,7 @@ export class DataLibraryService {
     if (view === undefined || library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) {
       throw dataLibraryErrors('not-found', { what: 'library', id });
     }
+    await preloadLibraryFolders(view);
     return { view, library };
   }
 
@@ -129,6 +131,7 @@ export class DataLibraryService {
     if (found === undefined || !mayAccessLibrary(reader, found.view, found.library, this.deps.community)) {
       throw dataLibraryErrors('not-found', { what: 'folder', id });
     }
+    await preloadLibraryFolders(found.view);
     return found;
   }
 
@@ -239,7 +242,7 @@ export class DataLibraryService {
     });
     const folders = drafts.filter(({ type }) => type === 'library_folder.created').length;
     const { view } = await log.append(account, (now) => {
-      if ([...now.list('libraryFolder')].length + folders > FOLDERS_MAX) {
+      if (countLibraryFolders(now) + folders > FOLDERS_MAX) {
         throw dataLibraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
       }
       return [
@@ -316,10 +319,13 @@ export class DataLibraryService {
       const root = findLibraryFolder(now, folder.id);
       if (root === undefined) throw dataLibraryErrors('not-found', { what: 'folder', id: folder.id });
       const depth = getLibraryFolderPath(now, root.folder).length;
-      const known = new Map<string, string>();
-      for (const [parent, inner] of groupFoldersByParent(now)) {
-        for (const { id, name, deleted } of inner) if (!deleted) known.set(`${parent}/${name}`, id);
-      }
+      const known = new Map<string, Map<string, string>>();
+      const getIdsByName = (parent: string) => {
+        const inner = () => listSubfolders(now, parent).filter(({ deleted }) => !deleted);
+        const names = known.get(parent) ?? new Map(inner().map(({ name, id }) => [name, id]));
+        known.set(parent, names);
+        return names;
+      };
       const drafts: DraftLogEntry[] = [];
       ids = paths.map((path) => {
         if (depth + path.length > DEPTH_MAX) throw dataLibraryErrors('too-deep', { max: DEPTH_MAX });
@@ -327,13 +333,13 @@ export class DataLibraryService {
         let existing = root;
         const last = path.reduce((parent, given) => {
           const name = requireName('folder', given);
-          const found = known.get(`${parent}/${name}`);
+          const found = getIdsByName(parent).get(name);
           if (found !== undefined) {
             existing = findLibraryFolder(now, found) ?? existing;
             return found;
           }
           const id = this.deps.ids.next();
-          known.set(`${parent}/${name}`, id);
+          getIdsByName(parent).set(name, id);
           drafts.push(this.folderDraft(now, id, existing, { name }, parent));
           return id;
         }, folder.id);
@@ -405,7 +411,6 @@ export class DataLibraryService {
     reader: UserRequestingDataAccess,
     { view, folder }: LibraryFolderWithAccountView,
   ): { dataset: DatasetRecord; folders: string[] }[] {
-    const children = groupFoldersByParent(view);
     const found: { dataset: DatasetRecord; folders: string[] }[] = [];
     const walk = ({ id, name, deleted }: LibraryFolderRecord, above: string[]) => {
       if (deleted || found.length > LIBRARY_DATASETS_PER_COPY_MAX) return;
@@ -413,7 +418,7 @@ export class DataLibraryService {
       for (const dataset of this.viewFor(reader, view).items(id).datasets) {
         if (!dataset.deleted && this.mayRead(reader, view, dataset)) found.push({ dataset, folders });
       }
-      for (const inner of children.get(id) ?? []) walk(inner, folders);
+      for (const inner of listSubfolders(view, id)) walk(inner, folders);
     };
     walk(folder, []);
     auditNonOwnerRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
@@ -486,7 +491,7 @@ export class DataLibraryService {
     parent = folder.id,
   ): DraftLogEntry {
     if (getLibraryFolderPath(view, folder).length >= DEPTH_MAX) throw dataLibraryErrors('too-deep', { max: DEPTH_MAX });
-    if ([...now.list('libraryFolder')].length >= FOLDERS_MAX) {
+    if (countLibraryFolders(now) >= FOLDERS_MAX) {
       throw dataLibraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
     }
     const { add, modify, manage } = folder;

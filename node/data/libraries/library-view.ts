@@ -10,6 +10,11 @@ import {
   type EditableLibraryField,
   type LibraryFieldEdit,
 } from '../../../protocol/account/kinds/library-parts.js';
+import {
+  listRecordGroup,
+  type RecordGroupIndex,
+  type RecordGrouping,
+} from '../../../protocol/account/record-groups.js';
 import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { getOwnerView } from '../sharing/owner-view.js';
@@ -94,6 +99,18 @@ export class MultiLogDataLibraryView implements AccountView {
   list<K extends AccountRecordKind>(kind: K): Iterable<AccountRecordsByKind[K]> {
     if (kind !== 'library' && kind !== 'libraryFolder') return this.curator.list(kind);
     return this.records(kind, this.union((part) => Array.from(part.list(kind), ({ id }) => id)).sort());
+  }
+
+  /** Folders are grouped by their unedited fields, and a count is that of the fullest log, since logs hold copies. */
+  groupsBy(grouping: RecordGrouping): RecordGroupIndex {
+    const parts = grouping.kind === 'libraryFolder' ? this.parts : [this.curator];
+    const idsIn = (part: AccountView, key: string) => listRecordGroup(part, grouping, key).map(({ id }) => id);
+    const indexOf = (part: AccountView) => part.groupsBy?.(grouping);
+    return {
+      idsOf: (key) => (parts.length > 1 ? this.union((part) => idsIn(part, key)).sort() : idsIn(this.curator, key)),
+      countOf: (key) => Math.max(...parts.map((part) => indexOf(part)?.countOf(key) ?? idsIn(part, key).length)),
+      indexNext: () => parts.some((part) => indexOf(part)?.indexNext()),
+    };
   }
 
   items(history: string): ReturnType<AccountView['items']> {

@@ -7,6 +7,7 @@
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { PAGE_UNSHARED_IDS_MAX } from '../../../protocol/account/kinds/page.js';
+import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
@@ -28,6 +29,12 @@ export type GalaxyPageUpdate = Omit<LogEntryPayload<'page.updated'>, 'id'>;
 
 export const GALAXY_PAGE_CHARS_MAX = 1024 * 1024;
 const PAGES_MAX = 10_000;
+const ACTIVE: RecordGrouping<'page'> = { kind: 'page', keyOf: ({ deleted }) => (deleted ? undefined : '') };
+/** Groups revisions by page, omitting any whose text has not completely reached this node. */
+const BY_PAGE: RecordGrouping<'pageRevision'> = {
+  kind: 'pageRevision',
+  keyOf: ({ text, parts, page }) => ((text?.length ?? 0) < parts ? undefined : page),
+};
 /** Characters of page text per log entry. Each needs at most 6 bytes as JSON, and an entry holds 64 KiB. */
 const PART_CHARS = 10_000;
 
@@ -47,10 +54,9 @@ export class GalaxyPageService {
 
   /** Lists the account's pages, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): GalaxyPageWithRevisions[] {
-    const revisions = revisionsOf(view);
     return [...view.list('page')].flatMap((record) => {
-      const own = revisions.get(record.id);
-      return own && (ids?.has(record.id) ?? true) ? [{ record, revisions: own }] : [];
+      const revisions = (ids?.has(record.id) ?? true) ? listRecordGroup(view, BY_PAGE, record.id) : [];
+      return revisions.length > 0 ? [{ record, revisions }] : [];
     });
   }
 
@@ -60,8 +66,8 @@ export class GalaxyPageService {
    */
   get(view: AccountView, id: string): GalaxyPageWithRevisions {
     const record = view.get('page', id);
-    const revisions = record && revisionsOf(view).get(id);
-    if (record === undefined || revisions === undefined) throw pageErrors('not-found', { what: 'page', id });
+    const revisions = listRecordGroup(view, BY_PAGE, id);
+    if (record === undefined || revisions.length === 0) throw pageErrors('not-found', { what: 'page', id });
     return { record, revisions };
   }
 
@@ -80,8 +86,7 @@ export class GalaxyPageService {
     if ((given.unsharedIds?.length ?? 0) > PAGE_UNSHARED_IDS_MAX)
       throw pageErrors('too-many-ids', { max: PAGE_UNSHARED_IDS_MAX });
     const { view } = await this.deps.log.append(account, (now) => {
-      const known = [...now.list('page')].filter(({ deleted }) => !deleted);
-      if (known.length >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });
+      if (countRecordGroup(now, ACTIVE, '') >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });
       const address = this.shown.fields(now, { id }, title, { slug: given.slug ?? undefined }, true);
       const payload = { ...definedFields(given), id, title, ...address, createdAt: this.deps.clock.now() };
       return [{ type: 'page.created', payload }, ...this.revision(id, title, text)];
@@ -154,18 +159,6 @@ export class GalaxyPageService {
 export function getPageRevision({ revisions }: GalaxyPageWithRevisions, id: string): PageRevisionRecord {
   const found = revisions.find((one) => one.id === id);
   if (found === undefined) throw pageErrors('not-found', { what: 'revision of that page', id });
-  return found;
-}
-
-/** Groups revisions by page id, omitting any whose text has not completely reached this node. */
-function revisionsOf(view: AccountView): Map<string, PageRevisionRecord[]> {
-  const found = new Map<string, PageRevisionRecord[]>();
-  for (const one of view.list('pageRevision')) {
-    if ((one.text?.length ?? 0) < one.parts) continue;
-    const known = found.get(one.page);
-    if (known) known.push(one);
-    else found.set(one.page, [one]);
-  }
   return found;
 }
 

@@ -52,7 +52,7 @@ export interface UserDataAccessSettings {
   /**
    * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
    */
-  rolesOf(account: string, owner?: string): ReadonlySet<string>;
+  rolesOf(account: string, owner?: string): Pick<ReadonlySet<string>, 'has'>;
   /** Whether this node's copy of the role's membership is too old to rely on. */
   isUnconfirmed(role: string, owner: string): boolean;
   /** Whether anonymous users may read items that are published or shared by link. */

@@ -5,6 +5,11 @@
  */
 
 import type { HistoryItemSummariesByKind } from '../../../protocol/account/item-summary.js';
+import {
+  listRecordGroup,
+  type RecordGroupIndex,
+  type RecordGrouping,
+} from '../../../protocol/account/record-groups.js';
 import type {
   AccountRecordKind,
   AccountRecordsByKind,
@@ -86,6 +91,17 @@ export class ReaderView implements AccountView {
       const record = this.isListed(kind, id) ? this.get(kind, id) : undefined;
       if (record !== undefined) yield record;
     }
+  }
+
+  groupsBy(grouping: RecordGrouping): RecordGroupIndex {
+    return {
+      idsOf: (key) =>
+        listRecordGroup(this.unfiltered, grouping, key).flatMap(({ id }) =>
+          this.isListed(grouping.kind, id) ? id : [],
+        ),
+      countOf: (key) => listRecordGroup(this, grouping, key).length,
+      indexNext: () => this.unfiltered.groupsBy?.(grouping).indexNext() ?? false,
+    };
   }
 
   items(history: string): ReturnType<AccountView['items']> {

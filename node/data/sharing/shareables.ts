@@ -30,7 +30,7 @@ import {
   type SharedItemOwnerLookupDeps,
 } from './owners.js';
 import { getReaderView } from './reader-view.js';
-import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './slugs.js';
+import { createSlugLookup, generateUniqueSlug, isSlug } from './slugs.js';
 
 export interface ItemSharingServiceDeps extends SharedItemOwnerLookupDeps {
   log: SharedItemOwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
@@ -169,7 +169,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
       ...(published === undefined ? {} : { published }),
       ...(opens === undefined ? {} : { importable: opens }),
       ...(isMissing
-        ? { slug: generateUniqueSlug(name, this.kind, getOtherItemSlugs(now, this.kind, id)) }
+        ? { slug: generateUniqueSlug(name, this.kind, createSlugLookup(now, this.kind, id)) }
         : requested === undefined
           ? {}
           : { slug: requested }),
@@ -180,7 +180,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
   checkSlug(now: AccountView, id: string, requested: string | null | undefined): void {
     if (requested == null) return;
     if (!isSlug(requested) || requested.length > SLUG_CHARS_MAX) throw this.errors.badSlug(requested);
-    if (getOtherItemSlugs(now, this.kind, id).has(requested)) throw this.errors.slugTaken(requested);
+    if (createSlugLookup(now, this.kind, id).has(requested)) throw this.errors.slugTaken(requested);
   }
 
   /** Builds the entry that replaces the list of users with whom an item is shared. Empty if the list is unchanged. */
@@ -207,7 +207,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
       if (record === undefined) throw this.errors.notFound(id);
       // Report a slug that is in use as a conflict, as Galaxy does when sharing settings change. When an item is
       // created or edited, Galaxy reports it as a bad request.
-      if (change.slug && getOtherItemSlugs(now, this.kind, id).has(change.slug)) {
+      if (change.slug && createSlugLookup(now, this.kind, id).has(change.slug)) {
         throw historyErrors('slug-conflict', { slug: change.slug, kind: this.kind });
       }
       const fields = this.fields(now, record, record.title ?? record.name ?? '', change, Boolean(people?.length));

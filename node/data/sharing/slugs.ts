@@ -2,9 +2,21 @@
  * Slugs: the last part of a shared item's URL, unique among the owner's items of that kind. The home node checks and
  * assigns a slug within one append.
  */
-import type { AccountView, ShareableItemKind, SharingFields } from '../../../protocol/account/records.js';
+import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
+import {
+  type AccountView,
+  SHAREABLE_ITEM_KINDS,
+  type ShareableItemKind,
+  type SharingFields,
+} from '../../../protocol/account/records.js';
 
 const CHARS_MAX = 200;
+const BY_SLUG = Object.fromEntries(
+  SHAREABLE_ITEM_KINDS.map((kind): [ShareableItemKind, RecordGrouping<ShareableItemKind>] => [
+    kind,
+    { kind, keyOf: ({ slug, deleted }) => (slug && !deleted ? slug : undefined) },
+  ]),
+) as Record<ShareableItemKind, RecordGrouping<ShareableItemKind>>;
 
 export function isSlug(text: string): boolean {
   return /^[a-z0-9]+(-[a-z0-9]+)*$/.test(text);
@@ -14,17 +26,22 @@ export function isSlug(text: string): boolean {
  * Derives an unused slug from a name, adding a number if needed. `fallback` is used if the name has no usable
  * characters.
  */
-export function generateUniqueSlug(
-  name: string,
-  fallback: string,
-  taken: ReadonlySet<string | null | undefined>,
-): string {
+export function generateUniqueSlug(name: string, fallback: string, taken: Pick<ReadonlySet<string>, 'has'>): string {
   const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? [fallback];
   const base = words.join('-').slice(0, CHARS_MAX).replace(/-$/, '');
   for (let n = 1; ; n += 1) {
     const slug = n === 1 ? base : `${base}-${n}`;
     if (!taken.has(slug)) return slug;
   }
+}
+
+/** Returns a lookup of the slugs used by the owner's other items of this kind, which reads only items that match. */
+export function createSlugLookup(
+  view: AccountView,
+  kind: ShareableItemKind,
+  id: string,
+): { has(slug: string): boolean } {
+  return { has: (slug) => listRecordGroup(view, BY_SLUG[kind], slug).some((other) => other.id !== id) };
 }
 
 /** Returns the slugs used by the owner's other items of this kind. */

@@ -4,6 +4,7 @@
  */
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type {
   AccountView,
   VisualizationRecord,
@@ -72,6 +73,14 @@ export type SavedVisualizationChange = Omit<LogEntryPayload<'visualization.updat
 /** Maximum size of a visualisation's configuration, leaving space for the rest of the log entry. */
 const CONFIG_BYTES_MAX = 60 * 1024;
 const SAVED_MAX = 10_000;
+const ACTIVE: RecordGrouping<'visualization'> = {
+  kind: 'visualization',
+  keyOf: ({ deleted }) => (deleted ? undefined : ''),
+};
+const BY_VISUALIZATION: RecordGrouping<'visualizationRevision'> = {
+  kind: 'visualizationRevision',
+  keyOf: ({ visualization }) => visualization,
+};
 
 export class SavedVisualizations {
   /** Sharing and access checks for saved visualisations. */
@@ -90,10 +99,9 @@ export class SavedVisualizations {
 
   /** Lists the account's saved visualisations, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): SavedVisualization[] {
-    const revisions = revisionsOf(view);
     return [...view.list('visualization')].flatMap((record) => {
-      const own = revisions.get(record.id);
-      return own && (ids?.has(record.id) ?? true) ? [{ record, revisions: own }] : [];
+      const revisions = (ids?.has(record.id) ?? true) ? listRecordGroup(view, BY_VISUALIZATION, record.id) : [];
+      return revisions.length > 0 ? [{ record, revisions }] : [];
     });
   }
 
@@ -103,8 +111,8 @@ export class SavedVisualizations {
    */
   get(view: AccountView, id: string): SavedVisualization {
     const record = view.get('visualization', id);
-    const revisions = record && revisionsOf(view).get(id);
-    if (record === undefined || revisions === undefined) throw savedVisualizationErrors('not-found', { id });
+    const revisions = listRecordGroup(view, BY_VISUALIZATION, id);
+    if (record === undefined || revisions.length === 0) throw savedVisualizationErrors('not-found', { id });
     return { record, revisions };
   }
 
@@ -121,8 +129,8 @@ export class SavedVisualizations {
     const title = given.title.trim();
     if (title === '') throw savedVisualizationErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
-      const known = [...now.list('visualization')].filter(({ deleted }) => !deleted);
-      if (known.length >= SAVED_MAX) throw savedVisualizationErrors('too-many', { max: SAVED_MAX });
+      if (countRecordGroup(now, ACTIVE, '') >= SAVED_MAX)
+        throw savedVisualizationErrors('too-many', { max: SAVED_MAX });
       this.shown.checkSlug(now, id, given.slug);
       const payload = { ...given, id, title, createdAt: this.deps.clock.now() } as JsonObject;
       return [{ type: 'visualization.created', payload }, this.revision(id, title, given.genomeBuild, config)];
@@ -180,15 +188,4 @@ export class SavedVisualizations {
     };
     return { type: 'visualization.revised', payload };
   }
-}
-
-/** Groups revisions by visualisation id, oldest first. */
-function revisionsOf(view: AccountView): Map<string, VisualizationRevisionRecord[]> {
-  const found = new Map<string, VisualizationRevisionRecord[]>();
-  for (const one of view.list('visualizationRevision')) {
-    const known = found.get(one.visualization);
-    if (known) known.push(one);
-    else found.set(one.visualization, [one]);
-  }
-  return found;
 }
