@@ -35,66 +35,97 @@ export function buildRunFormInput(
     : inputs;
 }
 
-/** Returns a tool step's form fields by path. For a conditional, only the selected case's fields are included. */
-export type WorkflowStepFormFieldLookup = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
+/** A connection, with the step that it leads to and that step's index. */
+export type WorkflowStepConsumer = WorkflowStep['connections'][number] & { step: WorkflowStep; to: number };
 
-export function createWorkflowStepFormFieldLookup(deps: WorkflowEditorStepModelDeps): WorkflowStepFormFieldLookup {
-  // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
-  const context = { ...deps.context, choices: () => [], collections: () => [] };
-  const known = new Map<WorkflowStep, Map<string, JsonObject>>();
-  return (step) => {
-    const { tool } = resolveStepTool(step, deps);
-    const connected = new Set(step.connections.map(({ input }) => input));
-    if (tool && !known.has(step))
-      known.set(step, buildToolStepForm(deps.toolbox, tool, context, step.state, connected).fields);
-    return known.get(step) ?? new Map();
-  };
+const consumersBySteps = new WeakMap<readonly WorkflowStep[], WorkflowStepConsumer[][]>();
+
+/** Lists the connections that start at a step, in the order of the steps that they lead to. */
+export function listStepConsumers(steps: readonly WorkflowStep[], index: number): readonly WorkflowStepConsumer[] {
+  let consumers = consumersBySteps.get(steps);
+  if (consumers === undefined) {
+    consumers = steps.map(() => []);
+    for (const [to, step] of steps.entries()) {
+      for (const one of step.connections) consumers[one.from.step]?.push({ ...one, step, to });
+    }
+    consumersBySteps.set(steps, consumers);
+  }
+  return consumers[index] ?? [];
 }
 
-/**
- * For `restrictOnConnections`: returns the options common to all selects that an input feeds, including in
- * subworkflows. Undefined if the input feeds no select whose options are known before the run.
- */
-export function getConnectedSelectOptions(
-  { steps }: WorkflowDefinition,
-  index: number,
-  fieldsOf: WorkflowStepFormFieldLookup,
-): WorkflowParameterSelectOption[] | undefined {
-  const lists = steps.flatMap((step) =>
-    step.connections.flatMap(({ from, input, inner = -1 }): WorkflowParameterSelectOption[][] => {
-      if (from.step !== index) return [];
-      const { type, options } = fieldsOf(step).get(input) ?? {};
+type SelectOptions = WorkflowParameterSelectOption[] | undefined;
+
+/** Reads what the run form takes from other steps' forms. Its generators yield after each form that they build. */
+export class ConnectedFieldReader {
+  private readonly context: ToolParameterDataLookup;
+  /** Results by input step, because many connections can lead to the same input of a subworkflow, at each level. */
+  private readonly options = new Map<WorkflowStep | undefined, SelectOptions>();
+  private latest: { step: WorkflowStep; fields: ReadonlyMap<string, JsonObject> } | undefined;
+
+  constructor(private readonly deps: WorkflowEditorStepModelDeps) {
+    // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
+    this.context = { ...deps.context, choices: () => [], collections: () => [] };
+  }
+
+  /**
+   * For `restrictOnConnections`: returns the options common to all selects that an input feeds, including in
+   * subworkflows. Undefined if the input feeds no select whose options are known before the run.
+   */
+  *getSelectOptions({ steps }: WorkflowDefinition, index: number): Generator<void, SelectOptions> {
+    if (this.options.has(steps[index])) return this.options.get(steps[index]);
+    let common: { value: string; labels: Set<string> }[] | undefined;
+    const intersect = (list: readonly WorkflowParameterSelectOption[]) => {
+      const labels = new Map(list.map(({ value, label }) => [value, label ?? value]));
+      common = (common ?? list.map(({ value }) => ({ value, labels: new Set<string>() }))).filter((one) =>
+        labels.has(one.value),
+      );
+      for (const one of common) one.labels.add(labels.get(one.value) as string);
+    };
+    for (const { step, input, inner = -1 } of listStepConsumers(steps, index)) {
+      const { type, options } = this.getFields(step).get(input) ?? {};
       const own =
         (type === 'select' || type === 'genomebuild') && Array.isArray(options)
           ? (options as [string, string][]).map(([label, value]) => ({ value, label }))
           : normalizeInputChoices(step.subworkflow?.steps[inner]?.state.restrictions);
-      const within = step.subworkflow && getConnectedSelectOptions(step.subworkflow, inner, fieldsOf);
-      return [...(own.length > 0 ? [own] : []), ...(within ? [within] : [])];
-    }),
-  );
-  const labels = lists.map((list) => new Map(list.map(({ value, label }) => [value, label ?? value])));
-  return lists[0]
-    ?.filter(({ value }) => labels.every((known) => known.has(value)))
-    .map(({ value }) => ({ value, label: [...new Set(labels.map((known) => known.get(value)))].join(', ') }));
-}
+      if (own.length > 0) intersect(own);
+      const within = step.subworkflow && (yield* this.getSelectOptions(step.subworkflow, inner));
+      if (within) intersect(within);
+      yield;
+    }
+    const found = common?.map(({ value, labels }) => ({ value, label: [...labels].join(', ') }));
+    this.options.set(steps[index], found);
+    return found;
+  }
 
-/** Returns the form fields for the runtime values of a subworkflow's tools, named as in a request: `2|lines`. */
-export function getSubworkflowRuntimeFields(
-  { subworkflow }: WorkflowStep,
-  fieldsOf: WorkflowStepFormFieldLookup,
-  prefix = '',
-): JsonObject[] {
-  return (subworkflow?.steps ?? []).flatMap((step, index) => [
-    ...[...fieldsOf(step)].flatMap(([path, field]) => {
-      const isRuntimeValue =
-        isObject(field.value) && field.value.__class__ === 'RuntimeValue' && field.extensions === undefined;
-      const label = `${step.label ?? `Step ${index + 1}`}: ${field.label || path}`;
-      return isRuntimeValue
-        ? [{ ...field, name: `${prefix}${index}|${path}`, label, value: field.default_value ?? null }]
-        : [];
-    }),
-    ...getSubworkflowRuntimeFields(step, fieldsOf, `${prefix}${index}|`),
-  ]);
+  /** Returns the form fields for the runtime values of a subworkflow's tools, named as in a request: `2|lines`. */
+  *getRuntimeFields(
+    { subworkflow }: WorkflowStep,
+    prefix = '',
+    found: JsonObject[] = [],
+  ): Generator<void, JsonObject[]> {
+    for (const [index, step] of (subworkflow?.steps ?? []).entries()) {
+      for (const [path, field] of this.getFields(step)) {
+        const isRuntimeValue = isObject(field.value) && field.value.__class__ === 'RuntimeValue';
+        if (!isRuntimeValue || field.extensions !== undefined) continue;
+        const label = `${step.label ?? `Step ${index + 1}`}: ${field.label || path}`;
+        found.push({ ...field, name: `${prefix}${index}|${path}`, label, value: field.default_value ?? null });
+      }
+      yield;
+      yield* this.getRuntimeFields(step, `${prefix}${index}|`, found);
+    }
+    return found;
+  }
+
+  /** Returns a tool step's form fields by path. For a conditional, only the selected case's fields are included. */
+  private getFields(step: WorkflowStep): ReadonlyMap<string, JsonObject> {
+    if (this.latest?.step === step) return this.latest.fields;
+    const { tool } = resolveStepTool(step, this.deps);
+    if (tool === undefined) return new Map();
+    const connected = new Set(step.connections.map(({ input }) => input));
+    const { fields } = buildToolStepForm(this.deps.toolbox, tool, this.context, step.state, connected);
+    this.latest = { step, fields };
+    return fields;
+  }
 }
 
 /** Returns what the client needs to build a matching collection: a sample sheet's columns, or a record's fields. */

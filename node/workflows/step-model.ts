@@ -6,6 +6,7 @@
 
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { EventLoopYielder, runAtOnce } from '../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../formats/markup/inert-text.js';
 import { collectionTypeFromRules, parseRuleSet } from '../jobs/collection-ops/apply-rules.js';
@@ -61,6 +62,9 @@ export interface WorkflowEditorStepModel {
   fields?: ReadonlyMap<string, JsonObject>;
 }
 
+/** A step's model without its form and state, which are too large to hold for every step of a long workflow. */
+export type WorkflowStepOutline = Omit<WorkflowEditorStepModel, 'form' | 'fields' | 'state'>;
+
 export type SubworkflowInput = Omit<WorkflowEditorStepInput, 'collection_types'> & {
   input_subworkflow_step_id: number;
   collection_type?: string;
@@ -91,14 +95,46 @@ export type WorkflowStepFieldsForEditor = Pick<
   'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'
 >;
 
+/** What building one step's form counts as when deciding to yield. A large tool's form takes several milliseconds. */
+const STEPS_PER_FORM = 10;
+
+/** Runs a generator that yields after each form that it builds, in batches that let other requests run. */
+export function runFormsInSlices<T>(work: Generator<void, T>): Promise<T> {
+  return new EventLoopYielder("building a workflow's forms").run(work, STEPS_PER_FORM);
+}
+
+/** Builds the outline of each step, yielding after every form, including those within subworkflows. */
+export function* generateStepOutlines(
+  steps: readonly WorkflowStepFieldsForEditor[],
+  deps: WorkflowEditorStepModelDeps,
+): Generator<void, WorkflowStepOutline[]> {
+  const outlines: WorkflowStepOutline[] = [];
+  for (const step of steps) {
+    if (step.type === 'subworkflow') {
+      const inner = step.subworkflow as WorkflowDefinition;
+      outlines.push(nestedOutline(inner, yield* generateStepOutlines(inner.steps, deps)));
+    } else {
+      const { form: _form, fields: _fields, state: _state, ...outline } = buildEditorStepModel(step, deps);
+      outlines.push(outline);
+    }
+    yield;
+  }
+  return outlines;
+}
+
+/** Builds a step's model. Given the step's outline, it does not build the forms within a subworkflow again. */
 export function buildEditorStepModel(
   step: WorkflowStepFieldsForEditor,
   deps: WorkflowEditorStepModelDeps,
+  outline?: WorkflowStepOutline,
 ): WorkflowEditorStepModel {
-  const { type, subworkflow, state } = step;
+  const { type, state } = step;
   const plain = { tool: undefined, state, form: {}, errors: undefined, changes: [] };
   if (type === 'tool') return toolModel(step, deps);
-  if (type === 'subworkflow') return { ...plain, ...nestedModel(subworkflow as WorkflowDefinition, deps) };
+  if (type === 'subworkflow') {
+    const nested = outline ?? (runAtOnce(generateStepOutlines([step], deps))[0] as WorkflowStepOutline);
+    return { ...nested, state, form: { title: nested.name, inputs: [] } };
+  }
   const name = NAMES[type];
   if (type === 'pause') {
     const input: WorkflowEditorStepInput = {
@@ -237,12 +273,11 @@ function findTypeFromRules({ rules = null }: JsonObject): string | undefined {
   }
 }
 
-/** Builds the model of a subworkflow step from the nested workflow's input steps and workflow outputs. */
-function nestedModel(
+/** Builds the outline of a subworkflow step from the nested workflow's input steps and workflow outputs. */
+function nestedOutline(
   { name, steps }: WorkflowDefinition,
-  deps: WorkflowEditorStepModelDeps,
-): Pick<WorkflowEditorStepModel, 'name' | 'inputs' | 'outputs' | 'errors' | 'changes' | 'form'> {
-  const models = steps.map((step) => buildEditorStepModel(step, deps));
+  models: readonly WorkflowStepOutline[],
+): WorkflowStepOutline {
   const inputs = steps.flatMap((step, index): SubworkflowInput[] => {
     if (!isInputStepType(step.type)) return [];
     const named = step.label ?? `${index}:${models[index]?.name}`;
@@ -269,7 +304,7 @@ function nestedModel(
   const missing = steps.flatMap((step, index) => (models[index]?.errors ? [step.tool?.id ?? step.label ?? ''] : []));
   return {
     name,
-    form: { title: name, inputs: [] },
+    tool: undefined,
     inputs,
     outputs,
     errors: missing.length > 0 ? `Not installed: ${missing.join(', ')}` : undefined,

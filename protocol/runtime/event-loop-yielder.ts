@@ -10,6 +10,11 @@ export const ITERATIONS_PER_EVENT_LOOP_YIELD = 100;
 /** Number of sort comparisons between yields. A comparison costs about a twentieth of a step. */
 const COMPARISONS_PER_TURN = 20 * ITERATIONS_PER_EVENT_LOOP_YIELD;
 
+/** Runs a generator like `EventLoopYielder.run`, but without yielding. */
+export function runAtOnce<T>(work: Generator<void, T>): T {
+  for (let next = work.next(); ; next = work.next()) if (next.done) return next.value;
+}
+
 export class EventLoopYielder {
   private steps = 0;
 
@@ -36,11 +41,11 @@ export class EventLoopYielder {
     }
   }
 
-  /** Runs a generator that yields after each step, and returns its result. */
-  async run<T>(work: Generator<void, T>): Promise<T> {
+  /** Runs a generator that yields after each piece of work, which counts as `steps`, and returns its result. */
+  async run<T>(work: Generator<void, T>, steps = 1): Promise<T> {
     for (let next = work.next(); ; next = work.next()) {
       if (next.done) return next.value;
-      if (this.isDue()) await this.pause();
+      if (this.isDue(steps)) await this.pause();
     }
   }
 

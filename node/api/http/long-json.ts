@@ -11,10 +11,15 @@ export class LazyJsonList<Item, Shaped> implements Iterable<Shaped> {
     for (const item of this.items) yield this.shape(item);
   }
 
-  /** Serialises all items eagerly. Used when the list is nested deeper than `containsLongList` searches. */
+  /** Serialises all items eagerly. Used when the list is not sent in chunks. */
   toJSON(): Shaped[] {
     return [...this];
   }
+}
+
+/** A value in a JSON response that is costly or large, and is therefore computed only when it is sent. */
+export class LazyJsonValue<Value> {
+  constructor(readonly toJSON: () => Value) {}
 }
 
 /** Length above which a plain array is also serialised in chunks. */
@@ -30,18 +35,48 @@ export function containsLongList(value: unknown, depth: number): boolean {
   return false;
 }
 
-/** How deep to search for nested long lists. A collection element has its own elements two objects down. */
-const DEPTH = 2;
+/** Estimated characters above which a value is serialised in chunks. Serialising as many takes a few milliseconds. */
+const PIECE_CHARS_MAX = 2 ** 20;
+/** What a value counts in addition to its text. */
+const VALUE_CHARS = 8;
 
-/** Serialises a value that contains long lists as JSON fragments, about one per item. */
+/**
+ * Whether a value is large, or has a lazy part or a long list at any depth. A response can repeat one list or text many
+ * times, and so be far larger than the memory that it takes. The search reads no more than one piece.
+ */
+export function needsChunks(value: unknown): boolean {
+  return containsLongList(value, 1) || subtractSize(value, PIECE_CHARS_MAX) < 0;
+}
+
+function subtractSize(value: unknown, chars: number): number {
+  let left = chars - VALUE_CHARS;
+  if (typeof value === 'string') return left - value.length;
+  if (typeof value !== 'object' || value === null) return left;
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length && left >= 0; index++) left = subtractSize(value[index], left);
+    return left;
+  }
+  if ('toJSON' in value) return value instanceof LazyJsonList || value instanceof LazyJsonValue ? -1 : left;
+  for (const name in value) {
+    left = subtractSize((value as Record<string, unknown>)[name], left - name.length);
+    if (left < 0) break;
+  }
+  return left;
+}
+
+/** Serialises a value as JSON fragments, about one per item. An empty fragment follows the computing of a lazy value. */
 export function* generateJsonChunks(value: object): Generator<string, void, undefined> {
   const isList = Array.isArray(value) || value instanceof LazyJsonList;
   let before = isList ? '[' : '{';
   let isEmpty = true;
   for (const member of isList ? value : Object.entries(value)) {
-    const part: unknown = isList ? member : member[1];
+    let part: unknown = isList ? member : member[1];
     const name = isList ? '' : `${JSON.stringify(member[0])}:`;
-    if (containsLongList(part, DEPTH)) {
+    if (part instanceof LazyJsonValue) {
+      part = part.toJSON();
+      yield '';
+    }
+    if (typeof part === 'object' && needsChunks(part)) {
       yield before + name;
       yield* generateJsonChunks(part as object);
     } else {

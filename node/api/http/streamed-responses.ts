@@ -1,5 +1,5 @@
 /**
- * Streams JSON responses with long lists in chunks (docs/design/decisions/051-slices.md). Each chunk is serialised when
+ * Streams large JSON responses in chunks (docs/design/decisions/051-slices.md). Each chunk is serialised when
  * the client has read the previous one, so the whole text is never in memory and work stops on disconnect. A response
  * that fits in one chunk is sent normally, with a Content-Length.
  */
@@ -8,14 +8,16 @@ import type { FastifyInstance, FastifyReply } from 'fastify';
 import { getRouteLabel } from '../../../protocol/ops/monitor/loop-hooks.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { containsLongList, generateJsonChunks } from './long-json.js';
+import { generateJsonChunks, needsChunks } from './long-json.js';
 
 /** Number of serialised characters that count as one more unit of work when deciding to yield. */
 const CHARS_PER_STEP = 2048;
+/** Units of work that computing a lazy value counts as, however short its text. */
+const LAZY_VALUE_STEPS = 10;
 
 export function installJsonStreaming(app: FastifyInstance, log: Pick<Logger, 'error'>): void {
   app.addHook('preSerialization', (_request, reply, payload, done) => {
-    if (containsLongList(payload, 1))
+    if (typeof payload === 'object' && needsChunks(payload))
       reply.serializer(() => serializeInChunks(reply, payload as object, log) as string);
     done(null, payload);
   });
@@ -32,7 +34,9 @@ function serializeInChunks(reply: FastifyReply, response: object, log: Pick<Logg
     let text = '';
     for (let piece = pieces.next(); !piece.done; piece = pieces.next()) {
       text += piece.value;
-      if (slices.isDue(1 + piece.value.length / CHARS_PER_STEP)) return { text, isLast: false };
+      const steps = piece.value === '' ? LAZY_VALUE_STEPS : 1 + piece.value.length / CHARS_PER_STEP;
+      // Pushing an empty text would not make the stream read again.
+      if (slices.isDue(steps) && text !== '') return { text, isLast: false };
     }
     return { text, isLast: true };
   };

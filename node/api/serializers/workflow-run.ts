@@ -2,83 +2,67 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { withSharedDataOffers } from '../../toolbox/parameters/data-offers.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';
-import {
-  buildRunFormInput,
-  createWorkflowStepFormFieldLookup,
-  getConnectedSelectOptions,
-  getSubworkflowRuntimeFields,
-} from '../../workflows/run-form.js';
+import { buildRunFormInput, ConnectedFieldReader, listStepConsumers } from '../../workflows/run-form.js';
 import { getStepValueAtPath, isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import {
   buildEditorStepModel,
   findMissingWorkflowTools,
+  generateStepOutlines,
   type WorkflowEditorStepModel,
   type WorkflowEditorStepModelDeps,
+  type WorkflowStepOutline,
 } from '../../workflows/step-model.js';
 import { isConnectedOrRuntimeValue } from '../../workflows/step-parameters.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
+import { LazyJsonValue } from '../http/long-json.js';
 
 /**
- * Builds the run form of a workflow.
+ * Builds the run form of a workflow, yielding after each form. Every step repeats the history's datasets, so the steps
+ * of the result are lazy. They are first built once and dropped, which finds their errors before anything is sent.
  * @throws `workflows/cannot-run`, `workflows/tools-missing`
  */
-export function buildWorkflowRunForm(
+export function* generateWorkflowRunForm(
   view: AccountView,
   { record, versions }: WorkflowWithVersions,
   { version, definition }: { version: number; definition: WorkflowDefinition },
-  deps: WorkflowEditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
-): JsonObject {
+  given: WorkflowEditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
+): Generator<void, object> {
   const { steps } = definition;
+  const deps = { ...given, context: withSharedDataOffers(given.context) };
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
   const missing = findMissingWorkflowTools(definition, deps);
   if (missing.length > 0) {
     const tools = missing.map(({ id, version: one }) => (one ? `${id} (${one})` : id)).join(', ');
     throw workflowErrors('tools-missing', { tools, install: buildToolInstallHint(missing.map(({ id }) => id)) });
   }
-  const models = steps.map((step) => buildEditorStepModel(step, deps));
-  const fieldsOf = createWorkflowStepFormFieldLookup(deps);
-  const shown = steps.map((step, index): JsonObject => {
-    const model = models[index] as WorkflowEditorStepModel;
-    const annotation = isFileOrCollectionDefault(step.state.default)
-      ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
-      : step.annotation;
-    const choices = step.state.restrictOnConnections
-      ? getConnectedSelectOptions(definition, index, fieldsOf)
-      : undefined;
-    const inputs = isInputStepType(step.type)
-      ? buildRunFormInput(definition, index, deps, getAcceptedFormats(steps, models, index), choices)
-      : getSubworkflowRuntimeFields(step, fieldsOf);
-    return {
-      ...(step.type === 'tool' ? model.form : { inputs }),
-      ...(step.type === 'tool' ? { post_job_actions: step.actions.map(shownAction) } : {}),
-      ...(Object.keys(model.invalidValues ?? {}).length > 0 ? { messages: { ...model.invalidValues } } : {}),
-      when: step.when ?? null,
-      replacement_parameters: listReplacementParameters(step),
-      step_type: step.type,
-      step_label: step.label ?? null,
-      step_name: model.name,
-      step_version: model.tool?.version ?? null,
-      step_index: index,
-      output_connections: steps.flatMap(({ connections }, to) =>
-        connections
-          .filter(({ from }) => from.step === index)
-          .map(({ input, from }) => ({
-            input_step_index: to,
-            output_step_index: index,
-            input_name: input,
-            output_name: from.output,
-          })),
-      ),
-      ...(annotation ? { annotation: escapeActiveMarkup(annotation) } : {}),
-    };
-  });
-  const changes = models.flatMap((model) => model.changes);
+  const outlines = yield* generateStepOutlines(steps, deps);
+  const connected = new ConnectedFieldReader(deps);
+  const shown: LazyJsonValue<JsonObject>[] = [];
+  for (const [index, step] of steps.entries()) {
+    const outline = outlines[index] as WorkflowStepOutline;
+    let getForm = (): JsonObject => buildEditorStepModel(step, deps).form;
+    if (isInputStepType(step.type)) {
+      const choices = step.state.restrictOnConnections
+        ? yield* connected.getSelectOptions(definition, index)
+        : undefined;
+      const formats = getAcceptedFormats(steps, outlines, index);
+      getForm = () => ({ inputs: buildRunFormInput(definition, index, deps, formats, choices) });
+      getForm();
+      yield;
+    } else if (step.type !== 'tool') {
+      const inputs = yield* connected.getRuntimeFields(step);
+      getForm = () => ({ inputs });
+    }
+    shown.push(new LazyJsonValue(() => ({ ...getForm(), ...describeRunFormStep(steps, index, outline) })));
+  }
   return {
     id: record.id,
     workflow_id: versions[version]?.id ?? null,
@@ -86,23 +70,50 @@ export function buildWorkflowRunForm(
     name: definition.name,
     owner: view.get('account', view.account)?.username ?? '',
     steps: shown,
-    step_version_changes: changes,
-    has_upgrade_messages: shown.some(({ messages }) => messages !== undefined),
+    step_version_changes: outlines.flatMap(({ changes }) => changes),
+    has_upgrade_messages: outlines.some(hasInvalidValues),
     workflow_resource_parameters: null,
     version,
+  };
+}
+
+function hasInvalidValues({ invalidValues = {} }: WorkflowStepOutline): boolean {
+  return Object.keys(invalidValues).length > 0;
+}
+
+function describeRunFormStep(steps: readonly WorkflowStep[], index: number, outline: WorkflowStepOutline): JsonObject {
+  const step = steps[index] as WorkflowStep;
+  const annotation = isFileOrCollectionDefault(step.state.default)
+    ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
+    : step.annotation;
+  return {
+    ...(step.type === 'tool' ? { post_job_actions: step.actions.map(shownAction) } : {}),
+    ...(hasInvalidValues(outline) ? { messages: { ...outline.invalidValues } } : {}),
+    when: step.when ?? null,
+    replacement_parameters: listReplacementParameters(step),
+    step_type: step.type,
+    step_label: step.label ?? null,
+    step_name: outline.name,
+    step_version: outline.tool?.version ?? null,
+    step_index: index,
+    output_connections: listStepConsumers(steps, index).map(({ input, from, to }) => ({
+      input_step_index: to,
+      output_step_index: index,
+      input_name: input,
+      output_name: from.output,
+    })),
+    ...(annotation ? { annotation: escapeActiveMarkup(annotation) } : {}),
   };
 }
 
 /** Returns the datatypes accepted by the steps that are connected to a workflow input. */
 function getAcceptedFormats(
   steps: readonly WorkflowStep[],
-  models: readonly WorkflowEditorStepModel[],
+  outlines: readonly WorkflowStepOutline[],
   index: number,
 ): string[] {
-  const found = steps.flatMap(({ connections }, to) =>
-    connections
-      .filter(({ from }) => from.step === index)
-      .flatMap(({ input }) => models[to]?.inputs.find(({ name }) => name === input)?.extensions ?? []),
+  const found = listStepConsumers(steps, index).flatMap(
+    ({ input, to }) => outlines[to]?.inputs.find(({ name }) => name === input)?.extensions ?? [],
   );
   return [...new Set(found)].filter((extension) => extension !== 'input');
 }
@@ -129,39 +140,47 @@ export function listReplacementParameters({ actions, subworkflow }: WorkflowStep
   return [...new Set([...own, ...inner.flatMap(listReplacementParameters).filter((name) => !labels.has(name))])];
 }
 
-export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: WorkflowEditorStepModelDeps): JsonObject {
-  return {
-    name,
-    steps: steps.map((step, index): JsonObject => {
-      const model = buildEditorStepModel(step, deps);
-      const common = {
-        order_index: index,
-        type: step.type,
-        ...(step.annotation ? { annotation: escapeActiveMarkup(step.annotation) } : {}),
-      };
-      if (model.errors !== undefined && step.type === 'tool') {
-        return { ...common, label: `Unknown Tool with id '${step.tool?.id}'` };
-      }
-      const inputs = step.subworkflow
-        ? (previewWorkflow(step.subworkflow, deps).steps as JsonValue)
-        : [
-            ...model.inputs.map((input) => ({
-              type: input.input_type,
-              label: input.label,
-              value: sourceOf(step, input.name),
-            })),
-            ...previewValues(step, model),
-          ];
-      const tool: JsonObject = step.tool ? { tool_id: step.tool.id, tool_version: step.tool.version } : {};
-      return { ...common, ...tool, label: step.label ?? model.name, inputs };
-    }),
-  };
+/** Builds the preview of a workflow, yielding after each form. */
+export function* generateWorkflowPreview(
+  { name, steps }: WorkflowDefinition,
+  deps: WorkflowEditorStepModelDeps,
+): Generator<void, JsonObject> {
+  const shown: JsonObject[] = [];
+  for (const [index, step] of steps.entries()) {
+    const inner = step.subworkflow && (yield* generateWorkflowPreview(step.subworkflow, deps));
+    shown.push({
+      order_index: index,
+      type: step.type,
+      ...(step.annotation ? { annotation: escapeActiveMarkup(step.annotation) } : {}),
+      ...(inner
+        ? { label: step.label ?? (inner.name as string), inputs: inner.steps as JsonValue }
+        : previewStep(step, buildEditorStepModel(step, deps))),
+    });
+    yield;
+  }
+  return { name, steps: shown };
+}
+
+function previewStep(step: WorkflowStep, model: WorkflowEditorStepModel): JsonObject {
+  if (model.errors !== undefined && step.type === 'tool') return { label: `Unknown Tool with id '${step.tool?.id}'` };
+  const sources = describeSources(step);
+  const inputs = [
+    ...model.inputs.map(({ input_type: type, label, name }) => ({ type, label, value: sources(name) })),
+    ...previewValues(step, model, sources),
+  ];
+  const tool: JsonObject = step.tool ? { tool_id: step.tool.id, tool_version: step.tool.version } : {};
+  return { ...tool, label: step.label ?? model.name, inputs };
 }
 
 /** Lists the values of the tool parameters that are neither connected nor data, with the labels of selected options. */
-function previewValues(step: WorkflowStep, { fields = new Map(), inputs }: WorkflowEditorStepModel): JsonObject[] {
+function previewValues(
+  step: WorkflowStep,
+  { fields = new Map(), inputs }: WorkflowEditorStepModel,
+  sources: (name: string) => string,
+): JsonObject[] {
+  const connectable = new Set(inputs.map(({ name }) => name));
   return [...fields].flatMap(([path, { type = null, label, value: fallback = null, options, hidden }]) => {
-    if (hidden || inputs.some(({ name }) => name === path)) return [];
+    if (hidden || connectable.has(path)) return [];
     // The form lacks the options that depend on data, so prefer the stored value.
     const value = getStepValueAtPath(step.state, path) ?? fallback;
     const known = Array.isArray(options) ? options.filter((one) => Array.isArray(one)) : [];
@@ -170,14 +189,26 @@ function previewValues(step: WorkflowStep, { fields = new Map(), inputs }: Workf
       .map((one) =>
         typeof one === 'object' ? JSON.stringify(one) : (known.find((option) => option[1] === one)?.[0] ?? one),
       );
-    return [
-      { type, label: label || path, value: isConnectedOrRuntimeValue(value) ? sourceOf(step, path) : texts.join(', ') },
-    ];
+    return [{ type, label: label || path, value: isConnectedOrRuntimeValue(value) ? sources(path) : texts.join(', ') }];
   });
 }
 
-function sourceOf({ connections }: WorkflowStep, name: string): string {
-  const sources = connections.filter(({ input }) => input === name);
-  if (sources.length === 0) return 'Select at Runtime.';
-  return sources.map(({ from }) => `Output '${from.output}' from Step ${from.step + 1}.`).join(',');
+/** Returns a function that describes where an input's value comes from. */
+function describeSources({ connections }: WorkflowStep): (name: string) => string {
+  const texts = new Map<string, string>();
+  for (const { input, from } of connections) {
+    const earlier = texts.has(input) ? `${texts.get(input)},` : '';
+    texts.set(input, `${earlier}Output '${from.output}' from Step ${from.step + 1}.`);
+  }
+  return (name) => texts.get(name) ?? 'Select at Runtime.';
+}
+
+/** @deprecated Kept for programs written against 0.2.0. Holds the whole form in memory. */
+export function buildWorkflowRunForm(...given: Parameters<typeof generateWorkflowRunForm>): JsonObject {
+  return JSON.parse(JSON.stringify(runAtOnce(generateWorkflowRunForm(...given))));
+}
+
+/** @deprecated Kept for programs written against 0.2.0. Does not yield. */
+export function previewWorkflow(definition: WorkflowDefinition, deps: WorkflowEditorStepModelDeps): JsonObject {
+  return runAtOnce(generateWorkflowPreview(definition, deps));
 }

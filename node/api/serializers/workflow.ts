@@ -8,14 +8,22 @@ import {
   getLastChangeTime,
   type WorkflowVersionRecord,
 } from '../../../protocol/account/records.js';
+import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
-import { buildEditorStepModel, type WorkflowEditorStepModelDeps } from '../../workflows/step-model.js';
+import {
+  buildEditorStepModel,
+  generateStepOutlines,
+  type WorkflowEditorStepModel,
+  type WorkflowEditorStepModelDeps,
+  type WorkflowStepOutline,
+} from '../../workflows/step-model.js';
 import { loadWorkflowDefinition } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
+import { LazyJsonValue } from '../http/long-json.js';
 import { emailHash } from './history.js';
 import { formatGalaxyTime } from './time.js';
 
@@ -137,19 +145,23 @@ export function getSubworkflowContentId({ subworkflow, rest }: WorkflowStep): st
   return typeof rest.workflow_id === 'string' ? rest.workflow_id : (subworkflow?.uuid ?? '');
 }
 
-/** Serialises a workflow for the client's editor (`download?style=editor`). */
-export function serializeWorkflowForEditor(
+/**
+ * Serialises a workflow for the client's editor (`download?style=editor`), yielding after each form. The steps of the
+ * result are lazy, because each has a tool's whole form.
+ */
+export function* generateWorkflowForEditor(
   { version, definition }: { version: number; definition: WorkflowDefinition },
   deps: WorkflowEditorStepModelDeps,
-): JsonObject {
+): Generator<void, object> {
   const { name, annotation, tags, comments, report, rest, steps } = definition;
+  const outlines = yield* generateStepOutlines(steps, deps);
   const upgrades: { [index: string]: JsonObject } = {};
-  const shown = steps.map((step, index): [number, JsonObject] => {
-    const { changes, ...model } = buildEditorStepModel(step, deps);
-    const messages = { ...model.invalidValues };
-    if (changes.length > 0) messages[model.name] = escapeActiveMarkup(changes.join(' '));
+  const shown = steps.map((step, index) => {
+    const outline = outlines[index] as WorkflowStepOutline;
+    const messages = { ...outline.invalidValues };
+    if (outline.changes.length > 0) messages[outline.name] = escapeActiveMarkup(outline.changes.join(' '));
     if (Object.keys(messages).length > 0) upgrades[index] = messages;
-    return [index, editorStep(step, index, model)];
+    return [index, new LazyJsonValue(() => editorStep(step, index, buildEditorStepModel(step, deps, outline)))];
   });
   return {
     name,
@@ -170,11 +182,7 @@ export function serializeWorkflowForEditor(
   };
 }
 
-function editorStep(
-  step: WorkflowStep,
-  id: number,
-  model: Omit<ReturnType<typeof buildEditorStepModel>, 'changes'>,
-): JsonObject {
+function editorStep(step: WorkflowStep, id: number, model: WorkflowEditorStepModel): JsonObject {
   const { type, tool, label, annotation, uuid, when, position, outputs, actions } = step;
   const kinds = new Map(model.inputs.map((one) => [one.name, one.input_type]));
   const connections: { [input: string]: JsonObject[] } = {};
@@ -210,4 +218,9 @@ function editorStep(
     input_connections: connections,
     position: position ?? { left: 0, top: id * 100 },
   };
+}
+
+/** @deprecated Kept for programs written against 0.2.0. Holds every step's form in memory. */
+export function serializeWorkflowForEditor(...given: Parameters<typeof generateWorkflowForEditor>): JsonObject {
+  return JSON.parse(JSON.stringify(runAtOnce(generateWorkflowForEditor(...given))));
 }

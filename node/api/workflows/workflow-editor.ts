@@ -5,7 +5,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
 import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
-import { buildEditorStepModel } from '../../workflows/step-model.js';
+import { buildEditorStepModel, generateStepOutlines, runFormsInSlices } from '../../workflows/step-model.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
@@ -52,7 +52,9 @@ export const workflowEditorRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
       ...(type === 'subworkflow' ? { subworkflow: resolveWorkflowDefinition(view, id) } : {}),
     };
     await loadRemoteChoices(deps, [step]);
-    const model = buildEditorStepModel(step, createEditorStepModelDeps(deps, request.caller));
+    const tools = createEditorStepModelDeps(deps, request.caller);
+    const [outline] = type === 'subworkflow' ? await runFormsInSlices(generateStepOutlines([step], tools)) : [];
+    const model = buildEditorStepModel(step, tools, outline);
     const text = (name: string) => (typeof given[name] === 'string' ? given[name] : '');
     return {
       label: text('__label'),

@@ -20,7 +20,7 @@ import {
 import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
 import { applyRefactorActions, workflowRefactorActionSchema } from '../../workflows/refactor.js';
-import { findMissingWorkflowTools } from '../../workflows/step-model.js';
+import { findMissingWorkflowTools, runFormsInSlices } from '../../workflows/step-model.js';
 import type { WorkflowUpdateFields } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -28,7 +28,7 @@ import { apiErrors } from '../http/errors.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { acceptJsonString, booleanParam, integerParam, parseRequestInput } from '../http/validation.js';
-import { serializeWorkflowDetails, serializeWorkflowForEditor } from '../serializers/workflow.js';
+import { generateWorkflowForEditor, serializeWorkflowDetails } from '../serializers/workflow.js';
 
 import {
   createEditorStepModelDeps,
@@ -126,7 +126,7 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
       action_executions: executions,
       workflow:
         style === 'editor'
-          ? serializeWorkflowForEditor(changed, createEditorStepModelDeps(deps, request.caller))
+          ? await runFormsInSlices(generateWorkflowForEditor(changed, createEditorStepModelDeps(deps, request.caller)))
           : { ...(style === 'format2' ? toFormat2 : serializeGaWorkflow)(exported()), version: changed.version },
       dry_run: isDryRun ?? false,
     };

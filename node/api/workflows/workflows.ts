@@ -7,14 +7,19 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { createToolParameterDataLookup } from '../../jobs/submit/tool-context.js';
+import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { blankForeignStepIds, markAsForeign } from '../../workflows/authorship.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
-import { getDefaultStepTitle, resolveStepTool, type WorkflowEditorStepModelDeps } from '../../workflows/step-model.js';
+import {
+  getDefaultStepTitle,
+  resolveStepTool,
+  runFormsInSlices,
+  type WorkflowEditorStepModelDeps,
+} from '../../workflows/step-model.js';
 import { findVersionNumber } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -23,8 +28,8 @@ import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { getInvocationApiState } from '../serializers/invocation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
-import { serializeWorkflowDetails, serializeWorkflowForEditor, withImportSource } from '../serializers/workflow.js';
-import { buildWorkflowRunForm, previewWorkflow } from '../serializers/workflow-run.js';
+import { generateWorkflowForEditor, serializeWorkflowDetails, withImportSource } from '../serializers/workflow.js';
+import { generateWorkflowPreview, generateWorkflowRunForm } from '../serializers/workflow-run.js';
 
 export type WorkflowDepKeys =
   | 'workflows'
@@ -34,6 +39,7 @@ export type WorkflowDepKeys =
   | 'dynamicTools'
   | 'datatypes'
   | 'histories'
+  | 'datasets'
   | 'blobs'
   | 'tables'
   | 'clock'
@@ -123,9 +129,11 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
       await loadRemoteChoices(deps, flattenWorkflowSteps(definition));
     switch (query.style ?? 'export') {
       case 'editor':
-        return serializeWorkflowForEditor(
-          { ...found, definition: withImportSource(definition, record) },
-          createEditorStepModelDeps(deps, request.caller),
+        return runFormsInSlices(
+          generateWorkflowForEditor(
+            { ...found, definition: withImportSource(definition, record) },
+            createEditorStepModelDeps(deps, request.caller),
+          ),
         );
       case 'instance':
       case 'legacy':
@@ -136,11 +144,14 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
         // The form sends its values back, which would make another author's ids the user's own choice.
         const authored = { workflow: record.id, version: workflow.versions[found.version]?.id ?? '', definition };
         if (request.caller.view) found.definition = await blankForeignStepIds(request.caller.view, authored, isShared);
-        return buildWorkflowRunForm(view, workflow, found, createEditorStepModelDeps(deps, request.caller, history));
+        const tools = createEditorStepModelDeps(deps, request.caller, history);
+        return runFormsInSlices(generateWorkflowRunForm(view, workflow, found, tools));
       }
       case 'preview':
         return {
-          ...previewWorkflow(definition, createEditorStepModelDeps(deps, request.caller)),
+          ...(await runFormsInSlices(
+            generateWorkflowPreview(definition, createEditorStepModelDeps(deps, request.caller)),
+          )),
           version: found.version,
         };
       case 'format2':
@@ -223,13 +234,13 @@ export function createWorkflowExportDeps(
 const NO_CONTEXT = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
 
 async function runHistory(
-  { histories }: Pick<ApiDeps, 'histories'>,
+  { histories, datasets }: Pick<ApiDeps, 'histories' | 'datasets'>,
   { view }: ApiCaller,
   requested: string | undefined,
 ) {
   if (view === undefined) return '';
   const history = requested ? histories.own(view, requested) : histories.pickCurrent(view);
-  if (history) await histories.catchUp(view, [history]);
+  if (history) await preloadToolFormDataOptions(view, history, { histories, datasets });
   return history?.id ?? '';
 }
 

@@ -41,15 +41,20 @@ export function listCompatibleDatasets(
   const { dynamic } = parameter;
   const attribute = (dynamic?.datasetAttribute ?? 'ext').split('.');
   const values = dynamic && new Set(getSelectChoices(parameter, source).options.map(({ value }) => value));
-  return all
-    .filter((dataset) => !values || getDatasetAttributeValues(dataset, attribute).some((text) => values.has(text)))
-    .flatMap((dataset) => {
-      const extension = getEffectiveExtension(dataset);
-      if (datatypes.accepts(formats, extension)) return [toDatasetFormOption(dataset)];
-      const converter = converterFor(formats, extension);
-      return converter ? [toDatasetFormOption(dataset, converter.to)] : [];
-    })
-    .slice(0, FORM_DATASET_CHOICES_MAX);
+  const options: JsonObject[] = [];
+  const converters = new Map<string, ReturnType<FindConverter>>();
+  for (const dataset of all) {
+    if (options.length >= FORM_DATASET_CHOICES_MAX) break;
+    if (values && !getDatasetAttributeValues(dataset, attribute).some((text) => values.has(text))) continue;
+    const extension = getEffectiveExtension(dataset);
+    if (datatypes.accepts(formats, extension)) options.push(toDatasetFormOption(dataset));
+    else {
+      if (!converters.has(extension)) converters.set(extension, converterFor(formats, extension));
+      const converter = converters.get(extension);
+      if (converter) options.push(toDatasetFormOption(dataset, converter.to));
+    }
+  }
+  return options;
 }
 
 /** Lists the collections that a parameter accepts, either whole or by mapping over them. */
@@ -61,8 +66,7 @@ export function listCompatibleCollections(
   const formats = parameter.formats ?? ['data'];
   return all
     .flatMap((one) => {
-      const extensions = [...new Set(one.elements.map(({ dataset }) => getEffectiveExtension(dataset)))];
-      const others = extensions.filter((extension) => !datatypes.accepts(formats, extension));
+      const others = listElementExtensions(one).filter((extension) => !datatypes.accepts(formats, extension));
       if (!others.every((extension) => converterFor(formats, extension))) return [];
       const { id, hid, tags, collectionType, sheetType } = one;
       const name = others.length === 0 ? one.name : `${one.name} (with implicit datatype conversion)`;
@@ -83,10 +87,12 @@ export function listCompatibleCollections(
     .slice(0, FORM_DATASET_CHOICES_MAX);
 }
 
-/** Groups a parameter's options by source. Selected items that are not offered, such as hidden ones, are added. */
-export function groupDataOptions(offered: readonly JsonObject[], selected: readonly JsonObject[]): JsonObject {
-  const ids = new Set(offered.map(({ id }) => id));
-  const kept = selected.filter(({ id, src }) => src === 'dce' || !ids.has(id));
-  const all: JsonObject[] = [...offered, ...kept.map((one) => ({ ...one, keep: true }))];
-  return Object.fromEntries(['hda', 'hdca', 'dce', 'ldda'].map((src) => [src, all.filter((one) => one.src === src)]));
+const extensionsByElements = new WeakMap<ToolInputCollection['elements'], string[]>();
+
+/** Returns the datatypes in a collection. They are cached, because each parameter would otherwise read every element. */
+function listElementExtensions({ elements }: ToolInputCollection): string[] {
+  const known = extensionsByElements.get(elements);
+  const extensions = known ?? [...new Set(elements.map(({ dataset }) => getEffectiveExtension(dataset)))];
+  extensionsByElements.set(elements, extensions);
+  return extensions;
 }

@@ -6,15 +6,10 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedToolParameter } from '../loaded.js';
-import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
+import type { ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
-import {
-  groupDataOptions,
-  listCompatibleCollections,
-  listCompatibleDatasets,
-  toCollectionFormOption,
-  toDatasetFormOption,
-} from './data-model.js';
+import { toCollectionFormOption, toDatasetFormOption } from './data-model.js';
+import { type DataOfferFinder, getDataOfferFinder, groupDataOptions } from './data-offers.js';
 import { type DataInputReference, isObject, parseDataReferences, serializeDataReference } from './data-reference.js';
 import { validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext, type DynamicOptionsContext } from './dynamic-options.js';
@@ -66,13 +61,14 @@ export type FlatFormState = Record<string, JsonValue>;
 
 export class ToolFormParameterModelBuilder {
   /** Error messages for invalid user input, by parameter path. */
-  readonly errors: Record<string, string> = {};
-  private choices: ToolInputDataset[] | undefined;
-  private collections: readonly ToolInputCollection[] | undefined;
+  errors: Record<string, string> = {};
+  private readonly offers: DataOfferFinder;
   private readonly scope = new ToolParameterScope();
   private referencedNames: ReadonlySet<string> | undefined;
 
-  constructor(private readonly deps: ToolFormParameterModelDeps) {}
+  constructor(private readonly deps: ToolFormParameterModelDeps) {
+    this.offers = getDataOfferFinder(deps.context);
+  }
 
   group(parameters: readonly LoadedToolParameter[], given: SubmittedToolParameterValues, prefix = ''): JsonObject[] {
     this.referencedNames ??= findReferencedNames(parameters);
@@ -162,10 +158,10 @@ export class ToolFormParameterModelBuilder {
 
   /** Builds parameter models with default values, discarding errors: the user did not enter those values. */
   private blank(parameters: readonly LoadedToolParameter[], prefix: string): JsonObject[] {
-    const before = { ...this.errors };
+    const before = this.errors;
+    this.errors = {};
     const models = this.group(parameters, indexSubmittedInputs({}), prefix);
-    for (const path of Object.keys(this.errors)) if (!Object.hasOwn(before, path)) delete this.errors[path];
-    Object.assign(this.errors, before);
+    this.errors = before;
     return models;
   }
 
@@ -248,14 +244,9 @@ export class ToolFormParameterModelBuilder {
   ): { state: JsonValue; model: JsonObject } {
     const formats = parameter.formats ?? ['data'];
     const isCollection = parameter.type === 'data_collection';
-    const { datatypes, context, converterFor = NO_CONVERTERS } = this.deps;
-    const fitting = { datatypes, converterFor };
-    // List the history lazily, so that forms without data parameters do not read it.
-    this.choices ??= (context?.choices() ?? []).filter(({ content }) => content?.state !== 'error');
-    this.collections ??= context?.collections?.() ?? [];
-    const datasets = isCollection ? [] : listCompatibleDatasets(parameter, this.choices, fitting, source);
-    const collections = listCompatibleCollections(parameter, this.collections, fitting);
-    const offered = collections.map(({ collection, mapOver }) => toCollectionFormOption(collection, mapOver));
+    const { datatypes, converterFor = NO_CONVERTERS } = this.deps;
+    const offer = this.offers.find(parameter, { datatypes, converterFor }, source);
+    const { datasets, collections: offered } = offer;
     const [first] = isCollection ? [offered.find((one) => one.map_over_type === null) ?? offered[0]] : datasets;
     const values = this.chosen(parameter, submitted, path) ?? (parameter.optional || !first ? [] : [first]);
     const batch = batchKeys(submitted);
@@ -271,7 +262,7 @@ export class ToolFormParameterModelBuilder {
         edam: this.edam(formats),
         multiple: parameter.multiple ?? false,
         tag: parameter.attributes.tag ?? null,
-        options: groupDataOptions([...datasets, ...offered], values),
+        options: groupDataOptions(offer, values),
         min: parameter.min ?? null,
         max: parameter.max ?? null,
         ...(isCollection ? { collection_types: parameter.collectionTypes ?? [] } : {}),

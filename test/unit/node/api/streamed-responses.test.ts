@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { fastify } from 'fastify';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { LazyJsonList } from '../../../../node/api/http/long-json.js';
+import { generateJsonChunks, LazyJsonList, LazyJsonValue } from '../../../../node/api/http/long-json.js';
 import { installJsonStreaming } from '../../../../node/api/http/streamed-responses.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
@@ -57,6 +57,8 @@ describe('a streamed response', () => {
       numbers(1500),
       { none: undefined, at: new Date(0), list: inner(900), empty: inner(0), last: null },
       new LazyJsonList(numbers(3), (n) => ({ object: { elements: inner(300 * n) }, a: { b: { c: inner(2) } } })),
+      { steps: { ...numbers(30).map((n) => new LazyJsonValue(() => (n % 7 ? [n, inner(n)] : undefined))) } },
+      { a: { b: [[{ c: Array(20).fill({ text: 'x'.repeat(100_000), none: undefined }) }]] } },
     ];
     let at = 0;
     const { url } = await serve(() => values[at]);
@@ -66,6 +68,14 @@ describe('a streamed response', () => {
       expect(response.headers.get('content-type')).toBe('application/json; charset=utf-8');
       expect(response.headers.has('content-length')).toBe(at < 2);
     }
+  });
+
+  it('splits a value that repeats a short list at any depth into small pieces', () => {
+    const options = numbers(500).map((id) => ({ id, name: 'reads'.repeat(20) }));
+    const form = { inputs: [{ cache: numbers(50).map(() => [{ options }]) }] };
+    const pieces = [...generateJsonChunks(form)];
+    expect(pieces.join('') === JSON.stringify(form)).toBe(true);
+    expect(Math.max(...pieces.map(({ length }) => length))).toBeLessThan(2 * JSON.stringify(options).length);
   });
 
   it('is generated no faster than the client reads, and stops when the client disconnects', async () => {

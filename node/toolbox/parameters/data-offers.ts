@@ -1,0 +1,89 @@
+/**
+ * The datasets and collections that a form offers for a data parameter. Parameters that accept the same data share one
+ * list, so a form with many repeats, or a workflow with many steps, searches the history once and holds one copy.
+ */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { ToolInputCollection, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
+import {
+  type DatatypeMatchDeps,
+  listCompatibleCollections,
+  listCompatibleDatasets,
+  toCollectionFormOption,
+} from './data-model.js';
+import type { DynamicOptionsContext } from './dynamic-options.js';
+
+export interface DataOffer {
+  datasets: JsonObject[];
+  collections: JsonObject[];
+  ids: ReadonlySet<unknown>;
+}
+
+/** Maximum number of lists kept for one history. A workflow's inputs can each ask for other datatypes. */
+const OFFERS_MAX = 200;
+
+export class DataOfferFinder {
+  private history: { datasets: ToolInputDataset[]; collections: readonly ToolInputCollection[] } | undefined;
+  private readonly offers = new Map<DatatypeMatchDeps['converterFor'], Map<string, DataOffer>>();
+
+  constructor(private readonly context: ToolParameterDataLookup | undefined) {}
+
+  find(parameter: LoadedToolParameter, deps: DatatypeMatchDeps, source: DynamicOptionsContext): DataOffer {
+    const { type, formats, multiple, collectionTypes, dynamic } = parameter;
+    const known = this.offers.get(deps.converterFor) ?? new Map<string, DataOffer>();
+    this.offers.set(deps.converterFor, known);
+    // A dynamic filter depends on the values of other parameters.
+    if (dynamic !== undefined) return this.search(parameter, deps, source);
+    const key = JSON.stringify([type, formats, multiple, collectionTypes]);
+    const offer = known.get(key) ?? this.search(parameter, deps, source);
+    if (known.size < OFFERS_MAX) known.set(key, offer);
+    return offer;
+  }
+
+  private search(parameter: LoadedToolParameter, deps: DatatypeMatchDeps, source: DynamicOptionsContext): DataOffer {
+    // List the history lazily, so that forms without data parameters do not read it.
+    this.history ??= {
+      datasets: (this.context?.choices() ?? []).filter(({ content }) => content?.state !== 'error'),
+      collections: this.context?.collections?.() ?? [],
+    };
+    const datasets =
+      parameter.type === 'data_collection'
+        ? []
+        : listCompatibleDatasets(parameter, this.history.datasets, deps, source);
+    const collections = listCompatibleCollections(parameter, this.history.collections, deps).map(
+      ({ collection, mapOver }) => toCollectionFormOption(collection, mapOver),
+    );
+    return { datasets, collections, ids: new Set([...datasets, ...collections].map(({ id }) => id)) };
+  }
+}
+
+const sharedFinders = new WeakMap<ToolParameterDataLookup, DataOfferFinder>();
+
+/** Returns a context whose forms all offer the history's items as the first form found them. Use it for one response. */
+export function withSharedDataOffers(context: ToolParameterDataLookup): ToolParameterDataLookup {
+  const shared = { ...context };
+  sharedFinders.set(shared, new DataOfferFinder(context));
+  return shared;
+}
+
+export function getDataOfferFinder(context: ToolParameterDataLookup | undefined): DataOfferFinder {
+  return (context && sharedFinders.get(context)) ?? new DataOfferFinder(context);
+}
+
+/** Groups a parameter's options by source. Selected items that are not offered, such as hidden ones, are added. */
+export function groupDataOptions(
+  { datasets, collections, ids }: DataOffer,
+  selected: readonly JsonObject[],
+): JsonObject {
+  const kept = selected.filter(({ id, src }) => src === 'dce' || !ids.has(id));
+  const withKept = (src: string, offered: JsonObject[] = []) => {
+    const added = kept.filter((one) => one.src === src).map((one) => ({ ...one, keep: true }));
+    return added.length === 0 ? offered : [...offered, ...added];
+  };
+  return {
+    hda: withKept('hda', datasets),
+    hdca: withKept('hdca', collections),
+    dce: withKept('dce'),
+    ldda: withKept('ldda'),
+  };
+}
