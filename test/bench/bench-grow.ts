@@ -1,6 +1,6 @@
 /**
  * Measures whether request cost grows with the amount of stored data. Sends the same HTTP requests to a node process
- * with small and large histories, few and many accounts, and few and many open pages.
+ * with small and large histories, few and many accounts, open pages and created items, and short and long run forms.
  */
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,10 +18,11 @@ import {
   withNode,
 } from './grow/node-process.js';
 import { measurePagePolling, PAGE_POLL_INTERVAL_MS } from './grow/pages.js';
-import { computeFirstPageRatios, getBenchPartName, listMissedTargets } from './grow/targets.js';
+import { computeFirstPageRatios, computeWorkRatios, getBenchPartName, listMissedTargets } from './grow/targets.js';
+import { generateCreationUsers, measureCreation, measureLargeRunForm, measureRunForm } from './grow/work.js';
 import { alignTableCells, type BenchResultRow, BenchResults } from './rows.js';
 
-export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages', 'start', 'move'] as const;
+export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages', 'start', 'move', 'create', 'form'] as const;
 
 export interface GrowthBenchOptions {
   runs: number;
@@ -30,6 +31,8 @@ export interface GrowthBenchOptions {
   items: readonly number[];
   accounts: readonly number[];
   pages: readonly number[];
+  /** How many items of each kind the smaller case of `create` makes. The larger makes ten times as many. */
+  created: number;
   seconds: number;
   say: (line: string) => void;
   signal: AbortSignal;
@@ -40,6 +43,7 @@ export const GROWTH_BENCH_DEFAULTS = {
   items: [500, 1000, 5000, 10_000, 50_000],
   accounts: [100, 1000, 10_000],
   pages: [100, 1000],
+  created: 200,
   seconds: 6,
 };
 
@@ -48,6 +52,9 @@ const CALLS = 100;
 const FEW_ITEMS = 2;
 /** Size of another user's history that is opened first, so that loading code is not counted into the smallest case. */
 const WARM_UP_ITEMS = 8;
+/** The numbers of steps, and of datasets, in run forms. While one grows, the other stays at its larger size. */
+const FORM_SIZES = [50, 500] as const;
+const LARGEST_FORM_STEPS = 2900;
 
 export async function benchDataGrowth(
   options: GrowthBenchOptions,
@@ -66,11 +73,13 @@ export async function benchDataGrowth(
     for (const count of accounts) await growth.accounts(count);
     for (const count of pages) await growth.pages(count);
     if (options.only.includes('start') || options.only.includes('move')) await growth.firstPages();
+    if (options.only.includes('create')) await growth.creation();
+    if (options.only.includes('form')) await growth.runForms();
   } finally {
     await rm(scratch, { recursive: true, force: true, maxRetries: 5 });
   }
   const rows = growth.figures.medians();
-  rows.push(...computeFirstPageRatios(rows));
+  rows.push(...computeFirstPageRatios(rows), ...computeWorkRatios(rows));
   const notes = listMissedTargets(rows);
   if (options.only.includes('pages') && getSingleCoreLauncher() === undefined) {
     notes.push('The node in the open-pages cases used all cores, because taskset is not installed.');
@@ -206,6 +215,43 @@ class GrowBench {
     });
   }
 
+  async creation(): Promise<void> {
+    const { created, runs, say, signal } = this.options;
+    for (let run = 1; run <= runs; run++) {
+      for (const count of [created, 10 * created]) {
+        const folder = join(this.scratch, `create-${count}-${run}`);
+        say(`create-${count}: run ${run} of ${runs}`);
+        const users = await generateDataFolder(folder, generateCreationUsers, signal);
+        await withNode({ folder, signal }, async (node) => {
+          await waitForIdleAfterStart(node);
+          await measureCreation(node, { ...users, count }, this.createRecorder(`create-${count}`));
+        });
+      }
+    }
+  }
+
+  async runForms(): Promise<void> {
+    const { runs, say, signal } = this.options;
+    const [few, many] = FORM_SIZES;
+    const folder = join(this.scratch, 'form');
+    const fill = async (maker: AccountGenerator) => ({ small: await maker.user(few), large: await maker.user(many) });
+    const { small, large } = await generateDataFolder(folder, fill, signal);
+    const [noteFew, noteMany] = [this.createRecorder(`form-${few}`), this.createRecorder(`form-${many}`)];
+    for (let run = 1; run <= runs; run++) {
+      say(`form: run ${run} of ${runs}`);
+      await withNode({ folder, signal }, async (node) => {
+        await waitForIdleAfterStart(node);
+        // The largest form comes first, so that the others are measured with compiled code.
+        const largest = { owner: large, other: small, steps: LARGEST_FORM_STEPS };
+        await measureLargeRunForm(node, largest, this.createRecorder(`form-${LARGEST_FORM_STEPS}`));
+        noteFew('steps', 'CPU ms', await measureRunForm(node, { owner: large, steps: few }));
+        noteFew('datasets', 'CPU ms', await measureRunForm(node, { owner: small, steps: many }));
+        const cpuMs = await measureRunForm(node, { owner: large, steps: many });
+        for (const metric of ['steps', 'datasets']) noteMany(metric, 'CPU ms', cpuMs);
+      });
+    }
+  }
+
   private getAccountsFolder(count: number): { folder: string; owners: GeneratedUser[] } {
     const name = `accounts-${count}`;
     return { folder: join(this.scratch, name), owners: this.users.get(name) ?? [] };
@@ -218,7 +264,7 @@ class GrowBench {
 
 /** Formats one table per benchmark part, with a column for each size. */
 export function formatGrowTables(all: readonly BenchResultRow[]): string[] {
-  const tables = [...GROWTH_BENCH_PARTS, 'ratio']
+  const tables = [...GROWTH_BENCH_PARTS, 'ratio', 'tenfold']
     .map((part) => all.filter((row) => getBenchPartName(row) === part))
     .filter((rows) => rows.length > 0)
     .map((rows) => {

@@ -28,7 +28,7 @@ import {
 
 export function addGrowthBenchmarks(program: Command): void {
   addBenchmark(program, 'grow')
-    .description('Measure how request cost grows with history size, accounts and open pages.')
+    .description('Measure how request cost grows with history size, accounts, open pages, created items and run forms.')
     .addOption(new Option('--only <parts...>', 'run only these parts').choices(GROWTH_BENCH_PARTS))
     .option(
       '--items <counts...>',
@@ -44,6 +44,12 @@ export function addGrowthBenchmarks(program: Command): void {
       '--pages <counts...>',
       `open pages, for each case (${GROWTH_BENCH_DEFAULTS.pages.join(' ')})`,
       collectCounts,
+    )
+    .option(
+      '--created <count>',
+      'items of each kind to create; a second case creates ten times as many',
+      parseCountUpTo(450),
+      GROWTH_BENCH_DEFAULTS.created,
     )
     .option(
       '--seconds <count>',

@@ -81,7 +81,11 @@ async function smallRequests(
   note('get_history', 'CPU ms', await cpuPerCall(node, calls, () => browser.ask(`/api/histories/${history}`)));
 }
 
-async function cpuPerCall(node: MeasuredNodeProcess, calls: number, call: () => Promise<unknown>): Promise<number> {
+export async function cpuPerCall(
+  node: MeasuredNodeProcess,
+  calls: number,
+  call: () => Promise<unknown>,
+): Promise<number> {
   const repeat = async (share: number) => {
     const end = systemClock.monotonic() + CALLS_MS_MAX * share;
     let count = 0;
@@ -119,7 +123,7 @@ async function largeRequests(
 }
 
 /** Records the duration of a request, and the second user's highest latency during it. */
-async function measureWithBystander(
+export async function measureWithBystander(
   node: MeasuredNodeProcess,
   bystander: SimulatedBrowser,
   note: MetricRecorder,

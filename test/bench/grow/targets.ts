@@ -9,11 +9,16 @@ const RATIOS = {
   first_page_after_start: ['start', 'first_page'],
   first_page_after_move: ['move', 'first_page'],
 } as const;
+/** How much more ten times the work may cost. */
+const TENFOLD_GROWTH_MAX = 12;
 const WAIT_MS_MAX = 50;
+/** No request within the limits may block another user for longer. */
+const BLOCKED_MS_MAX = 2000;
 const P99_MS_MAX = 20;
 const FLAT = {
   history: ['page', 'poll', 'change_and_poll'],
   accounts: ['start', 'start_cpu', 'foreign_id', 'unknown_id'],
+  create: ['library_page'],
 };
 
 export const getBenchPartName = (row: BenchResultRow) => row.case.split('-')[0];
@@ -36,6 +41,18 @@ export function computeFirstPageRatios(rows: readonly BenchResultRow[]): BenchRe
   });
 }
 
+/** Returns how many times more CPU time ten times as many created items, or a form's steps or datasets, take. */
+export function computeWorkRatios(rows: readonly BenchResultRow[]): BenchResultRow[] {
+  return ['create', 'form'].flatMap((part) => {
+    const metrics = new Set(rows.filter((row) => getBenchPartName(row) === part).map(({ metric }) => metric));
+    return [...metrics].flatMap((metric) => {
+      const { least, most } = findEndCases(rows, part, metric);
+      if (least === undefined || most === undefined) return [];
+      return { case: 'tenfold', metric, value: Number((most.value / least.value).toFixed(2)), unit: 'ratio' };
+    });
+  });
+}
+
 export function listMissedTargets(rows: readonly BenchResultRow[]): string[] {
   const missed: string[] = [];
   for (const [part, metrics] of Object.entries(FLAT)) {
@@ -49,9 +66,11 @@ export function listMissedTargets(rows: readonly BenchResultRow[]): string[] {
     }
   }
   for (const { case: name, metric, value } of rows) {
-    if (name === 'ratio' && value > FIRST_PAGE_GROWTH_MAX)
-      missed.push(`Missed: ${metric} grows ${value} ×; the target is ${FIRST_PAGE_GROWTH_MAX} ×.`);
-    const max = metric.endsWith('_wait') ? WAIT_MS_MAX : metric === 'p99' ? P99_MS_MAX : Number.POSITIVE_INFINITY;
+    const growthMax = { ratio: FIRST_PAGE_GROWTH_MAX, tenfold: TENFOLD_GROWTH_MAX }[name];
+    if (growthMax !== undefined && value > growthMax)
+      missed.push(`Missed: ${metric} grows ${value} ×; the target is ${growthMax} ×.`);
+    const waitMax = name.startsWith('form-') ? BLOCKED_MS_MAX : WAIT_MS_MAX;
+    const max = metric.endsWith('_wait') ? waitMax : metric === 'p99' ? P99_MS_MAX : Number.POSITIVE_INFINITY;
     if (value > max) missed.push(`Missed: ${metric} of ${name} is ${value} ms; the target is ${max} ms.`);
   }
   return missed;

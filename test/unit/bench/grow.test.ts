@@ -10,7 +10,7 @@ import { measureHistoryLookups } from '../../bench/grow/accounts.js';
 import { type GeneratedUser, generateDataFolder } from '../../bench/grow/folder.js';
 import { measureHistory } from '../../bench/grow/history.js';
 import { measurePagePolling } from '../../bench/grow/pages.js';
-import { computeFirstPageRatios, listMissedTargets } from '../../bench/grow/targets.js';
+import { computeFirstPageRatios, computeWorkRatios, listMissedTargets } from '../../bench/grow/targets.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const row = (name: string, metric: string, value: number) => ({ case: name, metric, value, unit: 'ms' });
@@ -74,6 +74,16 @@ describe('the grow benchmark', () => {
   it('divides the first page of the largest history by that of the smallest', () => {
     const ratios = computeFirstPageRatios([row('move-50000', 'first_page', 51), row('move-500', 'first_page', 10)]);
     expect(listMissedTargets(ratios)).toEqual(['Missed: first_page_after_move grows 5.1 ×; the target is 5 ×.']);
+  });
+
+  it('allows ten times the work to cost twelve times as much, and a run form to block others for two seconds', () => {
+    const rows = [
+      ...[row('create-200', 'groups', 1), row('create-2000', 'groups', 12)],
+      ...[row('form-500', 'steps', 121), row('form-50', 'steps', 10), row('form-2900', 'largest_wait', 2000)],
+    ];
+    expect(listMissedTargets([...rows, ...computeWorkRatios(rows)])).toEqual([
+      'Missed: steps grows 12.1 ×; the target is 12 ×.',
+    ]);
   });
 
   it('prints a table for each part', () => {
