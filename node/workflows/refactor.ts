@@ -1,6 +1,7 @@
 /** Galaxy's workflow refactoring actions. The editor uses them for upgrades, and scripts for other changes. */
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
+import { runAtOnce } from '../../protocol/runtime/event-loop-yielder.js';
 import { createBadStepError, formatStepName } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { WorkflowStepRefactorer } from './editing/step-changes.js';
@@ -76,15 +77,16 @@ export interface WorkflowRefactorDeps {
 }
 
 /**
- * Applies refactoring actions to a .ga file. The result must be parsed and validated like any other file.
+ * Applies refactoring actions to a .ga file, yielding after each step that it examines. The result must be parsed and
+ * validated like any other file.
  * @throws `workflows/bad-step`, `workflows/not-found`
  */
-export function applyRefactorActions(
+export function* generateRefactoredFile(
   file: JsonObject,
   before: WorkflowDefinition,
   actions: readonly WorkflowRefactorAction[],
   deps: WorkflowRefactorDeps,
-): JsonObject {
+): Generator<void, JsonObject> {
   const steps = Object.values(file.steps as JsonObject) as JsonObject[];
   const done = { ...file };
   const changes = new WorkflowStepRefactorer(deps.tools, steps, deps.count);
@@ -194,7 +196,7 @@ export function applyRefactorActions(
       }
       case 'extract_untyped_parameter': {
         const label = action.label || action.name;
-        const { type, uses } = changes.extractVariable(action.name, label);
+        const { type, uses } = yield* changes.extractVariable(action.name, label);
         addInput({ type }, label, action.position);
         for (const use of uses) connectNewest(use.step, use.path);
         break;
@@ -232,7 +234,7 @@ export function applyRefactorActions(
         upgrade(at(action.step), undefined, action.content_id);
         break;
       case 'upgrade_all_steps':
-        for (const one of steps) upgrade(one);
+        for (const one of steps) yield upgrade(one);
         break;
       case 'remove_unlabeled_workflow_outputs':
         for (const one of steps) {
@@ -240,7 +242,7 @@ export function applyRefactorActions(
         }
         break;
       case 'fill_defaults':
-        for (const one of steps) changes.fillDefaults(one);
+        for (const one of steps) yield changes.fillDefaults(one);
         break;
       case 'fill_step_defaults':
         changes.fillDefaults(at(action.step));
@@ -248,6 +250,12 @@ export function applyRefactorActions(
     }
     const messages = changes.finish();
     deps.report?.(action, messages);
+    yield;
   }
   return { ...done, steps: Object.fromEntries(steps.entries()) };
+}
+
+/** @deprecated Kept for programs written against 0.2.0. Does not yield. */
+export function applyRefactorActions(...given: Parameters<typeof generateRefactoredFile>): JsonObject {
+  return runAtOnce(generateRefactoredFile(...given));
 }

@@ -201,7 +201,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       if (body.source === 'library_folder') {
         const folder = await libraries.folder(caller, parseLibraryFolderId(body.content));
         const copies = await libraries.copyOut(caller, folder, history.id);
-        return copies.map((record) =>
+        return new LazyJsonList(copies, (record) =>
           serializeDatasetDetails(datasets.facts(caller.view, record), deps.datatypes, caller.account),
         );
       }

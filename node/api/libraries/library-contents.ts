@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getLinkedFilePath } from '../../data/file-sources/linked-files.js';
-import { listSubfolders } from '../../data/libraries/folder-tree.js';
+import { listSubfolders, preloadFolderDatasets } from '../../data/libraries/folder-tree.js';
 import type { LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submission.js';
@@ -173,7 +173,11 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/libraries/:library/contents/:id', async (request) => {
     const { folder, place } = await item(request);
-    if (place === undefined) return getLibraryFolderDetails(folder, libraries.viewFor(request.caller, folder.view));
+    if (place === undefined) {
+      const view = libraries.viewFor(request.caller, folder.view);
+      await preloadFolderDatasets(view, folder.folder.id);
+      return getLibraryFolderDetails(folder, view);
+    }
     const facts = datasets.facts(place.view, place.dataset);
     const shown = {
       ...serializeLibraryDataset(place, facts, getDatatypeClassName(deps, facts)),

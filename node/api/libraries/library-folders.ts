@@ -6,7 +6,7 @@ import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import type { DatasetCopySource } from '../../data/libraries/dataset-copies.js';
-import { listSubfolders } from '../../data/libraries/folder-tree.js';
+import { listSubfolders, preloadFolderDatasets } from '../../data/libraries/folder-tree.js';
 import {
   getLibraryFolderPath,
   type ItemWithPermissions,
@@ -68,8 +68,11 @@ export const libraryFolderRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const one = (request: FastifyRequest) =>
     libraries.folder(request.caller, parseLibraryFolderId((request.params as Record<string, unknown>).id));
 
-  const details = (caller: ApiCaller, owned: LibraryFolderWithAccountView) =>
-    getLibraryFolderDetails(owned, libraries.viewFor(caller, owned.view));
+  const details = async (caller: ApiCaller, owned: LibraryFolderWithAccountView) => {
+    const view = libraries.viewFor(caller, owned.view);
+    await preloadFolderDatasets(view, owned.folder.id);
+    return getLibraryFolderDetails(owned, view);
+  };
 
   app.get('/api/folders/:id', async (request) => details(request.caller, await one(request)));
 
@@ -241,12 +244,14 @@ export async function copyIntoLibrary(
     for (const one of iterateCollectionDatasets(caller.view, record))
       sources.push({ view: caller.view, record: one, mayRead: () => true });
   }
-  const copies = (await libraries.addCopies(place, sources, message ?? '')).map((record) => {
+  const records = await libraries.addCopies(place, sources, message ?? '');
+  const copies: ReturnType<typeof serializeLibraryAssociation>[] = [];
+  await new EventLoopYielder('showing library copies').each(records, (record) => {
     // The copy of a deferred dataset has its complete URL, which only the original's owner may see.
     const view = sources[0]?.view.unfiltered ? libraries.viewFor(caller, place.view) : place.view;
     const facts = datasets.facts(view, view.get('dataset', record.id) ?? record);
     const className = datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data';
-    return serializeLibraryAssociation({ ...place, dataset: record }, facts, className);
+    copies.push(serializeLibraryAssociation({ ...place, dataset: record }, facts, className));
   });
   return dataset ? copies[0] : copies;
 }

@@ -9,6 +9,7 @@ import { withSharedDataOffers } from '../../toolbox/parameters/data-offers.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
+import { findNamed } from '../../workflows/editing/output-types.js';
 import { workflowErrors } from '../../workflows/errors.js';
 import { buildRunFormInput, ConnectedFieldReader, listStepConsumers } from '../../workflows/run-form.js';
 import { getStepValueAtPath, isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
@@ -34,7 +35,7 @@ export function* generateWorkflowRunForm(
   { record, versions }: WorkflowWithVersions,
   { version, definition }: { version: number; definition: WorkflowDefinition },
   given: WorkflowEditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
-): Generator<void, object> {
+): Generator<void, { steps: LazyJsonValue<JsonObject>[]; [field: string]: unknown }> {
   const { steps } = definition;
   const deps = { ...given, context: withSharedDataOffers(given.context) };
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
@@ -113,7 +114,7 @@ function getAcceptedFormats(
   index: number,
 ): string[] {
   const found = listStepConsumers(steps, index).flatMap(
-    ({ input, to }) => outlines[to]?.inputs.find(({ name }) => name === input)?.extensions ?? [],
+    ({ input, to }) => findNamed(outlines[to]?.inputs, input)?.extensions ?? [],
   );
   return [...new Set(found)].filter((extension) => extension !== 'input');
 }
@@ -205,7 +206,8 @@ function describeSources({ connections }: WorkflowStep): (name: string) => strin
 
 /** @deprecated Kept for programs written against 0.2.0. Holds the whole form in memory. */
 export function buildWorkflowRunForm(...given: Parameters<typeof generateWorkflowRunForm>): JsonObject {
-  return JSON.parse(JSON.stringify(runAtOnce(generateWorkflowRunForm(...given))));
+  const form = runAtOnce(generateWorkflowRunForm(...given));
+  return { ...form, steps: form.steps.map((step) => step.toJSON()) };
 }
 
 /** @deprecated Kept for programs written against 0.2.0. Does not yield. */

@@ -152,7 +152,7 @@ export function getSubworkflowContentId({ subworkflow, rest }: WorkflowStep): st
 export function* generateWorkflowForEditor(
   { version, definition }: { version: number; definition: WorkflowDefinition },
   deps: WorkflowEditorStepModelDeps,
-): Generator<void, object> {
+): Generator<void, { steps: Record<string, LazyJsonValue<JsonObject>>; [field: string]: unknown }> {
   const { name, annotation, tags, comments, report, rest, steps } = definition;
   const outlines = yield* generateStepOutlines(steps, deps);
   const upgrades: { [index: string]: JsonObject } = {};
@@ -222,5 +222,6 @@ function editorStep(step: WorkflowStep, id: number, model: WorkflowEditorStepMod
 
 /** @deprecated Kept for programs written against 0.2.0. Holds every step's form in memory. */
 export function serializeWorkflowForEditor(...given: Parameters<typeof generateWorkflowForEditor>): JsonObject {
-  return JSON.parse(JSON.stringify(runAtOnce(generateWorkflowForEditor(...given))));
+  const shown = runAtOnce(generateWorkflowForEditor(...given));
+  return { ...shown, steps: Object.fromEntries(Object.entries(shown.steps).map(([id, step]) => [id, step.toJSON()])) };
 }

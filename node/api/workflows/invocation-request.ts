@@ -4,6 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js';
 import { UntrustedInputLimitTracker } from '../../../protocol/runtime/input/limits.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -23,7 +24,7 @@ import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/i
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
-import { getStepStatesBeforeRun, validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
+import { generateParameterValidation, getStepStatesBeforeRun } from '../../workflows/invocations/validate-steps.js';
 import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import { UNNAMED_EMBEDDED_TOOL } from '../../workflows/step-model.js';
 import { buildWorkflowVersionDrafts, findVersionNumber, loadWorkflowDefinition } from '../../workflows/versions.js';
@@ -105,6 +106,8 @@ export async function prepareInvocations(
   const context = createToolParameterDataLookup(caller.view, '', deps);
   const authored = { workflow, version, definition };
   const blanked = await blankForeignStepIds(caller.view, authored, isShared);
+  // A batch multiplies its runs by the workflow's steps.
+  const slices = new EventLoopYielder('preparing the runs of a workflow');
   for (const run of runs) {
     await checkDataInputs(deps, caller, definition, run);
     if (blanked !== definition) {
@@ -117,12 +120,16 @@ export async function prepareInvocations(
         ({ tool }) => tool && findStepTool(deps.toolbox, caller.view, tool),
       );
     }
-    validateWorkflowParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
-      inputs: run.inputs,
-      isCorrected: payload.allow_tool_state_corrections ?? false,
-    });
+    const options = { inputs: run.inputs, isCorrected: payload.allow_tool_state_corrections ?? false };
+    await slices.run(
+      generateParameterValidation(deps.toolbox, caller.view, context, definition, run.parameters, options),
+    );
   }
-  const complete = runs.map((run) => applyDefaultInputData(definition, run));
+  const complete: typeof runs = [];
+  for (const run of runs) {
+    complete.push(applyDefaultInputData(definition, run));
+    if (slices.isDue(definition.steps.length)) await slices.pause();
+  }
   await rejectForeignDefaults(deps, caller.view, { ...authored, isShared }, runs, complete);
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
@@ -144,6 +151,7 @@ export async function prepareInvocations(
     };
     const needs = await deps.workflowNeeds?.pin(caller.view, definition, invocation);
     invocations.push({ ...invocation, ...(needs && { needs }) });
+    if (slices.isDue(definition.steps.length)) await slices.pause();
   }
   return { invocations, drafts, isBatch: payload.batch ?? false };
 }

@@ -19,7 +19,7 @@ import {
 } from '../../workflows/from-editor.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
-import { applyRefactorActions, workflowRefactorActionSchema } from '../../workflows/refactor.js';
+import { generateRefactoredFile, workflowRefactorActionSchema } from '../../workflows/refactor.js';
 import { findMissingWorkflowTools, runFormsInSlices } from '../../workflows/step-model.js';
 import type { WorkflowUpdateFields } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -99,7 +99,7 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
       return found;
     };
     const executions: object[] = [];
-    const file = applyRefactorActions(serializeGaWorkflow(before), before, actions, {
+    const refactoring = generateRefactoredFile(serializeGaWorkflow(before), before, actions, {
       tools: createEditorStepModelDeps(deps, request.caller),
       count: counted,
       report: (action, messages) => executions.push({ action, messages }),
@@ -113,6 +113,7 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
       newestVersion: (tool) => counted(findNewestTool(deps.toolbox, stripToolIdVersion(counted(tool)))?.version),
       newestWorkflow: (one) => counted(getLatestWorkflowVersion(view, one)),
     });
+    const file = await runFormsInSlices(refactoring);
     const definition = readWorkflow({ ...file, uuid: workflows.newUuid() }, createSubworkflowResolver(view, before));
     let changed = { ...found, definition };
     if (!isDryRun) {

@@ -4,6 +4,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, LibraryFolderRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
@@ -27,6 +28,8 @@ interface DatasetCopyTarget extends Partial<Pick<DatasetDerivation, 'kind' | 'us
 }
 
 export const LIBRARY_DATASETS_PER_COPY_MAX = 10_000;
+/** Number of copies that are written in one append, which blocks other requests for a few tenths of a second. */
+const COPIES_PER_APPEND = 1000;
 
 /** Returns the note of a new library dataset and the permissions that it inherits, once, from its folder. */
 export function getNewLibraryDatasetFields({ modify, manage }: LibraryFolderRecord, message?: string | null) {
@@ -38,7 +41,8 @@ export function getNewLibraryDatasetFields({ modify, manage }: LibraryFolderReco
 }
 
 /**
- * Atomically copies datasets into a history or library folder.
+ * Copies datasets into a history or library folder. A large copy is checked as a whole, and then written in several
+ * appends. Each has its own jobs and numbers, so the copies that a crash leaves behind are complete.
  * @throws `libraries/not-ready`, `libraries/too-many`
  */
 export async function appendDatasetCopies(
@@ -51,25 +55,36 @@ export async function appendDatasetCopies(
   if (sources.length > LIBRARY_DATASETS_PER_COPY_MAX)
     throw dataLibraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_DATASETS_PER_COPY_MAX });
   const ids = sources.map(() => deps.ids.next());
-  const { view } = await log.append(account, (now) => {
+  const buildDrafts = (now: AccountView, from: number) => {
     const first = now.nextHid(history);
     const derivation = { kind, user, defaults: now.get('history', history)?.newAccess };
     const linksByOwner = new Map<string, CopiedItemToJobLinker>();
-    const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
+    const drafts = sources.slice(from, from + COPIES_PER_APPEND).map(({ view: shown, record, mayRead }, index) => {
       const source = getViewAsDatasetOwner(shown, record.id);
       const links =
         linksByOwner.get(source.account) ?? new CopiedItemToJobLinker(source, { account, history, mayRead });
       linksByOwner.set(source.account, links);
-      const to = { id: ids[index] as string, history, hid: first + index, at: deps.clock.now(), derivation };
-      const draft = record.purged
-        ? undefined
-        : buildDatasetCopyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
+      const to = { id: ids[from + index] as string, history, hid: first + index, at: deps.clock.now(), derivation };
+      const draft =
+        record.purged || shown.get('dataset', record.id)?.purged
+          ? undefined
+          : buildDatasetCopyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
       if (draft === undefined) throw dataLibraryErrors('not-ready', { name: record.name });
       // The copy of a hidden or deleted dataset is visible.
       const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
       return links.dataset(record, { type: draft.type, payload: { ...payload, ...fields } });
     });
     return [...drafts, ...[...linksByOwner.values()].flatMap((links) => [...links.jobDrafts(now)])];
-  });
-  return ids.flatMap((id) => view.get('dataset', id) ?? []);
+  };
+  const slices = new EventLoopYielder('copying library datasets');
+  for (let from = COPIES_PER_APPEND; from < sources.length; from += COPIES_PER_APPEND) {
+    buildDrafts(await log.view(account), from);
+    await slices.pause();
+  }
+  const copies: DatasetRecord[] = [];
+  for (let from = 0; from === 0 || from < sources.length; from += COPIES_PER_APPEND) {
+    const { view } = await log.append(account, (now) => buildDrafts(now, from));
+    copies.push(...ids.slice(from, from + COPIES_PER_APPEND).flatMap((id) => view.get('dataset', id) ?? []));
+  }
+  return copies;
 }

@@ -24,3 +24,11 @@ export async function preloadLibraryFolders(view: AccountView): Promise<void> {
     while (index?.indexNext()) if (slices.isDue()) await slices.pause();
   }
 }
+
+/** Reads a folder's datasets in batches that yield, so that counting them afterwards does not wait for the disk. */
+export function preloadFolderDatasets(view: AccountView, folder: string): Promise<void> {
+  return new EventLoopYielder('loading a library folder').each(
+    view.itemIds(folder, 'dataset'),
+    (id) => void view.get('dataset', id),
+  );
+}

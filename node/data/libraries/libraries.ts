@@ -376,7 +376,7 @@ export class DataLibraryService {
   }
 
   /**
-   * Atomically copies datasets into a library folder. The copies share their content with the originals.
+   * Copies datasets into a library folder. The copies share their content with the originals.
    * @throws `libraries/not-ready`, `libraries/too-many`, `log/not-home`
    */
   addCopies(

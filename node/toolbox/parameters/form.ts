@@ -26,7 +26,7 @@ export function buildToolForm(
   return {
     ...serializeToolForApi(tool, deps, { ioDetails: false, linkDetails: true }),
     inputs: parameters,
-    help: renderToolHelp(tool.help, tool.helpFormat),
+    help: getRenderedHelp(tool),
     // Galaxy labels rendered HTML help with this format; the client shows other formats as plain text.
     help_format: 'restructuredtext',
     citations: tool.citations.length > 0,
@@ -46,4 +46,13 @@ export function buildToolForm(
     enctype: 'application/x-www-form-urlencoded',
     credentials: (tool.credentials ?? []).map(serializeCredentialService),
   };
+}
+
+const renderedHelp = new WeakMap<LoadedTool, string>();
+
+/** Returns a tool's help as HTML. It is cached, because rendering takes longer than building the rest of most forms. */
+function getRenderedHelp(tool: LoadedTool): string {
+  const help = renderedHelp.get(tool) ?? renderToolHelp(tool.help, tool.helpFormat);
+  renderedHelp.set(tool, help);
+  return help;
 }

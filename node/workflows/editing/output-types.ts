@@ -30,13 +30,8 @@ export function inferStepOutputTypes<T extends Output>(
     const consumed = new Map<string | null | undefined, string[]>();
     let mapped: string[] = [];
     for (const { input, from } of connections) {
-      const ranks = resolved[from.step]?.find(({ name }) => name === from.output)?.collection_type?.split(':') ?? [];
-      const outer =
-        ranks.length -
-        countConsumedLevels(
-          inputs.find(({ name }) => name === input),
-          ranks,
-        );
+      const ranks = findNamed(resolved[from.step], from.output)?.collection_type?.split(':') ?? [];
+      const outer = ranks.length - countConsumedLevels(findNamed(inputs, input), ranks);
       consumed.set(input, ranks.slice(outer));
       if (outer > mapped.length) mapped = ranks.slice(0, outer);
     }
@@ -64,4 +59,14 @@ function countConsumedLevels(input: Input | undefined, ranks: readonly string[])
   const accepted = input.collection_type ? [input.collection_type] : (input.collection_types ?? []);
   const fitting = accepted.filter((type) => `:${ranks.join(':')}`.endsWith(`:${type}`));
   return fitting.length === 0 ? ranks.length : Math.max(...fitting.map((type) => type.split(':').length));
+}
+
+const itemsByName = new WeakMap<readonly { name: string }[], Map<string, { name: string }>>();
+
+/** Finds a step's first input or output with this name. A subworkflow can have thousands, so each list is indexed. */
+export function findNamed<T extends { name: string }>(items: readonly T[] | undefined, name: string): T | undefined {
+  if (items === undefined) return undefined;
+  const known = itemsByName.get(items) ?? new Map(items.toReversed().map((one) => [one.name, one]));
+  itemsByName.set(items, known);
+  return known.get(name) as T | undefined;
 }

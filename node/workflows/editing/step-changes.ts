@@ -122,11 +122,14 @@ export class WorkflowStepRefactorer {
   }
 
   /**
-   * Prepares to replace the workflow variable `${name}` with a workflow input labelled `label`.
+   * Prepares to replace the workflow variable `${name}` with a workflow input labelled `label`. Yields after each step.
    * @returns the parameters to connect, and the type of the input.
    * @throws `workflows/bad-step`
    */
-  extractVariable(name: string, label: string): { type: string; uses: { step: JsonObject; path: string }[] } {
+  *extractVariable(
+    name: string,
+    label: string,
+  ): Generator<void, { type: string; uses: { step: JsonObject; path: string }[] }> {
     const variable = `\${${name}}`;
     const uses: { step: JsonObject; path: string }[] = [];
     let isInAction = false;
@@ -147,6 +150,7 @@ export class WorkflowStepRefactorer {
         });
         action.action_arguments = Object.fromEntries(renamed);
       }
+      yield;
     }
     const [type = 'text', other] = new Set(uses.map(({ step, path }) => this.inputFor(step, path).type));
     if (other === undefined && (uses.length > 0 || isInAction)) return { type, uses };

@@ -5,6 +5,7 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
@@ -32,12 +33,12 @@ import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js'
 
 const PROBLEMS_SHOWN_MAX = 200;
 
-type Parameters = { [step: string]: JsonObject };
+type StepParameters = { [step: string]: JsonObject };
 
 /** A workflow or subworkflow, with what is known of it before it runs. */
 interface Level {
   definition: WorkflowDefinition;
-  parameters: Parameters;
+  parameters: StepParameters;
   /** Returns the value of a parameter input; undefined if a job will compute it. */
   inputValue(step: number): InvocationInput | undefined;
   mayBeSkipped: boolean;
@@ -55,17 +56,17 @@ interface Check {
 }
 
 /**
- * Validates all steps of a workflow against their tools. `parameters` are flat, by step index.
+ * Validates all steps of a workflow against their tools, yielding after each. `parameters` are flat, by step index.
  * @throws `invocations/cannot-run`, listing the problems of all steps
  */
-export function validateWorkflowParameters(
+export function* generateParameterValidation(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>,
   view: AccountView,
   context: ToolParameterDataLookup,
   definition: WorkflowDefinition,
-  parameters: Parameters,
+  parameters: StepParameters,
   { inputs, isCorrected = false }: { inputs?: { [step: string]: JsonValue }; isCorrected?: boolean } = {},
-): void {
+): Generator<void, void> {
   const options = { effort: createToolRequestInterpreterBudget(), isWorkflowStep: true, keepsInvalid: true };
   const find = ({ tool }: WorkflowStep) => tool && findStepTool(toolbox, view, tool);
   const check: Check = {
@@ -80,17 +81,22 @@ export function validateWorkflowParameters(
     if (inputs === undefined || step?.type !== 'parameter_input') return undefined;
     return resolveInputStepValue(step, value === undefined ? undefined : { kind: 'value', value });
   };
-  const problems = problemsIn({ definition, parameters, inputValue, mayBeSkipped: false }, check);
+  const problems = yield* problemsIn({ definition, parameters, inputValue, mayBeSkipped: false }, check);
   if (problems.length === 0) return;
   const more = problems.length > PROBLEMS_SHOWN_MAX ? `; and ${problems.length - PROBLEMS_SHOWN_MAX} more` : '';
   const reason = `${problems.slice(0, PROBLEMS_SHOWN_MAX).join('; ')}${more}.${buildToolInstallHint(check.toInstall)}`;
   throw invocationErrors('cannot-run', { reason: reason.replace(/\.$/, '') });
 }
 
+/** Runs `generateParameterValidation` without yielding. */
+export function validateWorkflowParameters(...given: Parameters<typeof generateParameterValidation>): void {
+  runAtOnce(generateParameterValidation(...given));
+}
+
 /** Every step in the order of `flattenWorkflowSteps`, with its state as far as that is known before any job has run. */
 export function getStepStatesBeforeRun(
   definition: WorkflowDefinition,
-  run: { inputs: { [step: string]: InvocationInput }; parameters?: Parameters | undefined },
+  run: { inputs: { [step: string]: InvocationInput }; parameters?: StepParameters | undefined },
 ): { step: WorkflowStep; stateFor(tool: Tool): JsonObject }[] {
   const within = (level: Level): ReturnType<typeof getStepStatesBeforeRun> =>
     level.definition.steps.flatMap((step, index) => {
@@ -112,7 +118,7 @@ export function getStepStatesBeforeRun(
 
 function innerLevel(outer: Level, index: number, definition: WorkflowDefinition): Level {
   const step = outer.definition.steps[index] as WorkflowStep;
-  const parameters = groupSubworkflowParameters(outer.parameters[index] ?? {}) as Parameters;
+  const parameters = groupSubworkflowParameters(outer.parameters[index] ?? {}) as StepParameters;
   const inputValue = (inner: number) => {
     const input = definition.steps[inner];
     const source = step.connections.find((one) => one.inner === inner)?.from.step;
@@ -141,15 +147,18 @@ function knownConnections(level: Level, index: number): WorkflowStepInputsByPath
   return connected;
 }
 
-function problemsIn(level: Level, check: Check): string[] {
-  return level.definition.steps.flatMap((step, index) => {
+function* problemsIn(level: Level, check: Check): Generator<void, string[]> {
+  const found: string[] = [];
+  for (const [index, step] of level.definition.steps.entries()) {
     const tool = check.toolOf(step);
-    const problems = tool ? toolProblems(level, index, tool, check) : subworkflowProblems(level, index, check);
-    return problems.map((problem) => `${formatStepName(index, step)} ${problem.replace(/\.$/, '')}`);
-  });
+    const problems = tool ? toolProblems(level, index, tool, check) : yield* subworkflowProblems(level, index, check);
+    for (const problem of problems) found.push(`${formatStepName(index, step)} ${problem.replace(/\.$/, '')}`);
+    yield;
+  }
+  return found;
 }
 
-function subworkflowProblems(outer: Level, index: number, check: Check): string[] {
+function* subworkflowProblems(outer: Level, index: number, check: Check): Generator<void, string[]> {
   const step = outer.definition.steps[index] as WorkflowStep;
   const { subworkflow: definition, connections } = step;
   if (definition === undefined) return [];
@@ -196,7 +205,7 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
       'was given a value for the unknown parameter',
       unplaced.map(([path]) => path),
     ),
-    ...problemsIn(innerLevel(outer, index, definition), check).map((problem) => `> ${problem}`),
+    ...(yield* problemsIn(innerLevel(outer, index, definition), check)).map((problem) => `> ${problem}`),
   ];
 }
 

@@ -5,8 +5,10 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { InstitutionRoleGroupQuotaLogs } from '../../../../node/accounts/institution/institutions.js';
 import { RoleGroupQuotaTable } from '../../../../node/accounts/institution/rights-table.js';
+import { appendDatasetCopies } from '../../../../node/data/libraries/dataset-copies.js';
+import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
-import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
+import { systemClock, yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, type TestApiResponse, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
 
@@ -59,6 +61,26 @@ async function countWork(request: () => Promise<TestApiResponse>) {
   };
   vi.restoreAllMocks();
   return counts;
+}
+
+/** Returns the most calls that a request makes without letting other requests run. */
+async function countMostCallsPerTurn(
+  { mock }: { mock: { calls: unknown[] } },
+  request: () => Promise<TestApiResponse>,
+) {
+  let [isDone, most] = [false, 0];
+  const count = async () => {
+    for (let before = mock.calls.length; !isDone; before = mock.calls.length) {
+      await yieldToEventLoop();
+      most = Math.max(most, mock.calls.length - before);
+    }
+  };
+  const finish = () => {
+    isDone = true;
+  };
+  await Promise.all([count(), succeed(request()).finally(finish)]);
+  expect(most).toBeGreaterThan(0);
+  return most;
 }
 
 const toFile = (steps: object[]) => ({
@@ -134,21 +156,18 @@ describe("a workflow's forms", () => {
       const flat = await save(chain(60));
       const nested = await save(toFile([{ type: 'subworkflow', subworkflow: chain(60) }]));
       const forms = vi.spyOn(api.toolbox, 'form');
-      let [isDone, most] = [false, 0];
-      const countPerTurn = async () => {
-        for (let before = 0; !isDone; before = forms.mock.calls.length) {
-          await yieldToEventLoop();
-          most = Math.max(most, forms.mock.calls.length - before);
-        }
-      };
-      const counting = countPerTurn();
-      for (const id of [flat, nested]) await succeed(download(id, style));
-      isDone = true;
-      await counting;
+      for (const id of [flat, nested]) {
+        expect(await countMostCallsPerTurn(forms, () => download(id, style))).toBeLessThanOrEqual(25);
+      }
       expect(forms.mock.calls.length).toBeGreaterThanOrEqual(120);
-      expect(most).toBeLessThanOrEqual(25);
     },
   );
+
+  it('are built a few at a time when all steps are refactored', async () => {
+    const path = `/api/workflows/${await save(chain(60))}/refactor`;
+    const refactor = () => admin.put(path, { actions: [{ action_type: 'fill_defaults' }], dry_run: true });
+    expect(await countMostCallsPerTurn(vi.spyOn(api.toolbox, 'form'), refactor)).toBeLessThanOrEqual(25);
+  });
 
   it("follow each subworkflow's input once, however many connections lead to it", async () => {
     const input = {
@@ -169,6 +188,30 @@ describe("a workflow's forms", () => {
     expect(steps[0].inputs[0].options.map(([, value]) => value)).toEqual(['a', 'b']);
     expect(forms.mock.calls.length).toBeLessThanOrEqual(6);
   });
+});
+
+it('a large copy into a library is written in parts, and not at all if its last dataset is not ready', async () => {
+  const view = await api.core.log.view(admin.account);
+  const record = view.get('dataset', dataset) as DatasetRecord;
+  const folderId = (await succeed(admin.post(`/api/folders/${root}`, { name: 'Many' }))).id.slice(1);
+  const deps = { ids: api.core.ids, clock: systemClock };
+  const target = { log: api.core.log, account: admin.account, sharesJobs: true };
+  const sources = Array.from({ length: 1000 }, () => ({ view, record }));
+  const copy = (last: DatasetRecord) =>
+    appendDatasetCopies(deps, target, folderId, [...sources, { view, record: last }], {});
+  const appends = vi.spyOn(api.core.log, 'append');
+  await expect(copy({ ...record, purged: true })).rejects.toMatchObject({ code: 'libraries/not-ready' });
+  expect(view.itemIds(folderId, 'dataset')).toEqual([]);
+  expect((await copy(record)).map(({ hid }) => hid)).toEqual(Array.from({ length: 1001 }, (_, index) => index + 1));
+  expect(appends).toHaveBeenCalledTimes(2);
+});
+
+it('a batch of workflow runs lets other requests run while its steps are checked', async () => {
+  const path = `/api/workflows/${await save(chain(60))}/invocations`;
+  const input = { batch: true, values: Array(5).fill({ src: 'hda', id: dataset }) };
+  const body = { history_id: history, batch: true, parameters_normalized: true, parameters: { 0: { input } } };
+  const checks = vi.spyOn(api.toolbox, 'expand');
+  expect(await countMostCallsPerTurn(checks, () => admin.post(path, body))).toBeLessThanOrEqual(200);
 });
 
 describe('a refusal', () => {
