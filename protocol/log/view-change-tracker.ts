@@ -10,15 +10,16 @@ import type {
 } from '../account/changes.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { RecordGroupIndex, RecordGrouping } from '../account/record-groups.js';
+import type { AccountView } from '../account/records.js';
 import { findInsertionIndex } from './history-members.js';
+import { FollowedRecordGroups } from './record-group-index.js';
 import type { AccountRecordIndex } from './record-index.js';
 import { type AccountRecordIndexEntry, isHistoryItemKind } from './record-index-entry.js';
 
 export class ViewChangeTracker implements AccountViewChangeFeed {
   private readonly itemSubscribers = new Map<string, ChangedHistoryItemIds[]>();
   private readonly recordSubscribers = new Map<string, Set<string>[]>();
-  /** The indexes of the view's groupings. They rely on subscriptions, and so must not outlive this tracker. */
-  readonly groups = new Map<RecordGrouping, RecordGroupIndex>();
+  private readonly groups = new Map<RecordGrouping, RecordGroupIndex>();
 
   constructor(
     private readonly outlines: AccountRecordIndex,
@@ -69,6 +70,26 @@ export class ViewChangeTracker implements AccountViewChangeFeed {
     const changed = new Set(this.outlines.inOrder(kind));
     this.recordSubscribers.set(kind, [...(this.recordSubscribers.get(kind) ?? []), changed]);
     return changed;
+  }
+
+  /** Returns the index of a grouping of this tracker's view. `reorder` takes sorted ids to the order of `view.list`. */
+  groupsBy(
+    grouping: RecordGrouping,
+    view: Pick<AccountView, 'get'>,
+    reorder: (ids: string[]) => string[],
+  ): RecordGroupIndex {
+    const index =
+      this.groups.get(grouping) ??
+      new FollowedRecordGroups({
+        changed: this.followRecords(grouping.kind),
+        keyOf: (id) => {
+          const record = view.get(grouping.kind, id);
+          return record && grouping.keyOf(record);
+        },
+        inListOrder: (ids) => reorder(ids.sort()),
+      });
+    this.groups.set(grouping, index);
+    return index;
   }
 
   openJobIds(): Iterable<string> {

@@ -24,7 +24,6 @@ import { canonicalJson, deepFreeze } from './canonical.js';
 import type { MonotonicUpdateTimeClock } from './change-times.js';
 import { FutureUpdateTimeMask } from './future-timestamp-mask.js';
 import { mergeAccountRecordPatch, toPlainRecord } from './merge.js';
-import { FollowedRecordGroups } from './record-group-index.js';
 import { AccountRecordIndex, addRecordIndexEntries } from './record-index.js';
 import { type AccountRecordIndexEntry, isHistoryItemKind, toRecordIndexEntry } from './record-index-entry.js';
 import type { AccountSecretSealer } from './secret-sealer.js';
@@ -169,23 +168,11 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Bound to this view, so that an object derived from it, which may hide records, never feeds a shared index. */
-  readonly groupsBy = (grouping: RecordGrouping): RecordGroupIndex => {
-    if (this.successor) return this.successor.groupsBy(grouping);
-    const { changes } = this;
-    const { kind } = grouping;
-    const index =
-      changes.groups.get(grouping) ??
-      new FollowedRecordGroups({
-        changed: changes.followRecords(kind),
-        keyOf: (id) => {
-          const record = this.get(kind, id);
-          return record && grouping.keyOf(record);
-        },
-        inListOrder: (ids) => (REVISIONS.has(kind) ? this.inLogOrder(kind, ids.sort()) : ids.sort()),
-      });
-    changes.groups.set(grouping, index);
-    return index;
-  };
+  readonly groupsBy = (grouping: RecordGrouping): RecordGroupIndex =>
+    this.successor?.groupsBy(grouping) ??
+    this.changes.groupsBy(grouping, this, (ids) =>
+      REVISIONS.has(grouping.kind) ? this.inLogOrder(grouping.kind, ids) : ids,
+    );
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
     if (this.successor) return this.successor.items(history);
