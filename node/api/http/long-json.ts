@@ -89,3 +89,18 @@ export function* generateJsonChunks(value: object): Generator<string, void, unde
   }
   yield (isEmpty ? before : '') + (isList ? ']' : '}');
 }
+
+const INDENT = 4;
+const INDENTATION_CHARS_MAX = 32 * 2 ** 20;
+
+/** Serialises a file for people to read. Many values at a great depth would be mostly spaces, and are not indented. */
+export function stringifyIndented(value: object): string {
+  return JSON.stringify(value, null, countIndentation(value, 0) > INDENTATION_CHARS_MAX ? undefined : INDENT);
+}
+
+function countIndentation(value: unknown, depth: number): number {
+  let chars = depth * INDENT;
+  if (typeof value !== 'object' || value === null) return chars;
+  for (const inner of Object.values(value)) chars += countIndentation(inner, depth + 1);
+  return chars;
+}

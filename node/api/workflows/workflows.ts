@@ -24,6 +24,7 @@ import { findVersionNumber } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { stringifyIndented } from '../http/long-json.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { getInvocationApiState } from '../serializers/invocation.js';
@@ -163,7 +164,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
         if (query.format === 'json-download') attach('ga').type('application/galaxy-archive');
         else reply.type('application/json; charset=utf-8');
         const file = serializeGaWorkflow(exported());
-        return reply.send(JSON.stringify({ ...file, version: found.version }, null, 4));
+        return reply.send(stringifyIndented({ ...file, version: found.version }));
       }
     }
   };

@@ -3,7 +3,12 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { fastify } from 'fastify';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { generateJsonChunks, LazyJsonList, LazyJsonValue } from '../../../../node/api/http/long-json.js';
+import {
+  generateJsonChunks,
+  LazyJsonList,
+  LazyJsonValue,
+  stringifyIndented,
+} from '../../../../node/api/http/long-json.js';
 import { installJsonStreaming } from '../../../../node/api/http/streamed-responses.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
@@ -103,4 +108,11 @@ describe('a streamed response', () => {
     await expect(fetch(url).then((response) => response.text())).rejects.toThrow();
     expect(logged).toMatchObject([{ route: 'GET /' }]);
   });
+});
+
+it('indents a file, unless its depth would make it hundreds of times larger', () => {
+  const shallow = { steps: [numbers(3)] };
+  expect(stringifyIndented(shallow)).toBe(JSON.stringify(shallow, null, 4));
+  const deep = numbers(200).reduce<object>((inner) => [inner], numbers(50_000));
+  expect(stringifyIndented(deep)).toHaveLength(JSON.stringify(deep).length);
 });
