@@ -88,7 +88,7 @@ export function* generateParameterValidation(
   throw invocationErrors('cannot-run', { reason: reason.replace(/\.$/, '') });
 }
 
-/** Runs `generateParameterValidation` without yielding. */
+/** Runs `generateParameterValidation` without yielding, as programs written against 0.2.0 expect. */
 export function validateWorkflowParameters(...given: Parameters<typeof generateParameterValidation>): void {
   runAtOnce(generateParameterValidation(...given));
 }
