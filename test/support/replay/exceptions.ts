@@ -66,7 +66,7 @@ const CLOSED_LEAKS: ReplayException[] = [
     reason: 'a leak was closed',
     releases: ['0.2.0', '0.3.0'],
     request: /^GET \/admin\/reset_user_password\b/,
-    changes: ['.inputs also has "revoke_api_keys"'],
+    changes: ['.inputs also has "revoke_api_keys"', '.inputs[].value was string and is boolean|string'],
     note: 'A stolen API key outlived the reset of the password unnoticed, so the form offers to revoke the keys.',
   },
 ];
