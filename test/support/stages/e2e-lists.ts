@@ -74,6 +74,7 @@ export const NETWORK_E2E_FILES = [
   'second-client',
   'tool-credentials',
   'tutorial',
+  'upgrade-derived',
   'upgrade-large-account',
   'upgrade-rights',
   'upgrade',
