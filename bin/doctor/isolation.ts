@@ -1,11 +1,17 @@
-/** The job isolation check of `galaxy-node doctor`. */
+/** The job isolation and sandbox checks of `galaxy-node doctor`. */
 
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createJobRunFolder } from '../../node/jobs/handler/run-environment.js';
 import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
-import type { JobIsolationProblem } from '../../node/jobs/run-spec.js';
+import type { JobIsolationProblem, JobRunSpec } from '../../node/jobs/run-spec.js';
 import { probeBubblewrap } from '../../node/jobs/runners/bubblewrap.js';
+import { prepareLaunchCommand, type ToolCommandWorkload } from '../../node/jobs/runners/start.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import { createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
+import { tryRunProgramOnSearchPath } from './machine.js';
 
 /** Part of a running node's `status` response. Versions before 0.3.0 lack `isolationProblem`. */
 type Status = { node: unknown; isolationProblem?: JobIsolationProblem | null };
@@ -32,4 +38,28 @@ async function findProblem(
   if (status) return status.isolationProblem === undefined ? OLD_VERSION : status.isolationProblem;
   const support = mode === 'off' ? ISOLATION_DISABLED_REASON : await probeBubblewrap(getJobSearchPath());
   return 'cause' in support ? support : null;
+}
+
+/** Starts an empty script as a user-defined tool, because many systems have bubblewrap but forbid what it needs. */
+export async function checkSandbox(): Promise<DoctorCheckResult> {
+  const effect = 'User-defined tools can run only in a container.';
+  const PATH = getJobSearchPath();
+  if (!(await tryRunProgramOnSearchPath(['bwrap', '--version'], PATH)).isThere)
+    return createDoctorWarning(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
+  const folder = mkdtempSync(join(tmpdir(), 'galaxy-doctor-'));
+  try {
+    const work = { place: { kind: 'sandbox', reads: [] as string[] } } as ToolCommandWorkload;
+    const spec = { folder: join(folder, 'run'), work } as JobRunSpec;
+    createJobRunFolder(spec);
+    const start = { script: '/dev/null', cwd: spec.folder, environment: { PATH }, purpose: 'tool' } as const;
+    const [program = '', ...words] = prepareLaunchCommand(spec, work, start).argv;
+    const { hasWorked, said } = await tryRunProgramOnSearchPath([program, ...words], PATH);
+    if (hasWorked) return createDoctorOkResult('bubblewrap works.');
+    return createDoctorWarning(
+      `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
+      'Allow user namespaces: check the sysctl user.max_user_namespaces and your AppArmor policy.',
+    );
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
 }

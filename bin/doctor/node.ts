@@ -27,7 +27,7 @@ import {
   createDoctorWarning,
   type DoctorCheckResult,
 } from './findings.js';
-import { checkJobIsolation } from './isolation.js';
+import { checkJobIsolation, checkSandbox } from './isolation.js';
 import { checkLostFiles } from './lost-files.js';
 import {
   checkCertificate,
@@ -41,6 +41,7 @@ import {
   tryRunProgramOnSearchPath,
 } from './machine.js';
 import { checkOutgoingVariables } from './outgoing.js';
+import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
@@ -81,6 +82,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'public URL': () =>
       network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),
     'outgoing requests': () => checkOutgoingVariables(),
+    'trusted proxy': () => assessProxyTrust(effective),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
@@ -150,20 +152,6 @@ async function checkMercurial(): Promise<DoctorCheckResult> {
   return createDoctorWarning(
     'hg is missing or does not work, so no tool can be installed from the main Tool Shed.',
     'Install it: apt install mercurial',
-  );
-}
-
-/** Runs bubblewrap as a test, because many systems have it installed but forbid the namespaces that it needs. */
-async function checkSandbox(): Promise<DoctorCheckResult> {
-  const trial = ['bwrap', '--ro-bind', '/', '/', '--proc', '/proc', '--unshare-all', '/bin/sh', '-c', ':'] as const;
-  const { isThere, hasWorked, said } = await tryRunProgramOnSearchPath(trial, getJobSearchPath());
-  if (hasWorked) return createDoctorOkResult('bubblewrap works.');
-  const effect = 'User-defined tools can run only in a container.';
-  if (!isThere)
-    return createDoctorWarning(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
-  return createDoctorWarning(
-    `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
-    'Allow user namespaces: check the sysctl user.max_user_namespaces and your AppArmor policy.',
   );
 }
 

@@ -1,5 +1,4 @@
 /** Derives from a node's options which paths its jobs may read and write. Called by job-services.ts. */
-import { tmpdir } from 'node:os';
 import { basename, isAbsolute, join } from 'node:path';
 import { prepareFallbackSocketFolder } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -53,7 +52,7 @@ export function getJobIsolationOptions({ options, folder, runtime }: IsolationSo
     libraryFolders: programFolders.flatMap(getSiblingLibraryFolders),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),
-      write: ['/tmp', '/var/tmp', '/dev/shm', tmpdir()],
+      write: [],
       hidden: hidden.flatMap((paths) => paths ?? []),
     },
     added: { read: options['jobs.readable'], write: options['jobs.writable'], hidden: options['jobs.hidden'] },

@@ -177,6 +177,10 @@ export interface ContainerSpec extends ReadOnlyMounts {
 export interface JobIsolationSpec {
   bubblewrap: BubblewrapInfo;
   rules: JobSandboxPathAccessRule[];
+  /** The machine's folders that the job gets its own version of, whatever the rules say. */
+  privateFolders?: string[] | undefined;
+  /** Paths below private folders that the job needs, besides those in the rules. */
+  configured?: string[] | undefined;
   /** The paths of the blobs that the job reads. */
   blobs: string[];
   /** The subset of `blobs` for which the job sees a copy with the usual file mode. */

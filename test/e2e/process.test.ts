@@ -80,7 +80,7 @@ describe('a node that is killed', () => {
     const witness = join(scratch.path, `witness-${folders}`);
     const gate = join(scratch.path, `gate-${folders}`);
     const tools = witnessTool(witness, gate);
-    const options = ['--set', `tools.folders=["${tools}"]`];
+    const options = ['--set', `tools.folders=["${tools}"]`, '--set', `jobs.writable=["${scratch.path}"]`];
     const first = await start(folder, options);
     const { visitor, history } = await signUpTestUser(first.url, 'ada');
     const input = await visitor.paste(history, 'through the tool\n');

@@ -79,6 +79,7 @@ beforeAll(async () => {
   node = start('node', NODE, { GALAXY_NODE_MASTER_API_KEY: SECRETS.master, GALAXY_NODE_MAIL_PASSWORD: SECRETS.smtp }, [
     ...[CHEAP_HASHING_SETTING, `mail.server=${smtp.address}`, 'mail.security=none', 'mail.user=galaxy'],
     ...['mail.from=galaxy@example.org', 'uploads.privateHosts=["127.0.0.1"]'],
+    `jobs.writable=["${scratch.path}/marks"]`,
     `openid.providers=${JSON.stringify([{ id: 'institute', issuer: provider.issuer, clientId: OPENID_TEST_CLIENT.id, secretFile }])}`,
   ]);
   url = String((await coordinator.ready).networkUrl);
@@ -130,8 +131,8 @@ it('a request has the same id in the gateway, node, job and handler logs and in 
 });
 
 it('SIGHUP loads a new tool and adds job slots without interrupting a running job', async () => {
-  const [started, tool] = [join(scratch.path, 'started'), join(scratch.path, 'tools/waits.xml')];
-  // Put the tool in its own folder, because a job cannot write its marker file into the tool's folder.
+  const [started, tool] = [join(scratch.path, 'marks/started'), join(scratch.path, 'tools/waits.xml')];
+  mkdirSync(join(scratch.path, 'marks'));
   mkdirSync(join(scratch.path, 'tools'));
   const script = `echo \\$GALAXY_JOB_FOLDER >> ${started}; while [ -e ${started} ]; do sleep 0.1; done`;
   const outputs = '<outputs><data name="out" format="txt"/></outputs>';

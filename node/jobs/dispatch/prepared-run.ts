@@ -235,11 +235,12 @@ export async function prepareJobRun(
     });
   const commandLine = command.commandLine ?? command.script;
   const { place, setUp: ofPrograms } = resolveRunEnvironment(deps.programs, tool, command, [...reads, ...linkedFiles]);
-  const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment: destination?.env ?? {} };
+  const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
+  const environment = destination?.env ?? {};
+  const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment, setUp };
   const isolation = place === undefined && run.batch === undefined ? await deps.isolation?.of(needs) : undefined;
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
   const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
-  const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const credentials = tool.credentials && deps.toolCredentials?.buildEnvironment(view, tool, job.credentials ?? []);
   const work: JobRunWorkload = {
     kind: 'command',

@@ -16,6 +16,7 @@ import {
   findDataFoldersOfPeer,
   listAcceleratorDeviceFiles,
 } from './machine-paths.js';
+import { findConfiguredEntries, findMentionedEntries, PRIVATE_FOLDERS } from './private-folders.js';
 import { type DataTableRowList, findReferenceFiles, listReferenceFileWithIndexes } from './reference-files.js';
 import { selectSmallInputsToCopy } from './staged-inputs.js';
 
@@ -54,6 +55,8 @@ export interface JobSandboxAccessNeeds {
   tables: readonly DataTableRowList[];
   /** The variables that the administrator's rules give the job. */
   environment: Readonly<Record<string, string>>;
+  /** The administrator's shell code that runs before the command. */
+  setUp?: string;
 }
 
 export const ISOLATION_DISABLED_REASON: JobIsolationProblem = {
@@ -67,7 +70,7 @@ const SEARCH_WAIT_MS = 5000;
 
 /** Formats the warning shown at startup, by `doctor` and on the node's page when jobs are not isolated. */
 export function formatIsolationWarning({ cause }: JobIsolationProblem): string {
-  return `Jobs are not isolated from the node's data and keys, because ${cause}.`;
+  return `Jobs are not isolated from the node's data and keys, because ${cause}. They also share /tmp and shared memory.`;
 }
 
 export class JobIsolation implements LifecycleService {
@@ -127,7 +130,14 @@ export class JobIsolation implements LifecycleService {
       rulesFor('hidden', added.hidden, [dataFolder]),
     ].flat();
     const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
-    return { bubblewrap, rules, blobs: job.blobs, copied };
+    const overridden = rulesFor('read', added.read, added.write, added.hidden).map(({ path }) => path);
+    const privateFolders = PRIVATE_FOLDERS.filter((folder) => !overridden.includes(folder));
+    const configured = findConfiguredEntries([job.setUp ?? '', ...Object.values(job.environment)]);
+    for (const folder of privateFolders) {
+      if (rules.some(({ path, access }) => path === folder && access === 'read'))
+        configured.push(...(await findMentionedEntries(folder, job.command)));
+    }
+    return { bubblewrap, rules, privateFolders, configured, blobs: job.blobs, copied };
   }
 
   private searchIfDue(): Promise<void> {

@@ -62,9 +62,9 @@ export function listSystemPathsHiddenFromJobs(environment: Environment): string[
 }
 
 /**
- * Creates the folder in which Java locks a file named after its process id, so that it can be hidden. Isolated jobs
- * have equal process ids, and a Java that finds the file locked prints a warning to its standard output, which is often
- * the job's result.
+ * Creates the folder in which Java locks a file named after its process id, so that it can be hidden from jobs
+ * that share /tmp. Isolated jobs have equal process ids, and a Java that finds the file locked prints a warning to its
+ * standard output, which is often the job's result.
  */
 export function ensureJavaPerfDataFolder(): string | undefined {
   try {

@@ -2,6 +2,9 @@
  * Turns rules about paths into the mount arguments of bubblewrap. Pure: the caller resolves the paths.
  *
  * The whole machine starts read-only. The rule for the deepest path wins, and among rules for one path the last.
+ *
+ * A private folder covers the machine's folder. If a job needs a path below it, the entry that contains this path stays
+ * visible like the rest of the machine, because programs also load files from beside the configured paths.
  */
 import { dirname } from 'node:path';
 import type { JobSandboxPathAccessRule } from '../run-spec.js';
@@ -15,7 +18,7 @@ export interface SymlinkResolvedPath {
 }
 
 export interface ResolvedSandboxPathRule extends SymlinkResolvedPath {
-  access: JobSandboxPathAccessRule['access'];
+  access: JobSandboxPathAccessRule['access'] | 'private';
   /** A file or folder that is mounted in place of the real one. */
   source?: string;
 }
@@ -25,15 +28,23 @@ type Rules = ReadonlyMap<string, ResolvedSandboxPathRule>;
 /** Rule that replaces /dev with bubblewrap's minimal devices, so that a job running as root cannot read raw disks. */
 const DEVICES: ResolvedSandboxPathRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
 
-export function buildBubblewrapMountArguments(given: readonly ResolvedSandboxPathRule[]): string[] {
+/** `configured` lists further paths that private folders must not cover. They stay hidden if a rule hides them. */
+export function buildBubblewrapMountArguments(
+  given: readonly ResolvedSandboxPathRule[],
+  configured: readonly SymlinkResolvedPath[] = [],
+): string[] {
   const all = byPath(given);
   const accepted = given.filter((rule) => !isRedirected(rule, all));
-  const rules = byPath(accepted);
+  const needed = accepted.filter(({ access }) => access !== 'hidden');
+  const entries = findUncoveredEntries([...needed, ...configured], all);
+  const rules = byPath([...Array.from(entries, toReadRule), ...accepted]);
   const mounts = new Map<string, string[]>();
   const emptyFolders: string[] = [];
   for (const rule of rules.values()) {
     const { real, access, source } = rule;
-    if (real === '/' || (source === undefined && access === accessTo(dirname(real), rules))) continue;
+    const around = accessTo(dirname(real), rules);
+    const isCovered = access === 'hidden' && around === 'private' && !entries.has(real);
+    if (real === '/' || isCovered || (source === undefined && access === around)) continue;
     mounts.set(real, mountOf(rule));
     if (access === 'hidden' && rule.isFolder) emptyFolders.push(real);
   }
@@ -42,9 +53,9 @@ export function buildBubblewrapMountArguments(given: readonly ResolvedSandboxPat
   for (const parent of [...mounts.keys()].flatMap(parentsOf)) {
     if (!mounts.has(parent) && accessTo(parent, rules) === 'write') mounts.set(parent, ['--dev-bind', parent, parent]);
   }
-  // Commands name paths as they were configured, so links inside hidden folders are recreated.
-  for (const { at, target } of accepted.flatMap(({ access, links }) => (access === 'hidden' ? [] : links))) {
-    if (accessTo(at, rules) === 'hidden') mounts.set(at, ['--symlink', target, at]);
+  // Commands name paths as they were configured, so links inside hidden and private folders are recreated.
+  for (const { at, target } of [...needed, ...configured].flatMap(({ links }) => links)) {
+    if (['hidden', 'private'].includes(accessTo(at, rules))) mounts.set(at, ['--symlink', target, at]);
   }
   const parentsFirst = [...mounts].sort(([a], [b]) => (a < b ? -1 : 1));
   return [
@@ -56,25 +67,40 @@ export function buildBubblewrapMountArguments(given: readonly ResolvedSandboxPat
   ].flat();
 }
 
+/** Returns the entries of the machine's folders under private ones that contain these paths, or links to them. */
+function findUncoveredEntries(paths: readonly SymlinkResolvedPath[], rules: Rules): Set<string> {
+  const folders = [...rules.values()].filter(({ access }) => access === 'private').map(({ real }) => `${real}/`);
+  const entries = new Set<string>();
+  for (const path of paths.flatMap(({ real, links }) => [real, ...links.map(({ at }) => dirname(at))])) {
+    const folder = folders.find((one) => path.startsWith(one));
+    if (folder !== undefined) entries.add(folder + path.slice(folder.length).split('/', 1)[0]);
+  }
+  return entries;
+}
+
 function mountOf(rule: ResolvedSandboxPathRule): string[] {
   const { real, access, isFolder, source = real } = rule;
   if (rule === DEVICES) return ['--dev', real];
   if (access === 'hidden') return isFolder ? ['--tmpfs', real] : ['--ro-bind', '/dev/null', real];
-  return [access === 'write' ? '--dev-bind' : '--ro-bind', source, real];
+  return [access === 'read' ? '--ro-bind' : '--dev-bind', source, real];
 }
 
-/** Whether the rule would reveal hidden files through a link that an earlier job could have made. */
+/** Whether the rule would reveal hidden files through a link that an earlier job or another user could have made. */
 function isRedirected({ access, links }: ResolvedSandboxPathRule, rules: Rules): boolean {
   const isSuspect = ({ at, target }: SymlinkResolvedPath['links'][number]) =>
-    accessTo(at, rules) === 'write' && accessTo(dirname(target), rules) === 'hidden';
+    ['write', 'private'].includes(accessTo(at, rules)) && accessTo(dirname(target), rules) === 'hidden';
   return access !== 'hidden' && links.some(isSuspect);
+}
+
+function toReadRule(real: string): ResolvedSandboxPathRule {
+  return { real, isFolder: true, links: [], access: 'read' };
 }
 
 function byPath(rules: readonly ResolvedSandboxPathRule[]): Rules {
   return new Map([DEVICES, ...rules].map((rule) => [rule.real, rule]));
 }
 
-function accessTo(path: string, rules: Rules): JobSandboxPathAccessRule['access'] {
+function accessTo(path: string, rules: Rules): ResolvedSandboxPathRule['access'] {
   return rules.get(path)?.access ?? (path === '/' ? 'read' : accessTo(dirname(path), rules));
 }
 

@@ -129,6 +129,8 @@ const place: z.ZodType<SandboxOrContainer> = z.discriminatedUnion('kind', [
 const isolation: z.ZodType<JobIsolationSpec> = z.looseObject({
   bubblewrap: z.looseObject({ program: z.string(), ignoresSignals: z.boolean(), disablesUserNamespaces: z.boolean() }),
   rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
+  privateFolders: texts.optional(),
+  configured: texts.optional(),
   blobs: texts,
   copied: texts.optional(),
 });

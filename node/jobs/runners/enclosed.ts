@@ -4,6 +4,7 @@
  * The environment is passed as a file that the shell sources. Command lines are visible to all local processes, and the
  * engines' own environment files either cannot hold newlines or are interpreted as shell code.
  */
+import type { PrivateFolder } from '../isolation/private-folders.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -21,6 +22,8 @@ export interface SandboxedJobLaunchRequest {
   cwd: string;
   /** Folders besides the run's own that can be written. */
   writes: readonly string[];
+  /** The run's own versions of temporary folders. Unless they include /tmp, that is the run's TMPDIR. */
+  privateFolders?: readonly PrivateFolder[];
   /** Path of the entry script that `sh` runs inside the container or sandbox. */
   entry: string;
 }
@@ -92,7 +95,9 @@ export function listSandboxMounts(
   const writes = run.writes.map((path) => ({ path, writable: true }));
   const all = [...reads, ...writes, ...own].map((one) => ({ ...one, at: one.path }));
   all.sort((a, b) => depth(a.at) - depth(b.at));
-  return [{ path: paths.temporary, at: '/tmp', writable: true }, ...all];
+  const privatePaths = new Map([['/tmp', paths.temporary]]);
+  for (const { at, path } of run.privateFolders ?? []) privatePaths.set(at, path);
+  return [...Array.from(privatePaths, ([at, path]) => ({ path, at, writable: true })), ...all];
 }
 
 /** Returns the environment variable by which the node finds the run's processes, even after a restart. */

@@ -7,14 +7,10 @@
 import { ensureJavaPerfDataFolder } from '../isolation/machine-paths.js';
 import { buildBubblewrapMountArguments, type ResolvedSandboxPathRule } from '../isolation/mount-plan.js';
 import { createPathResolver } from '../isolation/path-resolver.js';
+import { createPrivateFolders } from '../isolation/private-folders.js';
 import { getInputStagingFolders, getStagedJobInputPath } from '../isolation/staged-inputs.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
-import {
-  getJobRunFolderPaths,
-  JOB_PROCESS_MARKER_ENV_VARIABLE,
-  type JobIsolationSpec,
-  type JobSandboxPathAccessRule,
-} from '../run-spec.js';
+import { getJobRunFolderPaths, JOB_PROCESS_MARKER_ENV_VARIABLE, type JobIsolationSpec } from '../run-spec.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
 import { quoteForShell } from './enclosed.js';
 import type { JobLaunchCommand, JobScriptLaunchRequest } from './start.js';
@@ -45,7 +41,13 @@ exec 3>&2 2>${quoteForShell(isTool ? paths.shellLog : '/dev/null')}
 exit $?
 `,
   );
-  const mounts = buildBubblewrapMountArguments(resolvedRules(folder, isTool ? isolation : { ...isolation, blobs: [] }));
+  const resolve = createPathResolver();
+  const rules = listRules(folder, isTool ? isolation : { ...isolation, blobs: [] }).flatMap(({ path, ...rule }) => {
+    const resolved = resolve(path);
+    return resolved ? [{ ...rule, ...resolved }] : [];
+  });
+  const configured = (isolation.configured ?? []).flatMap((path) => resolve(path) ?? []);
+  const mounts = buildBubblewrapMountArguments(rules, configured);
   if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) {
     throw new Error(
       `it reads more than ${MOUNTS_MAX} linked files, which is the limit for an isolated job. ` +
@@ -58,7 +60,9 @@ exit $?
   };
 }
 
-function resolvedRules(folder: string, isolation: JobIsolationSpec): ResolvedSandboxPathRule[] {
+type PathRule = Pick<ResolvedSandboxPathRule, 'access' | 'source'> & { path: string };
+
+function listRules(folder: string, isolation: JobIsolationSpec): PathRule[] {
   const { stdout, stderr } = getJobRunFolderPaths(folder);
   const staging = getInputStagingFolders(folder, isolation.blobs);
   const inputs = staging
@@ -66,19 +70,16 @@ function resolvedRules(folder: string, isolation: JobIsolationSpec): ResolvedSan
     : isolation.blobs.map((path) =>
         isolation.copied?.includes(path) ? { path, source: getStagedJobInputPath(folder, path) } : { path },
       );
-  const counters = ensureJavaPerfDataFolder();
-  const rules: JobSandboxPathAccessRule[] = [
+  const privateFolders = createPrivateFolders(folder, isolation.privateFolders ?? []);
+  const counters = isolation.privateFolders?.includes('/tmp') ? undefined : ensureJavaPerfDataFolder();
+  return [
     ...(counters ? [{ path: counters, access: 'hidden' as const }] : []),
     ...isolation.rules,
+    ...privateFolders.map(({ at, path }) => ({ path: at, source: path, access: 'private' as const })),
     ...inputs.map((input) => ({ ...input, access: 'read' as const })),
     { path: folder, access: 'write' },
     // Mount the logs read-only, because the supervisor writes them from outside and would follow a planted link.
     { path: stdout, access: 'read' },
     { path: stderr, access: 'read' },
   ];
-  const resolve = createPathResolver();
-  return rules.flatMap(({ path, ...rule }) => {
-    const resolved = resolve(path);
-    return resolved ? [{ ...rule, ...resolved }] : [];
-  });
 }

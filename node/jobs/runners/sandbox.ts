@@ -2,10 +2,11 @@
  * Builds the bubblewrap command line for a sandboxed job. System programs and the job's inputs are read-only, and only
  * the job's own folders are writable. The job has no network or capabilities, and sees no other processes.
  *
- * /tmp is a folder of the run on disk, because a tmpfs would let a tool use unlimited memory.
+ * The temporary folders are folders of the run on disk, because a tmpfs would let a tool use unlimited memory.
  */
 import type { SandboxSpec } from '../run-spec.js';
 import { getJobProcessMarkerEnvVariable, listSandboxMounts, type SandboxedJobLaunchRequest } from './enclosed.js';
+import { ENV_PROGRAM } from './supervisor.js';
 
 /** A system folder that programs need. `link` is its target if it is a symbolic link. */
 export interface SandboxSystemFolder {
@@ -31,7 +32,8 @@ export function buildSandboxCommand(
   }
   const [variable, value] = getJobProcessMarkerEnvVariable(run);
   return [
-    'bwrap',
+    // bubblewrap's own option for an empty environment is missing before version 0.5.
+    ...[ENV_PROGRAM, '-i', `PATH=${searchPath}`, `${variable}=${value}`, 'bwrap'],
     ...system.flatMap(({ path: one, link }) =>
       link === undefined ? ['--ro-bind', one, one] : ['--symlink', link, one],
     ),
@@ -43,7 +45,6 @@ export function buildSandboxCommand(
     ]),
     ...['--chdir', run.cwd, '--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
     ...(sealed ? ['--unshare-user', '--disable-userns'] : []),
-    ...['--clearenv', '--setenv', 'PATH', searchPath, '--setenv', variable, value],
     ...['/bin/sh', run.entry],
   ];
 }

@@ -5,6 +5,7 @@
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
+import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-folders.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
@@ -61,7 +62,8 @@ export function prepareLaunchCommand(
   const { sharedHome } = work;
   const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const run: SandboxedJobLaunchRequest = { spec, purpose, cwd, writes, entry: paths.entry };
+  const privateFolders = createPrivateFolders(spec.folder, listPrivateTargets(spec, place, purpose));
+  const run: SandboxedJobLaunchRequest = { spec, purpose, cwd, writes, privateFolders, entry: paths.entry };
   const existing: SandboxOrContainer = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
   const { PATH = '' } = environment;
   if (existing.kind === 'sandbox') {
@@ -73,6 +75,22 @@ export function prepareLaunchCommand(
   const user = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const command = buildContainerCommand(run, existing, user);
   return { ...command, environment: { PATH, ...command.environment } };
+}
+
+/** Returns the temporary folders for which a sandbox or container gets a new folder of the run. */
+function listPrivateTargets(
+  { batch }: JobRunSpec,
+  place: SandboxOrContainer,
+  purpose: JobScriptLaunchRequest['purpose'],
+): string[] {
+  const words = place.kind === 'container' ? (place.arguments ?? []) : [];
+  // An engine rejects a second mount at the same path, and the administrator's own takes precedence.
+  const isMounted = (at: string) => place.reads.includes(at) || words.some((word) => word.split(/[:=,]/).includes(at));
+  // On a cluster, the run's folder is on a network file system, so the engine's private shared memory is better.
+  const hasEngineMemory = batch !== undefined || words.some((word) => /^--(shm-size|ipc)\b/.test(word));
+  return PRIVATE_FOLDERS.filter((at) =>
+    at === '/tmp' ? purpose !== 'tool' : !isMounted(at) && !(at === '/dev/shm' && hasEngineMemory),
+  );
 }
 
 /** Returns why the tool never started, or undefined if it did. `lastWords` lazily reads the tail of stderr. */

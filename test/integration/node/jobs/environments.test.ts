@@ -213,7 +213,20 @@ async function startListener(): Promise<{ server: Server; port: number; countCon
   return { server, port, countConnections: () => count };
 }
 
+/** A command that writes to each temporary folder, and then prints the notes in the run's folder. */
+const LEAVE_NOTES = `for f in /tmp /var/tmp /dev/shm; do test ! -e \\$f/note && echo a > \\$f/note || exit 1; done;
+  cat ../*/note > '$out'`;
+
+async function expectOwnTemporaryFolders(): Promise<void> {
+  for (let job = 0; job < 2; job++) expect(await run()).toMatchObject({ outcome: { state: 'ok' }, text: 'a\na\na\n' });
+}
+
 describe('a tool in the sandbox', () => {
+  itWithPrograms('bwrap')("has its temporary folders and shared memory in the run's folder", async () => {
+    await open({ confined: true, command: LEAVE_NOTES });
+    await expectOwnTemporaryFolders();
+  });
+
   itWithPrograms('bwrap')(
     'reads its inputs, writes its outputs, and has its environment and its temporary files',
     async () => {
@@ -397,6 +410,14 @@ describe('a tool whose package is in a folder of images', () => {
   });
 
   itWithPrograms('apptainer', 'busybox')(
+    "has its temporary folders and shared memory in the run's folder",
+    async () => {
+      await setUpApptainer({ command: LEAVE_NOTES });
+      await expectOwnTemporaryFolders();
+    },
+  );
+
+  itWithPrograms('apptainer', 'busybox')(
     "has its packages' variables, the reference data and the engine's arguments",
     async () => {
       const genome = join(fixture.folder, 'tool-data/managed/genome');
@@ -558,6 +579,11 @@ describe('a tool in a container', () => {
     expect(text).toBe('kept\nkept\nhidden\nt\n');
     expect(outcome).toMatchObject({ state: 'ok', stdout: 'noise\n' });
     expect(readFileSync(victim, 'utf8')).toBe('untouched');
+  });
+
+  itWithPrograms('podman', 'busybox')("has its temporary folders and shared memory in the run's folder", async () => {
+    await setUpPodman({ confined: true, command: LEAVE_NOTES });
+    await expectOwnTemporaryFolders();
   });
 
   itWithPrograms('podman', 'busybox')('has its container removed when the job is cancelled', async () => {

@@ -213,7 +213,7 @@ describe('the command line of the sandbox', () => {
   it("mounts the system and inputs read-only and the job's folders writable, and unshares all namespaces", () => {
     const sandbox = { kind: 'sandbox' as const, reads: ['/data/blobs/ab/abcd'] };
     expect(buildSandboxCommand(run(), sandbox, system, '/usr/bin:/bin', false)).toEqual([
-      'bwrap',
+      ...['/usr/bin/env', '-i', 'PATH=/usr/bin:/bin', `GALAXY_JOB_FOLDER=${FOLDER}`, 'bwrap'],
       ...['--ro-bind', '/usr', '/usr'],
       ...['--symlink', 'usr/bin', '/bin'],
       ...['--ro-bind', '/etc/alternatives', '/etc/alternatives'],
@@ -227,7 +227,6 @@ describe('the command line of the sandbox', () => {
       ...['--bind', `${FOLDER}/home`, `${FOLDER}/home`],
       ...['--chdir', `${FOLDER}/working`],
       ...['--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
-      ...['--clearenv', '--setenv', 'PATH', '/usr/bin:/bin', '--setenv', 'GALAXY_JOB_FOLDER', FOLDER],
       ...['/bin/sh', `${FOLDER}/entry.sh`],
     ]);
   });
@@ -237,7 +236,7 @@ describe('the command line of the sandbox', () => {
     const from = argv.indexOf('--unshare-all');
     expect(argv.slice(from, from + 8)).toEqual([
       ...['--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
-      ...['--unshare-user', '--disable-userns', '--clearenv'],
+      ...['--unshare-user', '--disable-userns', '/bin/sh'],
     ]);
   });
 

@@ -18,6 +18,11 @@ afterAll(() => scratch.remove());
  * access level.
  */
 async function accessOfJob(sources: string[], reference: string, more = {}) {
+  const isolation = await isolateJob(sources, reference, more);
+  return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
+}
+
+async function isolateJob(sources: string[], reference: string, more = {}, needs = {}) {
   for (const name of ['node', ...sources]) mkdirSync(at(name), { recursive: true });
   const options = {
     'jobs.isolation': 'auto',
@@ -29,7 +34,7 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
   };
   const folder = { path: at('node'), file: (name: string) => at(`node/${name}`) };
   const executor = { isolationSupport: () => ({}) as BubblewrapInfo };
-  const isolation = await new JobIsolation(
+  return new JobIsolation(
     { executor, coordinator: () => undefined, clock: new ManualClock(), log: silentLogger },
     getJobIsolationOptions({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
   ).of({
@@ -39,8 +44,8 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
     linkedFiles: [],
     tables: [[[at(reference)]]],
     environment: {},
+    ...needs,
   } as unknown as JobSandboxAccessNeeds);
-  return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
 }
 
 it("exposes a reference's index files, but no other files in its folder", async () => {
@@ -68,4 +73,12 @@ it('exposes the libraries of an environment on the PATH', async () => {
   const access = await accessOfJob(['source', 'share'], 'index');
   for (const name of ['bin', 'lib', 'lib64', 'libexec', 'share']) expect(access(`source/env/${name}`)).toBe('read');
   expect(['source/env', 'share'].map(access)).toEqual([undefined, 'hidden']);
+});
+
+it("keeps the temporary folders private unless an option names one, and lists the administrator's paths in them", async () => {
+  const needs = { environment: { TMPDIR: '/tmp', DB: '/opt/tmp/a:/var/tmp/db/b' }, setUp: '. "/tmp/modules/init.sh"' };
+  expect(await isolateJob([], 'index', { 'jobs.writable': ['/dev/shm/'] }, needs)).toMatchObject({
+    privateFolders: ['/tmp', '/var/tmp'],
+    configured: ['/tmp/modules', '/var/tmp/db'],
+  });
 });

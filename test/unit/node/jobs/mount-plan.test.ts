@@ -49,3 +49,29 @@ it('reveals nothing through a link that a job could have made', () => {
   expect(added(...around, through('/t/bin'))).toEqual(added(...around));
   expect(added(...around, through('/opt/bin'))).toContain('--ro-bind /d/store /d/store');
 });
+
+const PRIVATE_TMP = rule('private', '/tmp', { source: '/d/job/own' });
+
+it('covers a private folder, except the entries that contain what the job needs', () => {
+  const hidden = [rule('hidden', '/tmp/site/data'), rule('hidden', '/tmp/other/key'), rule('hidden', '/tmp/socket')];
+  expect(added(PRIVATE_TMP, rule('read', '/tmp/site/env/bin'), ...hidden)).toEqual([
+    '--dev-bind /d/job/own /tmp',
+    '--ro-bind /tmp/site /tmp/site',
+    '--tmpfs /tmp/site/data',
+    '--remount-ro /tmp/site/data',
+  ]);
+});
+
+it('hides a data folder that is directly in a private folder, even if a setting names it', () => {
+  const rules = [PRIVATE_TMP, rule('hidden', '/tmp/data'), rule('write', '/tmp/data/job')];
+  const mounts = buildBubblewrapMountArguments(rules, [rule('read', '/tmp/data')]).join(' ');
+  expect(mounts).toContain('--tmpfs /tmp/data --dev-bind /tmp/data/job /tmp/data/job');
+  expect(mounts).not.toContain('--ro-bind /tmp/data');
+});
+
+it('keeps a link in a private folder through which a path is configured', () => {
+  const tools = rule('read', '/opt/tools', { links: [{ at: '/tmp/tools', target: '/opt/tools' }] });
+  expect(added(PRIVATE_TMP, tools)).toEqual(['--dev-bind /d/job/own /tmp', '--symlink /opt/tools /tmp/tools']);
+  const planted = rule('read', '/d/store', { links: [{ at: '/tmp/bin', target: '/d/store' }] });
+  expect(added(PRIVATE_TMP, rule('hidden', '/d'), planted).join()).not.toContain('/d/store');
+});
