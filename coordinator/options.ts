@@ -10,6 +10,7 @@ import { EVENT_LOOP_MONITOR_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/mon
 import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
 import type { ReloadableConfig } from '../protocol/runtime/config/live-options.js';
+import { PROXY_SECRET_OPTIONS } from '../protocol/runtime/http/proxy-secret.js';
 
 const bytes = z.number().int().nonnegative();
 const hostPort = z
@@ -94,6 +95,7 @@ export const COORDINATOR_OPTIONS = {
     [],
     'Address ranges of reverse proxies whose X-Forwarded-For header is trusted.',
   ),
+  ...PROXY_SECRET_OPTIONS,
   ...METRICS_OPTIONS,
   ...EVENT_LOOP_MONITOR_OPTIONS,
   allowPlainHttp: defineLiveOption(

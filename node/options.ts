@@ -9,6 +9,7 @@ import { EVENT_LOOP_MONITOR_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/mon
 import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
 import type { ReloadableConfig } from '../protocol/runtime/config/live-options.js';
+import { PROXY_SECRET_OPTIONS } from '../protocol/runtime/http/proxy-secret.js';
 import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProvidersSchema } from './accounts/openid/options.js';
@@ -57,6 +58,7 @@ export const NODE_OPTIONS = {
     [],
     'Address ranges of reverse proxies whose X-Forwarded-For header is trusted. Otherwise all clients behind a proxy share\none address, and failed sign-ins by some users lock out all of them.',
   ),
+  ...PROXY_SECRET_OPTIONS,
   logLevel: defineLiveOption(
     z.enum(['silent', 'error', 'warn', 'info', 'debug']),
     'info',
@@ -248,7 +250,7 @@ export const NODE_OPTIONS = {
   'jobs.writable': defineOption(
     z.array(absolutePath).max(100),
     [],
-    'Folders and devices that every isolated job may write to, besides its own folder and the temporary folders.',
+    'Folders and devices that every isolated job may write to, besides its own folders. All jobs share them.',
   ),
   'jobs.hidden': defineOption(
     z.array(absolutePath).max(100),

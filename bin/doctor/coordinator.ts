@@ -25,6 +25,7 @@ import {
   DoctorServerProbe,
 } from './machine.js';
 import { checkOutgoingVariables } from './outgoing.js';
+import { assessProxyTrust } from './proxy.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
@@ -55,6 +56,7 @@ export async function createCoordinatorDoctorChecks(
         ? status && createDoctorOkResult(`The coordinator is listening, and its address is ${status.networkUrl}.`)
         : checkPorts(listens),
     'outgoing requests': () => checkOutgoingVariables(),
+    'trusted proxy': () => assessProxyTrust(options),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
     repository: () =>

@@ -1,13 +1,30 @@
 /** Caddy's configuration. Each program has a file of its own, which the administrator's Caddyfile imports. */
-import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type DataFolderKind, writeDurably } from '../../protocol/runtime/data-folder.js';
+import { PROXY_SECRET_HEADER } from '../../protocol/runtime/http/proxy-secret.js';
 import { systemServiceInstallErrors } from './errors.js';
 import { tryReadTextFile } from './find-service.js';
-import { CADDY_SITE_MARKER, stripDomainPort } from './https-settings.js';
+import { CADDY_SITE_MARKER, renderSecretImport, stripDomainPort } from './https-settings.js';
 import { getProgramName } from './service-files.js';
-import { isSystemdRunning, isSystemdUnitActive, type SystemCommandResult, trySystemCommand } from './system.js';
+import {
+  findSystemUser,
+  isSystemdRunning,
+  isSystemdUnitActive,
+  type SystemCommandResult,
+  trySystemCommand,
+} from './system.js';
 
 export const CADDYFILE = '/etc/caddy/Caddyfile';
 
@@ -26,6 +43,29 @@ const ADMIN_BLOCK = `{ ${CADDY_SITE_MARKER}\n${ADMIN_LINE}}\n`;
  */
 export function getCaddySitePath(kind: DataFolderKind): string {
   return `/etc/caddy/${getProgramName(kind)}.site`;
+}
+
+/** Returns the path of the file with the secret that Caddy sends to a program. */
+export function getCaddySecretPath(kind: DataFolderKind): string {
+  return `/etc/caddy/${getProgramName(kind)}.secret`;
+}
+
+export function loadCaddySecret(kind: DataFolderKind, root: string): string | undefined {
+  return /^header_up \S+ ([0-9a-f]{64})$/m.exec(tryReadTextFile(join(root, getCaddySecretPath(kind))) ?? '')?.[1];
+}
+
+/** Writes the secret so that only root and Caddy can read it, or removes it if it is undefined. */
+export function writeCaddySecret(kind: DataFolderKind, root: string, secret: string | undefined): void {
+  const file = join(root, getCaddySecretPath(kind));
+  if (secret === undefined) {
+    rmSync(file, { force: true });
+    return;
+  }
+  mkdirSync(dirname(file), { recursive: true });
+  const text = `${CADDY_SITE_MARKER}\nheader_up ${PROXY_SECRET_HEADER} ${secret}\n`;
+  writeDurably(dirname(file), basename(file), text, 0o600);
+  chownSync(file, 0, findSystemUser('caddy', root)?.gid ?? 0);
+  chmodSync(file, 0o640);
 }
 
 function importPattern(kind: DataFolderKind): RegExp {
@@ -112,7 +152,9 @@ export function draftCaddyfile(
   const isUnused = served.length === 0 && config.admin === undefined && !/^\s*(import|reverse_proxy)\s/m.test(others);
   const movesAdmin = isUnused && existsSync(join(root, CADDY_HOME));
   const base = movesAdmin ? addCaddyAdminSocket(current) : current;
-  adapt(Buffer.from(withoutImport(base, kind), 'latin1'), Buffer.from(`\n${site}`));
+  // The secret's file may not exist yet.
+  const drafted = site.replaceAll(renderSecretImport(kind), '');
+  adapt(Buffer.from(withoutImport(base, kind), 'latin1'), Buffer.from(`\n${drafted}`));
   return {
     caddyfile: addCaddySiteImport(base, kind),
     isAdminOpen: !movesAdmin && !config.admin?.listen?.startsWith('unix/'),

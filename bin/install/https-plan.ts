@@ -1,5 +1,5 @@
 /** Plans `service install --domain`. Planning only reads the machine's state. */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual, parseEnv } from 'node:util';
@@ -7,8 +7,10 @@ import { z } from 'zod';
 import { loadConfig, type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type DataFolderKind, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
+import { hashProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { type ProgramConfigSpec, parseSetFlags } from '../cli/options.js';
+import { loadCaddySecret } from './caddy.js';
 import { systemServiceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
@@ -66,6 +68,8 @@ export interface HttpsInstallPlan {
    */
   initial: OptionValueMap;
   site: string;
+  /** The secret by which the program recognises Caddy. It is never printed. */
+  secret?: string;
   standby: StandbyCoordinatorSetupData | undefined;
 }
 
@@ -156,8 +160,10 @@ export function planHttpsInstall(
   }
   const names: HttpsSiteDomains = { domain, networkDomain: shared === domain ? undefined : shared };
 
+  const secret = loadCaddySecret(kind, root) ?? randomBytes(32).toString('hex');
   const needed = deriveOptionsBehindHttpsProxy(kind, names, own);
-  for (const option of ['listen', 'publicUrl']) {
+  needed.trustedProxySecretHash = hashProxySecret(secret);
+  for (const option of ['listen', 'publicUrl', 'trustedProxySecretHash']) {
     if (option in given && given[option] !== needed[option]) {
       throw conflict(option, given[option], `--domain needs ${needed[option]}`);
     }
@@ -169,7 +175,7 @@ export function planHttpsInstall(
     .filter(({ before, after }) => !isDeepStrictEqual(before, after));
   const certificate = certificateFor(names, flags, last?.certificate, root);
   const site = renderCaddySite(kind, names, String(needed.listen), certificate);
-  return { record: { ...names, certificate, configFile, changes }, options, initial, site, standby };
+  return { record: { ...names, certificate, configFile, changes }, options, initial, site, secret, standby };
 }
 
 function conflict(option: string, value: unknown, reason: string): Error {

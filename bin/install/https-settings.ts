@@ -89,6 +89,11 @@ export function listPublicPorts(kind: DataFolderKind, names: HttpsSiteDomains, o
   return [...new Set([...caddyPorts(names), ...peerPorts.map(Number)])];
 }
 
+/** Returns the site's line that imports the secret header. Every local user can read the site, but not that file. */
+export function renderSecretImport(kind: DataFolderKind): string {
+  return `\t\timport ${getProgramName(kind)}.secret\n`;
+}
+
 /**
  * Renders the Caddy site. Caddy's defaults already stream bodies, proxy WebSockets and replace a client's X-Forwarded
  * headers.
@@ -111,7 +116,7 @@ export function renderCaddySite(
   const sites = listHttpsSiteDomains(names).map(
     (domain) => `${domain} {
 ${tls(domain)}	reverse_proxy ${listen} {
-		transport http {
+${renderSecretImport(kind)}		transport http {
 			# The ${kind} closes an idle connection after 130 s.
 			keepalive 60s
 			compression off
@@ -125,8 +130,15 @@ ${tls(domain)}	reverse_proxy ${listen} {
 }
 `,
   );
+  // If Caddy manages no certificate itself, its own redirects come after the package's default site on port 80.
+  const redirected = new Map(certificate?.domains.toReversed().map((domain) => [stripDomainPort(domain), domain]));
+  const redirects = Array.from(
+    redirected,
+    ([host, domain]) => `http://${host} {\n\tredir https://${domain}{uri} 308\n}\n`,
+  );
   return [
     `${CADDY_SITE_MARKER} \`${getProgramName(kind)} service install --domain\` replaces this file.`,
     ...sites,
+    ...redirects,
   ].join('\n');
 }

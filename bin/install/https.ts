@@ -13,11 +13,14 @@ import { initFolder } from '../../protocol/trust/init-folder.js';
 import { type ProgramConfigSpec, renderConfigFile } from '../cli/options.js';
 import {
   draftCaddyfile,
+  getCaddySecretPath,
   getCaddySitePath,
+  loadCaddySecret,
   readCaddyfile,
   reloadCaddy,
   removeCaddySiteImport,
   replaceFile,
+  writeCaddySecret,
   writeCaddySite,
 } from './caddy.js';
 import { tryReadTextFile } from './find-service.js';
@@ -77,7 +80,7 @@ export async function installHttps(
     await writeOptions(source, configFile, plan.options);
     if (hasSystemd) await ensureServiceRunning(service, plan.options);
     // The Caddyfile is read again, because the restart may have taken minutes.
-    wrapServiceFileErrors(() => publishSite(service, plan.site, draft().caddyfile));
+    wrapServiceFileErrors(() => publishSite(service, plan, draft().caddyfile));
   } catch (error) {
     await rollBack().catch((cause: unknown) => {
       process.stderr.write(`Warning: could not restore the previous state: ${describeError(cause)}\n`);
@@ -89,21 +92,24 @@ export async function installHttps(
 }
 
 /** Writes the site and reloads Caddy. Restores the previous files if Caddy rejects the new ones. */
-function publishSite({ kind, root }: ServiceInstallPlan, site: string, caddyfile: string): void {
+function publishSite({ kind, root }: ServiceInstallPlan, { site, secret }: HttpsInstallPlan, caddyfile: string): void {
   const before = { site: tryReadTextFile(join(root, getCaddySitePath(kind))), caddyfile: readCaddyfile(root) };
+  const formerSecret = loadCaddySecret(kind, root);
   const wasActive = isSystemdRunning(root) && isSystemdUnitActive('caddy');
   try {
+    writeCaddySecret(kind, root, secret);
     writeCaddySite(kind, root, site, caddyfile);
     if (isSystemdRunning(root)) reloadCaddy(before.caddyfile, caddyfile);
   } catch (error) {
     writeCaddySite(kind, root, before.site, before.caddyfile);
+    writeCaddySecret(kind, root, formerSecret);
     if (wasActive && !isSystemdUnitActive('caddy')) reloadCaddy(caddyfile, before.caddyfile);
     throw error;
   }
 }
 
 export function listHttpsInstallFiles(kind: DataFolderKind): string[] {
-  return [getCaddySitePath(kind), getHttpsInstallRecordPath(kind)];
+  return [getCaddySitePath(kind), getCaddySecretPath(kind), getHttpsInstallRecordPath(kind)];
 }
 
 /** Reverts an HTTPS installation, and returns the names of the options that were restored. */
@@ -122,6 +128,7 @@ export async function uninstallHttps(
     const before = readCaddyfile(root);
     const after = removeCaddySiteImport(before, kind);
     writeCaddySite(kind, root, undefined, after);
+    writeCaddySecret(kind, root, undefined);
     if (isSystemdRunning(root) && isSystemdUnitActive('caddy')) reloadCaddy(before, after);
   });
   await writeOptions(source, configFile, former);

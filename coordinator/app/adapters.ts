@@ -7,6 +7,7 @@ import type { Server } from 'node:http';
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
+import { enforceProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
 import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { KeyedSemaphore, serveHttpTunnelStream, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
@@ -125,6 +126,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
         listing: () => buildPeerListing(core, statusSource, 'public'),
         more: page.mount,
       }),
+      screenRequests: (server) => enforceProxySecret(server, options, log),
     },
     { listen: options.listen, trustedProxies },
   );

@@ -48,6 +48,8 @@ export interface CoordinatorHttpServerDeps {
   status: () => object;
   /** Adds the routes of the dashboard and the public node list (coordinator/dashboard). */
   pages: (app: FastifyInstance) => void;
+  /** Adds the listener that checks the reverse proxy's secret, ahead of all others. */
+  screenRequests?: (server: FastifyInstance['server']) => void;
 }
 
 export interface CoordinatorHttpServerOptions {
@@ -107,6 +109,7 @@ export function buildCoordinatorHttpApp(
     clientErrorHandler: (error, socket) => rejectMalformedRequest(error, socket, deps.clock),
   });
   applyGatewayConnectionLimits(app.server, limits, options.trustedProxies, deps.clock);
+  deps.screenRequests?.(app.server);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
   app.addHook('onSend', addDefaultCspHeader);

@@ -13,6 +13,7 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
 import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
 import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
+import { enforceProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
 import { ensureRequestId } from '../../protocol/runtime/http/request-id.js';
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import {
@@ -45,6 +46,7 @@ import type { HttpRequestSideEffectTracker } from './http/effects.js';
 import { apiErrors, toGalaxyErrorResponse } from './http/errors.js';
 import { installSignInHandOff } from './http/hand-off.js';
 import { abortOnIdleBody, REQUEST_BODY_IDLE_TIMEOUT_MS } from './http/idle-bodies.js';
+import { installJobRequestCheck } from './http/job-requests.js';
 import { applyMethodOverride } from './http/method-override.js';
 import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
@@ -109,6 +111,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
+  installJobRequestCheck(app, deps);
   app.addHook('onSend', addDefaultCspHeader);
   if (options.monitor) installHealthAndMetricsRoutes(app, options.monitor);
   await app.register(cookie);
@@ -239,6 +242,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     },
     options.room ?? DEFAULT_HTTP_CONNECTION_LIMITS,
   );
+  enforceProxySecret(app.server, deps.options, log);
 
   const { host, port } = splitHostPort(options.listen);
   let started = false;

@@ -133,6 +133,18 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.78', 'long-password', base)).toMatch(/200|503/);
   });
 
+  it.each([
+    ['node', 8080],
+    ['coordinator', 8070],
+  ])('does not take another local program for Caddy at the %s', async (kind, port) => {
+    expect(await main.run(`stat -c %U:%G:%a /etc/caddy/galaxy-${kind}.secret`)).toBe('root:caddy:640');
+    // The previous test has used up the attempts of the address that this request claims.
+    const claim = `curl -s -o /dev/null -w '%{http_code}' -H 'x-forwarded-for: 127.0.0.77' -u ada:long-password \\
+      http://127.0.0.1:${port}/api/authenticate/baseauth`;
+    expect(await main.run(claim)).toMatch(/200|503/);
+    expect(await main.run(`galaxy-${kind} doctor || true`)).toContain('The proxy is known by its address and a secret');
+  });
+
   it.each([NODE, NETWORK])('resumes an interrupted large upload, and serves ranges of it, at %s', async (base) => {
     const size = Number(await main.run('seq -f %0999.0f 60000 > large; stat -c %s large'));
     const tus = (args: string) => curl(`-H 'tus-resumable: 1.0.0' -o /dev/null ${args}`);
@@ -228,6 +240,19 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
       options: { listen: '127.0.0.1:8081', publicUrl: 'https://standby.test' },
     });
     await second.run(`curl -fsS --cacert shared.pem --resolve galaxy.test:443:127.0.0.3 ${NETWORK}/api/version`);
+  });
+
+  it('sends plain HTTP to HTTPS when the given certificate covers every name', async () => {
+    await second.run(`openssl req -x509 -key shared.key -subj /CN=shared \\
+      -addext subjectAltName=DNS:galaxy.test,DNS:standby.test -out both.pem`);
+    const install = 'galaxy-node service install --domain standby.test --tls-key shared.key --tls-cert';
+    for (const certificate of ['both.pem', 'shared.pem']) {
+      await second.run(`${install} ${certificate}`);
+      for (const host of ['standby.test', 'galaxy.test']) {
+        const request = `curl -sS -w '%{http_code} %{redirect_url}' -H 'host: ${host}' 'http://127.0.0.3/a?b=c'`;
+        expect(await second.run(request)).toBe(`308 https://${host}/a?b=c`);
+      }
+    }
   });
 
   it("serves another node's user under the network's name once that node is an entrance", async () => {

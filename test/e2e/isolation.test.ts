@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
@@ -117,15 +117,16 @@ describe('an isolated job', () => {
       more: flags({
         'storage.sharedFolder': at('share'),
         'uploads.fileSources': [{ id: 'runs', label: 'Runs', folder: at('source'), linked: true }],
-        'mail.passwordFile': at('secrets/mail'),
+        'mail.passwordFile': at('marks/secrets/mail'),
+        trustedProxies: ['127.0.0.1/32'],
         'jobs.hidden': [at('snapshots')],
         'jobs.readable': [at('source/public')],
-        'jobs.writable': [at('source/drop')],
+        'jobs.writable': [at('source/drop'), at('marks')],
       }),
     });
 
   beforeAll(async () => {
-    for (const path of ['source/other', 'secrets/mail', 'snapshots/old', 'share/sibling/blob', `disk/${SECRET}`])
+    for (const path of ['source/other', 'marks/secrets/mail', 'snapshots/old', 'share/sibling/blob', `disk/${SECRET}`])
       put(path);
     for (const name of ['genome.bwt', 'linked', 'public/a', 'drop/a']) put(`source/${name}`, `${name}\n`);
     put('site/coordinator/folder.json', `{"peerId": "${SECRET}"}`);
@@ -179,16 +180,47 @@ describe('an isolated job', () => {
 
   test('has no capabilities, inherited files or shared home, and cannot move a hidden path away', async () => {
     const job = await run(`grep -E 'SigIgn|CapEff' /proc/self/status; ls /proc/self/fd | xargs
-      test $HOME = $_GALAXY_JOB_HOME_DIR; touch a; ln a $out; ! mv ${at('secrets')} ${at('renamed')}`);
+      test $HOME = $_GALAXY_JOB_HOME_DIR; touch a; ln a $out; ! mv ${at('marks/secrets')} ${at('marks/renamed')}`);
     expect(job.stdout).toMatch(/^SigIgn:\s0+\nCapEff:\s0+\n0 1 2 3\n$/);
     expect(job).toMatchObject({ state: 'ok', command_version: 'process 2' });
+  });
+
+  test('has its own temporary folders and shared memory, which are on disk and removed with it', async () => {
+    const files = ['/tmp', '/var/tmp', '/dev/shm'].map((folder) => `${folder}/${basename(scratch.path)}-note`);
+    const first = await submit(`for f in ${files.join(' ')}; do echo first > $f; done; ipcmk -M 64 > /dev/null
+      touch ${at('marks/written')}; until test -e ${at('marks/read')}; do sleep 0.05; done
+      cat ${files.join(' ')}; stat -c %d . ${files.join(' ')} | uniq | wc -l`);
+    await eventually('the job has written', () => existsSync(at('marks/written')));
+    const second = await run(
+      `for f in ${files.join(' ')}; do test ! -e $f; echo second > $f; done; sed 1d /proc/sysvipc/shm`,
+    );
+    put('marks/read', '');
+    expect(second).toMatchObject({ state: 'ok', stdout: '' });
+    expect(await waitForJob(first)).toMatchObject({ state: 'ok', stdout: 'first\nfirst\nfirst\n1\n' });
+    expect(files.filter(existsSync)).toEqual([]);
+    await eventually('its folder is removed', () => !existsSync(`${data}/jobs/${first}-1`));
+  });
+
+  itWithPrograms('bwrap', 'curl')('does not count as the proxy whose address it has', async () => {
+    const url = `${node.url}/api/authenticate/baseauth`;
+    const job = await run(`for n in $(seq 12); do
+      curl -s --noproxy '*' -o /dev/null -w '%{http_code}\\n' -H "x-forwarded-for: 192.0.2.$n" -u nobody:wrong ${url}
+      done | tail -n 1`);
+    expect(job.stdout).toBe('429\n');
+    const headers = { authorization: `Basic ${btoa('nobody:wrong')}`, 'x-forwarded-for': '192.0.2.99' };
+    expect((await fetch(url, { headers })).status).toBe(401);
   });
 
   itWithPrograms('bwrap', 'java')(
     'gets no Java warning in its output when another job uses the same process id',
     async () => {
-      const lockAsOtherJob = 'command exec 9>/tmp/hsperfdata_$(id -un)/$$ && flock 9';
-      const job = await run(`java -version; sh -c '${lockAsOtherJob}; exec java -version'`);
+      const folder = '/tmp/hsperfdata_$(id -un)';
+      const other = await submit(`mkdir -p ${folder}; for n in $(seq 20); do exec {file}>${folder}/$n; flock $file; done
+        touch ${at('marks/locked')}; until test -e ${at('marks/unlock')}; do sleep 0.05; done`);
+      await eventually('the other job holds the locks', () => existsSync(at('marks/locked')));
+      const job = await run('java -version');
+      put('marks/unlock', '');
+      await waitForJob(other);
       expect(job).toMatchObject({ state: 'ok', stdout: '' });
     },
   );
@@ -208,9 +240,9 @@ describe('an isolated job', () => {
 
   test('with many inputs sees only those, is hidden from other jobs, and outlives the node', async () => {
     const files = await upload(Array.from({ length: 40 }, (_, n) => ({ src: 'pasted', paste_content: `${n}\n` })));
-    const wait = `echo >> ${at('starts')}; until test -e ${at('go')}; do sleep 0.05; done`;
+    const wait = `echo >> ${at('marks/starts')}; until test -e ${at('go')}; do sleep 0.05; done`;
     const id = await submit(`${wait}; cat "$@" | wc -l; find ${at('share')} -type f | wc -l; ! chmod u+w $1`, files);
-    await eventually('the job starts', () => existsSync(at('starts')));
+    await eventually('the job starts', () => existsSync(at('marks/starts')));
     const other = await run(`echo /proc/[0-9]*; ls ${data}/jobs`);
     expect(other.stdout).toBe(`/proc/1 /proc/2\n${other.id}-1\n`);
     const isStaged = () => readdirSync(at('share'), { recursive: true }).some((name) => name.includes(id));
@@ -219,7 +251,7 @@ describe('an isolated job', () => {
     node = await start(new URL(node.url).host);
     put('go', '');
     expect(await waitForJob(id)).toMatchObject({ state: 'ok', stdout: '40\n40\n' });
-    expect(readFileSync(at('starts'), 'utf8')).toBe('\n');
+    expect(readFileSync(at('marks/starts'), 'utf8')).toBe('\n');
     await eventually('the staged inputs are removed', () => !isStaged());
   });
 
@@ -233,12 +265,12 @@ describe('an isolated job', () => {
 
   test('has time to clean up when it is cancelled, and leaves no process', async () => {
     const id = await submit(
-      `trap 'sleep 0.3; touch ${at('cleaned')}' TERM; setsid sleep 100 & touch ${at('waits')}; wait`,
+      `trap 'sleep 0.3; touch ${at('marks/cleaned')}' TERM; setsid sleep 100 & touch ${at('marks/waits')}; wait`,
     );
-    await eventually('the job starts', () => existsSync(at('waits')));
+    await eventually('the job starts', () => existsSync(at('marks/waits')));
     await visitor.api(`/api/jobs/${id}`, { method: 'DELETE', json: {}, headers: { origin: node.url } });
     await eventually('its processes end', () => findJobProcessesUnderFolder(data).length === 0);
-    expect(existsSync(at('cleaned'))).toBe(true);
+    expect(existsSync(at('marks/cleaned'))).toBe(true);
   });
 
   test('shows the paths of the node in its command line to administrators only', async () => {

@@ -1,5 +1,6 @@
 /** Changing options on a running coordinator. Options about node liveness are tested in network.test.ts. */
 
+import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { type CoordinatorServers, createCoordinatorServers } from '../../../coordinator/app/adapters.js';
@@ -94,14 +95,16 @@ it('applies changes to client locations and trusted proxies', async () => {
     latitudes.push(String(place?.lat));
     return nearest(place);
   };
-  const requestHome = () =>
+  const requestHome = (secret = '') =>
     new SimulatedUser(adapters.networkUrl()).fetch('/api/network/home', {
-      headers: { 'x-forwarded-for': '192.0.2.7' },
+      headers: { 'x-forwarded-for': '192.0.2.7', 'x-galaxy-proxy-secret': secret },
     });
   await requestHome();
   await set('trustedProxies', ['127.0.0.1/32']);
   await requestHome();
-  expect(latitudes).toEqual(['undefined', '59.86']);
+  await set('trustedProxySecretHash', createHash('sha256').update('sesame').digest('hex'));
+  for (const secret of ['wrong', 'sesame']) await requestHome(secret);
+  expect(latitudes).toEqual(['undefined', '59.86', 'undefined', '59.86']);
 });
 
 it('applies changes to the invitation lifetime, plain HTTP and minimum free space', async () => {

@@ -1,6 +1,7 @@
 /**
  * Changing options on a running node, observed through its API, a mail server and the specifications of its job runs.
  */
+import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -176,6 +177,14 @@ it('applies changes to registration, authentication and anonymous access', async
   expect(await ada.api('/client-address', forwarded)).toEqual({ address: '127.0.0.1' });
   await set('trustedProxies', ['127.0.0.1/32']);
   expect(await ada.api('/client-address', forwarded)).toEqual({ address: '192.0.2.7' });
+  await set('trustedProxySecretHash', createHash('sha256').update('sesame').digest('hex'));
+  const addressWith = async (secret: string, hops = '192.0.2.7') =>
+    (await ada.api('/client-address', { headers: { 'x-forwarded-for': hops, 'x-galaxy-proxy-secret': secret } }))
+      .address;
+  expect(await ada.api('/client-address', forwarded)).toEqual({ address: '127.0.0.1' });
+  expect([await addressWith('wrong'), await addressWith('sesame')]).toEqual(['127.0.0.1', '192.0.2.7']);
+  // A proxy that appends to the header passes on what a local client claimed.
+  expect(await addressWith('sesame', '192.0.2.7, 127.0.0.1')).toBe('127.0.0.1');
 
   await ada.api(`/api/histories/${history}/publish`, { method: 'PUT', headers: { origin: ada.base } });
   expect((await anonymous().fetch(`/api/histories/${history}`)).status).toBe(200);

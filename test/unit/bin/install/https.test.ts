@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -100,6 +101,15 @@ describe('the plan for an existing coordinator', () => {
       expect(install({ domain }).options.publicUrl).toBe('https://network.test');
     install({ domain: 'b.test', networkDomain: false });
     expect(install({ domain: 'b.test' }).site).not.toContain('network.test');
+  });
+
+  it('keeps the secret out of the site, the options and the record, and reuses an installed one', () => {
+    const { install, write } = machine({});
+    const { secret = '', ...shown } = install({ domain: 'a.test' });
+    expect(JSON.stringify(shown)).not.toContain(secret);
+    expect(shown.options.trustedProxySecretHash).toBe(createHash('sha256').update(secret).digest('hex'));
+    write('etc/caddy/galaxy-coordinator.secret', `header_up x-galaxy-proxy-secret ${secret}\n`);
+    expect(install({ domain: 'b.test' }).secret).toBe(secret);
   });
 
   it('rejects settings that it cannot honour', () => {
