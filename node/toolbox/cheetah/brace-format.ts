@@ -139,10 +139,11 @@ export function applyPyFormatSpec(given: PyValue, text: string, meter: TemplateE
     return padded(body, wide, fill ?? (zero ? '0' : ' '), align ?? '<');
   }
   const isFloat = value instanceof PyFloat;
-  const body =
+  const digitsText =
     isFloat || (type !== undefined && 'eEfFgG%'.includes(type))
       ? floatBody(Number(number), type, digits, alternate !== undefined, value)
       : integerBody(number, type, alternate !== undefined, value, digits);
+  const body = type === 'c' ? meter.scratch.fileText.decoded(digitsText) : digitsText;
   const negative = body.startsWith('-');
   const mark = negative ? '-' : sign === '-' ? '' : sign;
   const prefix = /^0[xob]/i.exec(alternate && !isFloat ? body.replace(/^-/, '') : '')?.[0] ?? '';

@@ -1,9 +1,11 @@
 /** The Python built-in functions available to templates. Each validates its arguments, and none does I/O. */
+
 import { applyPyFormatSpec } from './brace-format.js';
 import { compare, sorted } from './compare.js';
 import { formatFloatFixed, scaleAndRoundHalfEven } from './decimal.js';
 import { attributeError, PythonError, typeError, valueError } from './errors.js';
 import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
+import { unmarkText } from './file-text.js';
 import { type BuiltinImplementation, callPyValue, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { collectIterable, createPythonIterator, type IteratorNextFunction, toIteratorOrPy2List } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
@@ -134,8 +136,8 @@ function addRadixFormatter(name: string, radix: number, prefix: string): void {
   });
 }
 
-function character(given: PyValue | undefined): string {
-  return charFromCodePoint(expectPyInt(given, 'chr()'), 'chr()');
+function character(given: PyValue | undefined, { scratch }: TemplateEvaluationMeter): string {
+  return scratch.fileText.decoded(charFromCodePoint(expectPyInt(given, 'chr()'), 'chr()'));
 }
 
 function attribute(
@@ -233,8 +235,8 @@ addRadixFormatter('bin', 2, '0b');
 addRadixFormatter('hex', 16, '0x');
 addRadixFormatter('oct', 8, '0o');
 add('callable', 'object', ([value]) => value instanceof PyCallable);
-add('chr', 'i', ([code]) => character(code));
-add('unichr', 'i', ([code]) => character(code), 2);
+add('chr', 'i', ([code], meter) => character(code, meter));
+add('unichr', 'i', ([code], meter) => character(code, meter), 2);
 add('cmp', 'a b', ([a = null, b = null], meter) => Math.sign(compare(a, b, meter)), 2);
 add(
   'divmod',
@@ -288,7 +290,7 @@ add('next', 'iterator default?', ([given = null, otherwise]) => {
   return item;
 });
 add('ord', 'c', ([given]) => {
-  const chars = Array.from(expectPyString(given, 'ord() argument'));
+  const chars = Array.from(unmarkText(expectPyString(given, 'ord() argument')));
   if (chars.length !== 1) throw typeError(`ord() expected a character, but string of length ${chars.length} found`);
   return chars[0]?.codePointAt(0) ?? 0;
 });

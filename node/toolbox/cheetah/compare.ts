@@ -1,5 +1,7 @@
 /** Equality, order and membership, by Python's rules. */
+
 import { interpreterLimitError, typeError } from './errors.js';
+import { unmarkText } from './file-text.js';
 import { collectIterable, createPythonIterator } from './iterate.js';
 import type { ComparisonOperator } from './syntax.js';
 import {
@@ -31,7 +33,7 @@ export function equal(givenLeft: PyValue, givenRight: PyValue, meter: TemplateEv
   if (typeof left === 'string' && typeof right === 'string') {
     if (left.length !== right.length) return false;
     chargeStringSteps(left.length, meter);
-    return left === right;
+    return unmarkText(left) === unmarkText(right);
   }
   if (typeof left === 'string' || left === null) return left === right;
   if (difference(left, right) === 0) return true;
@@ -94,7 +96,8 @@ export function compare(
 ): number {
   const left = unwrapTemplateHostObject(givenLeft, givenRight);
   const right = unwrapTemplateHostObject(givenRight, givenLeft);
-  if (typeof left === 'string' && typeof right === 'string') return compareText(left, right, meter);
+  if (typeof left === 'string' && typeof right === 'string')
+    return compareText(unmarkText(left), unmarkText(right), meter);
   const a = toJsNumber(left);
   const b = toJsNumber(right);
   if (a !== undefined && b !== undefined) return a < b ? -1 : a > b ? 1 : sameNumber(a, b) ? 0 : Number.NaN;
@@ -166,7 +169,7 @@ export function evaluatePythonInOperator(container: PyValue, item: PyValue, mete
       throw typeError(`'in <string>' requires string as left operand, not ${getPythonTypeName(item)}`);
     }
     meter.step(1 + Math.floor(target.length / 1000));
-    return target.includes(part);
+    return unmarkText(target).includes(unmarkText(part));
   }
   chargePyKeyHashingCost(item, meter);
   if (target instanceof PyDict) return target.has(item);

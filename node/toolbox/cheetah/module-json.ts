@@ -2,12 +2,14 @@
 
 import { formatPythonFloat } from './decimal.js';
 import { createUnsupportedCheetahError, interpreterLimitError, PythonError, typeError } from './errors.js';
+import { escapeMarked, hasMarks, markText, unmarkText } from './file-text.js';
 import { callPyValue, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
   getPythonTypeName,
   isSequence,
   isTruthy,
+  mapStrings,
   PY_VALUE_MEMORY_WEIGHTS,
   PyCallable,
   PyDict,
@@ -31,6 +33,10 @@ interface Style {
 }
 
 function quoted(text: string, ascii: boolean): string {
+  return escapeMarked(text, (plain) => quotedPlain(plain, ascii));
+}
+
+function quotedPlain(text: string, ascii: boolean): string {
   const plainly = JSON.stringify(text);
   if (!ascii) return plainly;
   return plainly.replace(/[^ -~]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
@@ -236,7 +242,9 @@ const loads = defineBuiltin('loads', 's encoding?', ([given], meter) => {
     throw typeError(`the JSON object must be str, bytes or bytearray, not ${getPythonTypeName(given ?? null)}`);
   }
   meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
-  return new Reader(text, meter).all();
+  const parsed = new Reader(unmarkText(text), meter).all();
+  // An escape in a file can stand for any character.
+  return hasMarks(text) ? mapStrings(parsed, markText) : parsed;
 });
 
 const dump = new PyCallable('dump', ({ positional, named }, meter) => {

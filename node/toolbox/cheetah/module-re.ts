@@ -1,5 +1,7 @@
 /** Python's `re` module: pattern objects, match objects and the module-level functions. */
+
 import { indexError, PythonError, typeError } from './errors.js';
+import { escapeMarked, unmarkText } from './file-text.js';
 import { callPyValue, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { toIteratorOrPy2List } from './iterate.js';
 import { RegexEngineInputText, type RegexMatchMode, runRegex } from './regex-machine.js';
@@ -98,12 +100,16 @@ class MatchValue extends PyObject {
 
 export class PyRegexPattern extends PyObject {
   readonly typeName = 're.Pattern';
-  constructor(readonly program: RegexProgram) {
+  constructor(
+    readonly program: RegexProgram,
+    /** The pattern with the marks of text from files. */
+    private readonly source = program.pattern,
+  ) {
     super();
   }
 
   override repr(): string {
-    return `re.compile(${quotePythonString(this.program.pattern)})`;
+    return `re.compile(${quotePythonString(this.source)})`;
   }
 
   match(
@@ -142,7 +148,7 @@ export class PyRegexPattern extends PyObject {
   }
 
   attribute(name: string): PyValue | undefined {
-    if (name === 'pattern') return this.program.pattern;
+    if (name === 'pattern') return this.source;
     if (name === 'flags') return this.program.flags | REGEX_FLAGS.U;
     if (name === 'groups') return this.program.groups;
     if (name === 'groupindex') return new PyDict(this.program.names);
@@ -305,7 +311,7 @@ function patternOf(given: PyValue | undefined, flags: PyValue | undefined): PyRe
   }
   const pattern = unwrapTemplateHostObject(given ?? null);
   if (typeof pattern !== 'string') throw typeError('first argument must be string or compiled pattern');
-  return new PyRegexPattern(compileRegexCached(pattern, number));
+  return new PyRegexPattern(compileRegexCached(unmarkText(pattern), number), pattern);
 }
 
 function functions(): [string, PyValue][] {
@@ -336,7 +342,7 @@ const escapeText = defineBuiltin('escape', 'pattern', ([given], meter) => {
   const text = expectPyString(given, 'the text');
   meter.size(text.length * 2, PY_VALUE_MEMORY_WEIGHTS.character);
   const special = meter.python === 2 ? /[^A-Za-z0-9]/g : /[()[\]{}?*+\-|^$\\.&~# \t\n\r\v\f]/g;
-  return text.replace(special, (char) => `\\${char}`);
+  return escapeMarked(text, (plain) => plain.replace(special, (char) => `\\${char}`));
 });
 
 export function createReModule(error: PyValue): [string, PyValue][] {

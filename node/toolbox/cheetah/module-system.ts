@@ -3,8 +3,10 @@
  * Temporary files are in memory (scratch.ts), globs match nothing, the environment is empty and stderr is discarded.
  * The node's files, variables and processes are unreachable.
  */
+
 import { valueError } from './errors.js';
 import { keyError } from './exceptions.js';
+import { unmarkText } from './file-text.js';
 import { defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { str } from './text.js';
@@ -155,7 +157,7 @@ export const GLOB_MODULE: readonly [string, PyValue][] = [
 function bytesOf(given: PyValue | undefined, meter: TemplateEvaluationMeter): Uint8Array {
   const text = expectPyString(given, 'the data');
   meter.size(text.length * 2, PY_VALUE_MEMORY_WEIGHTS.character);
-  return new TextEncoder().encode(text);
+  return new TextEncoder().encode(unmarkText(text));
 }
 
 const hexOf = defineBuiltin('hexlify', 'data sep? bytes_per_sep?', ([data], meter) =>
@@ -167,7 +169,7 @@ const textOfHex = defineBuiltin('unhexlify', 'hexstr', ([given], meter) => {
   if (hex.length % 2 !== 0) throw valueError('Odd-length string');
   if (!/^[0-9a-fA-F]*$/.test(hex)) throw valueError('Non-hexadecimal digit found');
   const bytes = Uint8Array.from({ length: hex.length / 2 }, (_, i) => Number.parseInt(hex.slice(i * 2, i * 2 + 2), 16));
-  return new TextDecoder().decode(bytes);
+  return meter.scratch.fileText.decoded(new TextDecoder().decode(bytes));
 });
 
 export const BINASCII_MODULE: readonly [string, PyValue][] = [

@@ -1,5 +1,7 @@
 /** Python's `string`, `shlex` and `textwrap` modules, and a few harmless constants of `sys`. */
+
 import { valueError } from './errors.js';
+import { markLike, markText, unmarkText } from './file-text.js';
 import { callPyValue, defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { pyStrMaketrans } from './string-methods.js';
@@ -65,7 +67,7 @@ export const PY_STRING_MODULE: readonly [string, PyValue][] = [
 
 function quoted(text: string): string {
   if (text === '') return "''";
-  return /[^\w@%+=:,./-]/.test(text) ? `'${text.replaceAll("'", `'"'"'`)}'` : text;
+  return /[^\w@%+=:,./-]/.test(text) ? `'${text.replaceAll(markText("'"), "'").replaceAll("'", `'"'"'`)}'` : text;
 }
 
 /** Splits text into words like a POSIX shell. */
@@ -101,9 +103,10 @@ export const SHLEX_MODULE: readonly [string, PyValue][] = [
   ['quote', defineBuiltin('quote', 's', ([text]) => quoted(expectPyString(text, 'the text')))],
   [
     'split',
-    defineBuiltin('split', 's comments?', ([text, comments], meter) =>
-      words(expectPyString(text, 'the text'), comments === true, meter),
-    ),
+    defineBuiltin('split', 's comments?', ([given, comments], meter) => {
+      const text = expectPyString(given, 'the text');
+      return words(unmarkText(text), comments === true, meter).map(markLike(text));
+    }),
   ],
   [
     'join',

@@ -4,6 +4,7 @@
  */
 
 import { createUnsupportedCheetahError, PythonError } from './errors.js';
+import { unmarkText } from './file-text.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { openScratchFile } from './module-system.js';
 import { PY_VALUE_MEMORY_WEIGHTS, PyIterator, type PyValue, type TemplateEvaluationMeter } from './values.js';
@@ -80,7 +81,8 @@ export class PyReadableFile extends PyIterator {
     while ((size < 0 || this.buffered.length < size) && this.fill());
     const text = size < 0 ? this.buffered : this.buffered.slice(0, size);
     this.buffered = this.buffered.slice(text.length);
-    return text;
+    const { fileText, files } = this.meter.scratch;
+    return fileText.read(text, !files.has(this.path));
   }
 
   /** Buffers the next chunk, normalising newlines like Python's text mode. Returns false at the end of the file. */
@@ -90,7 +92,9 @@ export class PyReadableFile extends PyIterator {
     this.meter.size(bytes.length, PY_VALUE_MEMORY_WEIGHTS.character);
     this.meter.fits(this.buffered.length + bytes.length);
     this.position += bytes.length;
-    const text = this.decoder.decode(bytes, { stream: bytes.length > 0 });
+    const decoded = this.decoder.decode(bytes, { stream: bytes.length > 0 });
+    // A configuration file may contain marks, which must not hide its line breaks.
+    const text = this.meter.scratch.files.has(this.path) ? unmarkText(decoded) : decoded;
     this.buffered += (this.endedWithReturn ? text.replace(/^\n/, '') : text).replace(/\r\n?/g, '\n');
     this.endedWithReturn = text.endsWith('\r');
     return bytes.length > 0;

@@ -93,7 +93,7 @@ function convert(value: PyValue, spec: Spec, meter: TemplateEvaluationMeter, at:
     const text = precision === undefined ? full : Array.from(full).slice(0, precision).join('');
     return flags.includes('-') ? text.padEnd(width) : text.padStart(width);
   }
-  if (type === 'c') return character(value).padStart(width);
+  if (type === 'c') return meter.scratch.fileText.decoded(character(value)).padStart(width);
   const body = 'diu'.includes(type)
     ? decimal(value, precision, type)
     : 'xXo'.includes(type)

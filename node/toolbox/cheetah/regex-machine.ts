@@ -2,7 +2,9 @@
  * A backtracking regex engine with an explicit stack. It charges steps to the template's budget, so catastrophic
  * patterns are stopped; JavaScript's own engine cannot be interrupted.
  */
+
 import { interpreterLimitError } from './errors.js';
+import { unmarkText } from './file-text.js';
 import type { RegexInstruction, RegexProgram } from './regex-program.js';
 import { isAsciiWord, isWordCodePoint, toLowerCodePoint } from './regex-syntax.js';
 import type { TemplateEvaluationMeter } from './values.js';
@@ -25,20 +27,21 @@ const LONGER = 3;
 
 export class RegexEngineInputText {
   readonly codes: Uint32Array;
-  private readonly wide: boolean;
+  /** The text's characters, if some of them are surrogate pairs. */
+  private readonly wide: string[] | undefined;
 
   constructor(readonly text: string) {
-    this.wide = /[\ud800-\udfff]/.test(text);
-    if (this.wide) this.codes = Uint32Array.from(text, (char) => char.codePointAt(0) ?? 0);
+    const plain = unmarkText(text);
+    this.wide = /[\ud800-\udfff]/.test(text) ? Array.from(text) : undefined;
+    if (this.wide) this.codes = Uint32Array.from(plain, (char) => char.codePointAt(0) ?? 0);
     else {
       this.codes = new Uint32Array(text.length);
-      for (let i = 0; i < text.length; i++) this.codes[i] = text.charCodeAt(i);
+      for (let i = 0; i < text.length; i++) this.codes[i] = plain.charCodeAt(i);
     }
   }
 
   slice(from: number, to: number): string {
-    if (!this.wide) return this.text.slice(from, to);
-    return Array.from(this.codes.subarray(from, to), (code) => String.fromCodePoint(code)).join('');
+    return this.wide ? this.wide.slice(from, to).join('') : this.text.slice(from, to);
   }
 }
 

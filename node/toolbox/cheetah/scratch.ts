@@ -2,7 +2,9 @@
  * The virtual environment of a template: working folder, random numbers and temporary files. Random numbers are seeded,
  * so a job always renders the same. Temporary files are held in memory, and the caller writes them to disk afterwards.
  */
+
 import { interpreterLimitError } from './errors.js';
+import { FileTextTracer } from './file-text.js';
 
 const FILES_MAX = 1000;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789_';
@@ -22,6 +24,7 @@ export class CheetahTemplateScratchSpace {
     seed = '',
     /** The time that templates see, in milliseconds. */
     readonly now?: number,
+    readonly fileText = new FileTextTracer(),
   ) {
     this.state = hash(seed);
   }

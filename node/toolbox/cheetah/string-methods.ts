@@ -1,6 +1,8 @@
 /** Python's string methods. */
+
 import { formatBraces } from './brace-format.js';
 import { attributeError, typeError, valueError } from './errors.js';
+import { hasMarks, markLike, unmarkText } from './file-text.js';
 import { createMethodRegistrar, expectPyInt, expectPyString, type PyMethod, type PyMethodTable } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { getSubscript } from './subscript.js';
@@ -9,6 +11,7 @@ import {
   chargeStringSteps,
   getPythonTypeName,
   isTruthy,
+  mapStrings,
   PY_VALUE_MEMORY_WEIGHTS,
   PyDict,
   PyDictView,
@@ -22,9 +25,23 @@ import {
 } from './values.js';
 
 const table = new Map<string, PyMethod<string>>();
-const method = createMethodRegistrar(table, (self, name, meter) =>
+const addMethod = createMethodRegistrar(table, (self, name, meter) =>
   meter.step(1 + Math.floor(self.length / (SLOW.has(name) ? 10 : 100))),
 );
+
+/** Methods that only put texts together, so that each mark of text from a file stays where it is. */
+const COMPOSING: ReadonlySet<string> = new Set(['join', 'format_map']);
+
+/** Adds a method. It works on text without marks, which its result then gets back. */
+const method: typeof addMethod = (name, signature, body) =>
+  addMethod(name, signature, (self, args, meter) => {
+    if (COMPOSING.has(name)) return body(self, args, meter);
+    const unmarked = (arg: PyValue | undefined) => (typeof arg === 'string' ? unmarkText(arg) : arg);
+    if (name === 'replace' && !hasMarks(self)) return body(self, [unmarked(args[0]), ...args.slice(1)], meter);
+    const texts = [self, ...args].filter((arg) => typeof arg === 'string');
+    if (!texts.some(hasMarks)) return body(self, args, meter);
+    return mapStrings(body(unmarkText(self), args.map(unmarked), meter), markLike(texts.join('')));
+  });
 
 /** Methods that process a string character by character, and so cost more steps. */
 const SLOW: ReadonlySet<string> = new Set(['capitalize', 'expandtabs', 'istitle', 'swapcase', 'title', 'translate']);

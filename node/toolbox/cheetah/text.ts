@@ -1,6 +1,8 @@
 /** Converts Python values to text: `str()`, `repr()` and placeholder output. */
+
 import { formatPythonFloat } from './decimal.js';
 import { interpreterLimitError, valueError } from './errors.js';
+import { escapeMarked } from './file-text.js';
 import {
   getPythonObjectId,
   PyCallable,
@@ -99,6 +101,10 @@ function address(value: object): string {
 }
 
 export function quotePythonString(text: string): string {
+  return escapeMarked(text, quotePlainString);
+}
+
+function quotePlainString(text: string): string {
   const mark = text.includes("'") && !text.includes('"') ? '"' : "'";
   if (/^[ -&(-[\]-~]*$/.test(text)) return mark + text + mark;
   let out = mark;

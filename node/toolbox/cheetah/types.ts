@@ -3,6 +3,7 @@
 import { DICT_METHODS, updateDict } from './dict-methods.js';
 import { createUnsupportedCheetahError, typeError, valueError } from './errors.js';
 import { isExceptionSubclass, PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
+import { unmarkText } from './file-text.js';
 import { expectPyInt, type PyMethodTable, unpackArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { PYTHON_LIST_METHODS } from './list-methods.js';
@@ -83,7 +84,7 @@ function toInteger(args: CallArguments): PyValue {
   }
   const base = radix === undefined ? 10 : expectPyInt(radix, 'int()');
   if (base !== 0 && (base < 2 || base > 36)) throw valueError('int() base must be >= 2 and <= 36, or 0');
-  const found = parseInteger(value, base);
+  const found = parseInteger(unmarkText(value), base);
   if (found === undefined) throw valueError(`invalid literal for int() with base ${base}: ${quotePythonString(value)}`);
   return found;
 }
@@ -96,7 +97,7 @@ function toFloat(args: CallArguments): PyValue {
   if (typeof value !== 'string') {
     throw typeError(`float() argument must be a string or a real number, not '${getPythonTypeName(value)}'`);
   }
-  const found = parseFloatText(value);
+  const found = parseFloatText(unmarkText(value));
   if (!found) throw valueError(`could not convert string to float: ${quotePythonString(value)}`);
   return found;
 }

@@ -3,7 +3,9 @@
  * `1` and `1.0` print differently. Dictionaries and sets use Maps, so no key can reach a prototype. Datasets and
  * parameters extend `TemplateHostObject`, which never exposes JavaScript properties.
  */
+
 import { interpreterLimitError, typeError } from './errors.js';
+import { unmarkText } from './file-text.js';
 import type { CheetahTemplateScratchSpace } from './scratch.js';
 
 export type PyValue =
@@ -294,6 +296,16 @@ export function isTruthy(value: PyValue): boolean {
   return true;
 }
 
+/** Applies `change` to a string, or to the strings in a list, tuple or dictionary that a function has just built. */
+export function mapStrings(value: PyValue, change: (text: string) => string): PyValue {
+  const inner = (item: PyValue) => mapStrings(item, change);
+  if (typeof value === 'string') return change(value);
+  if (Array.isArray(value)) return value.map(inner);
+  if (value instanceof PyTuple) return new PyTuple(value.items.map(inner));
+  if (!(value instanceof PyDict)) return value;
+  return new PyDict(Array.from(value.entries.values(), ([key, item]) => [inner(key), inner(item)] as const));
+}
+
 /** Returns the first value that is not undefined. Unlike `??`, it treats null (None) as a value. */
 export function firstDefined(...values: (PyValue | undefined)[]): PyValue | undefined {
   for (const value of values) if (value !== undefined) return value;
@@ -326,7 +338,7 @@ const KEY_CHARS_MAX = 20_000;
  */
 export function toHashKey(given: PyValue, depth = 0): PyHashKey {
   const value = unwrapTemplateHostObject(given);
-  if (typeof value === 'string') return value.startsWith('\u0000') ? `\u0000s${value}` : value;
+  if (typeof value === 'string') return unmarkText(value.startsWith('\u0000') ? `\u0000s${value}` : value);
   if (value === null) return null;
   if (value instanceof PyObject && value.magnitude) return `\u0000m${value.typeName}${value.magnitude()}`;
   const number = toJsNumber(value);

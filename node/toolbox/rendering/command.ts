@@ -4,7 +4,9 @@
  */
 
 import { dirname, join } from 'node:path';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
+import { FileTextTracer } from '../cheetah/file-text.js';
 import {
   CheetahTemplateScratchSpace,
   type CompiledCheetahTemplate,
@@ -18,13 +20,8 @@ import { getTabularToolsLaunchCommand } from '../table-program/launch.js';
 import type { ExpandedJobParameters, JobOutputPlan, RenderedJobCommand } from '../tool.js';
 import { compileAttributeTemplate } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
-import {
-  countShellQuotes,
-  createInputFileAccess,
-  maskShellQuotes,
-  trackShellQuoteReads,
-  withInMemoryFiles,
-} from './input-files.js';
+import { findUnsafeFileText, type RenderedTexts } from './file-text-check.js';
+import { createInputFileAccess, withInMemoryFiles } from './input-files.js';
 import { renderInputsJson } from './inputs-json.js';
 import { buildTemplateVariables } from './names.js';
 import { TemplateOutputCollection, type TemplateOutputElement } from './output-values.js';
@@ -47,12 +44,39 @@ export interface JobCommandPaths {
 const PREFER_BASH = `if [ -z "\${BASH_VERSION:-}" ] && [ -f "$0" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi`;
 const CONFIG_FOLDER = '.configs';
 
+/** @throws `toolbox/template`, also if text that a template read from a file could run as code */
 export function renderJobCommand(
   tool: LoadedTool,
   job: ExpandedJobParameters,
   deps: ToolOutputPlanDeps,
   files: JobCommandPaths,
 ): RenderedJobCommand {
+  const tracer = new FileTextTracer();
+  const { rendered, texts } = renderTemplates(tool, job, deps, files, tracer);
+  if (!tracer.hasRead) return rendered;
+  let marked: RenderedTexts | undefined;
+  try {
+    marked = renderTemplates(tool, job, deps, files, new FileTextTracer(true)).texts;
+  } catch (error) {
+    if (!isDomainError(error)) throw error;
+  }
+  const place = findUnsafeFileText(texts, marked, tracer.hasReadInput);
+  if (place === undefined) return rendered;
+  const reason = `it would copy special characters, such as quotes, semicolons or line breaks, from an input file into ${place}, where they could run as code. Remove them from the file`;
+  throw toolErrors('template', {
+    file: tool.command?.spot.file ?? tool.file,
+    line: tool.command?.spot.line ?? 0,
+    reason,
+  });
+}
+
+function renderTemplates(
+  tool: LoadedTool,
+  job: ExpandedJobParameters,
+  deps: ToolOutputPlanDeps,
+  files: JobCommandPaths,
+  tracer: FileTextTracer,
+): { rendered: RenderedJobCommand; texts: RenderedTexts } {
   const { command } = tool;
   if (!command) throw toolErrors('foreign', { tool: tool.id });
   const metadataFiles = new Set<string>();
@@ -83,8 +107,7 @@ export function renderJobCommand(
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');
   // Seed the random numbers with the working folder, which is unique to this run.
-  const newScratch = () => new CheetahTemplateScratchSpace(files.workFolder, temporary, files.workFolder, files.now);
-  const scratch = newScratch();
+  const scratch = new CheetahTemplateScratchSpace(files.workFolder, temporary, files.workFolder, files.now, tracer);
   const inputFiles = createInputFileAccess(job, deps.context, files, metadataFiles);
   const readable = withInMemoryFiles(inputFiles, scratch.files);
   const renderOptions: TemplateRenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
@@ -118,24 +141,13 @@ export function renderJobCommand(
       ).trim();
     return { ...point, name: filled(point.name), url: filled(point.url) };
   });
-  const trial = newScratch();
-  for (const [path, text] of scratch.files) trial.files.set(path, text);
-  const { facts, sawQuotes } = trackShellQuoteReads(readable);
-  const line = oneLine(render(command.template, names, { ...renderOptions, files: facts }));
-  const unquotedOptions = {
-    ...renderOptions,
-    scratch: trial,
-    files: maskShellQuotes(withInMemoryFiles(inputFiles, trial.files)),
-  };
-  if (sawQuotes() && countShellQuotes(line) !== countShellQuotes(render(command.template, names, unquotedOptions))) {
-    const reason = "it would copy one of the characters ' ` $ from an input file into the command";
-    throw toolErrors('template', { file: command.spot.file, line: command.spot.line, reason });
-  }
+  const commandText = render(command.template, names, renderOptions);
+  const line = oneLine(commandText);
   const full = command.interpreter ? interpreted(line, command.interpreter, dirname(tool.file)) : line;
   const folders = [...scratch.folders].map((folder) => `mkdir -p '${safePath(folder)}'\n`).join('');
   const outputFolders = plan.outputs.map(({ name }) => dirname(files.outputPath(name)));
   const copying = /\bcp\s/.test(full) ? writableCopies([files.workFolder, ...outputFolders]) : '';
-  return {
+  const rendered: RenderedJobCommand = {
     script: `#!/bin/sh\n${PREFER_BASH}\n${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
     commandLine: full,
     configFiles: [...Array.from(scratch.files, ([path, text]) => ({ path, text })), ...managerFiles],
@@ -148,6 +160,7 @@ export function renderJobCommand(
     providedMetadataFile: tool.providedMetadataFile,
     ...(tool.versionCommand ? { versionScript: versionScript(tool.versionCommand, tool.file) } : {}),
   };
+  return { rendered, texts: { command: commandText, files: scratch.files, environment } };
 }
 
 /**

@@ -12,10 +12,6 @@ export interface JobInputPathResolvers {
   linkTarget?(path: string): string | undefined;
 }
 
-/** Characters that end a quoted shell word, or start a command substitution within one. */
-const QUOTES = new Set(Buffer.from("'`$"));
-const UNDERSCORE = 0x5f;
-
 /**
  * Gives templates read access to a job's inputs. `metadataFiles` holds the metadata file paths that templates have
  * requested.
@@ -62,28 +58,4 @@ export function withInMemoryFiles(files: TemplateFileAccess, written: ReadonlyMa
     return encoded.get(path)?.bytes.subarray(position, position + length);
   };
   return { ...files, read };
-}
-
-/**
- * Detects whether a template reads shell quote characters from a file, since file content is not sanitised. If so, a
- * second rendering with `maskShellQuotes` shows whether any reached the command.
- */
-export function trackShellQuoteReads(files: TemplateFileAccess): { facts: TemplateFileAccess; sawQuotes(): boolean } {
-  let hasQuotes = false;
-  const watched: TemplateFileAccess['read'] = (...part) => {
-    const bytes = files.read?.(...part);
-    hasQuotes ||= bytes?.some((byte) => QUOTES.has(byte)) ?? false;
-    return bytes;
-  };
-  return { facts: { ...files, read: watched }, sawQuotes: () => hasQuotes };
-}
-
-export function maskShellQuotes(files: TemplateFileAccess): TemplateFileAccess {
-  const read: TemplateFileAccess['read'] = (...part) =>
-    files.read?.(...part)?.map((byte) => (QUOTES.has(byte) ? UNDERSCORE : byte));
-  return { ...files, read };
-}
-
-export function countShellQuotes(text: string): number {
-  return Buffer.from(text).filter((byte) => QUOTES.has(byte)).length;
 }

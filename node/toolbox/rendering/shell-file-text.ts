@@ -1,0 +1,122 @@
+/**
+ * Decides whether the marked characters in shell code (cheetah/file-text.ts) are sure to stay text. The scanner follows
+ * only the wrapper's own quotes and separators, because a marked one is a reason to reject the job.
+ */
+import { hasMarks, hasSpecialMarks, unmarkText, withoutMarks } from '../cheetah/file-text.js';
+
+/** Programs that run their arguments or their input as shell code, in which the outer quotes no longer protect. */
+const RUNS_SHELL =
+  /(?<![\w.-])(?:(?:ba|da|z|k|a)?sh|eval|source|chmod|ssh|su|xargs|parallel|trap|watch|flock)(?![\w./-])/;
+const TAKES_PROGRAM = /(?:^|\/)(?:[gmn]?awk|bioawk|sed)$/;
+const INTERPRETER = /(?:^|\/)(?:python[\d.]*|perl|ruby|R|Rscript|node|php|julia|octave|gnuplot|sqlite3)$/;
+const CODE_OPTION = /^(?:-[a-zA-Z]*[ceEpr]|--eval|-cmd)$/;
+/** Words after which the next one is still a command. */
+const BEFORE_COMMAND =
+  /^(?:\w+\+?=.*|-.*|[!{]|if|then|elif|else|while|until|do|time|exec|command|env|export|declare|nohup|nice)$/s;
+/** What the wrapper's own part of a word may contain if the word is a name or a label, and not a program. */
+const PLAIN = /^[\w\s.,:=/@%+'"\u0080-\uffff-]*$/;
+const NEVER_SAFE: Record<string, string> = { "'": "'`$", '"': '"\'`$\\' };
+
+/** A simple command, at the top level or in a substitution. */
+interface Command {
+  /** The character that ends the substitution. */
+  closer: string;
+  quote: string;
+  word: string;
+  previous: string;
+  hasProgram: boolean;
+  /** Whether an equals sign has come since the last quote or the wrapper's last white space. */
+  isAssigning: boolean;
+  /** Whether the program is like awk, which takes code without an option, or like Python, which needs one. */
+  takesCode: 'word' | 'option' | undefined;
+  /** Whether the word has a marked character that is safe only in a plain word. */
+  needsPlain: boolean;
+}
+
+const newCommand = (closer: string): Command => ({
+  ...{ closer, quote: '', word: '', previous: '' },
+  ...{ hasProgram: false, isAssigning: false, takesCode: undefined, needsPlain: false },
+});
+
+/** `isScript` says that line breaks end commands. A wrapper's command is joined into one line instead. */
+export function isFileTextSafeInShell(code: string, isScript: boolean): boolean {
+  if (!hasMarks(code)) return true;
+  const runsShell = RUNS_SHELL.test(code);
+  // The scanner does not know here-documents, in which quotes protect nothing.
+  const isStrict = isScript || runsShell;
+  const outer: Command[] = [];
+  let command = newCommand('');
+  let blanksEnd = 0;
+  for (let at = 0; at < code.length; at++) {
+    const char = code.charAt(at);
+    const { quote, closer, word } = command;
+    if (/[=\s'"]/.test(char)) command.isAssigning = char === '=';
+    if (hasMarks(char)) {
+      const plain = unmarkText(char);
+      if (!/\s/.test(plain)) {
+        if (isStrict || (NEVER_SAFE[quote] ?? plain).includes(plain)) return false;
+        command.needsPlain = true;
+      } else if (at >= blanksEnd) {
+        for (blanksEnd = at; /\s/.test(unmarkText(code.charAt(blanksEnd))); ) blanksEnd++;
+        const [blanks, next] = [code.slice(at, blanksEnd), code.slice(blanksEnd, blanksEnd + 3)];
+        if (!areBlanksSafe(command, blanks, next, { isScript, runsShell })) return false;
+      }
+      command.word += char;
+    } else if (quote === "'") {
+      command.word += char;
+      if (char === "'") command.quote = '';
+    } else if (char === '\\') {
+      command.word += hasMarks(code.charAt(at + 1)) ? char : char + code.charAt(++at);
+    } else if (char === closer && quote === '') {
+      if (!endWord(command)) return false;
+      command = outer.pop() ?? newCommand('');
+    } else if (char === '`' || (char === '(' && (quote === '' || code[at - 1] === '$'))) {
+      command.word += char;
+      outer.push(command);
+      command = newCommand(char === '(' ? ')' : char);
+    } else if (char === '"' || (char === "'" && quote === '')) {
+      command.word += char;
+      command.quote = quote === '' ? char : '';
+    } else if (quote === '' && char === '#' && word === '' && isScript) {
+      const end = code.indexOf('\n', at);
+      const comment = code.slice(at, end < 0 ? undefined : end);
+      if (hasSpecialMarks(comment) || unmarkText(comment).trimEnd().includes('\n')) return false;
+      at += comment.length - 1;
+    } else if (quote === '' && /[\s;&|)]/.test(char) && !/[<>]&/.test(code.charAt(at - 1) + char)) {
+      if (!endWord(command)) return false;
+      if (!/\s/.test(char) || (isScript && char === '\n')) command = newCommand(closer);
+    } else command.word += char;
+  }
+  return [command, ...outer].every(endWord);
+}
+
+/** Whether white space that begins with a marked character can at most split an argument into harmless ones. */
+function areBlanksSafe(
+  { quote, hasProgram, isAssigning }: Command,
+  blanks: string,
+  next: string,
+  { isScript, runsShell }: { isScript: boolean; runsShell: boolean },
+): boolean {
+  const own = withoutMarks(blanks);
+  if (isScript && /[\n\r]/.test(unmarkText(blanks))) return next === '' || own.includes('\n');
+  // The wrapper's own white space separates the words anyway.
+  if (own !== '' || next === '' || /^[;&|)]/.test(next)) return true;
+  // The text after a space in an assignment would be a command.
+  if (quote !== '') return !runsShell || !isAssigning;
+  return hasProgram && !/^--?[a-z]/i.test(next);
+}
+
+/** Finishes the command's current word, and returns whether that word is safe. */
+function endWord(command: Command): boolean {
+  const { word, previous, takesCode, needsPlain } = command;
+  if (word === '') return true;
+  const bare = word.replace(/['"]/g, '');
+  const isValue = previous === '-v' || /^\w+=/.test(word);
+  const isCode = takesCode === 'word' ? !isValue : takesCode === 'option' && CODE_OPTION.test(previous);
+  if (TAKES_PROGRAM.test(bare)) command.takesCode = 'word';
+  else if (INTERPRETER.test(bare)) command.takesCode ??= 'option';
+  const isRedirection = /^\d*[<>]/.test(word) || /^\d*[<>]+$/.test(previous);
+  command.hasProgram ||= !isRedirection && !BEFORE_COMMAND.test(word);
+  Object.assign(command, { word: '', previous: bare, needsPlain: false });
+  return !needsPlain || (!isCode && PLAIN.test(word));
+}
