@@ -7,6 +7,7 @@
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { createTerminalClosedCheck } from '../../protocol/runtime/hang-up.js';
+import { extendConnectionAttempts } from '../../protocol/runtime/outgoing/connection-attempts.js';
 import { disableV8Pretenuring, setV8HeapGrowth } from './garbage.js';
 
 /** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
@@ -38,6 +39,7 @@ export async function runCommandAndExit(
   options: { json?: boolean } = {},
 ): Promise<never> {
   exitOnBrokenPipe();
+  extendConnectionAttempts();
   let code: number;
   try {
     code = (await command()) ?? 0;

@@ -3,12 +3,13 @@
  * scripts and fetches no dependencies. Errors are created by the caller's error factory.
  */
 import { spawn } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve as resolvePath } from 'node:path';
 import { z } from 'zod';
 import type { DomainError, ErrorData } from '../../../protocol/runtime/errors.js';
 import { buildProxyVariables, redactUrlCredentials } from '../../../protocol/runtime/outgoing/child-environment.js';
+import { CONNECTION_ATTEMPT_MS } from '../../../protocol/runtime/outgoing/connection-attempts.js';
 
 /** Error codes for pinned packages. Each kind of package defines its own messages for them. */
 export type NpmPackageErrorCode = 'no-npm' | 'not-fetched' | 'too-slow' | 'wrong-hash' | 'incomplete' | 'unwritable';
@@ -24,6 +25,9 @@ export interface NpmPackageSpec {
   version: string;
 }
 
+/** A script that npm loads first. A flag would do the same, but npm may run on a Node.js that rejects it. */
+const PRELOAD_FILE = 'connection-attempts.cjs';
+const PRELOAD_SCRIPT = `require('net').setDefaultAutoSelectFamilyAttemptTimeout?.(${CONNECTION_ATTEMPT_MS});`;
 const NPM_OUTPUT_BYTES_MAX = 2 ** 20;
 /** npm error codes that indicate a local file system problem. */
 const DISK_CODES = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT', 'ENOENT', 'ENOTDIR', 'EIO']);
@@ -68,7 +72,12 @@ export async function downloadNpmPackageArchives(
   const script = within?.endsWith('.js') ? within : undefined;
   const command = script ? process.execPath : 'npm';
   const remedy = `To see npm's full output, run \`npm pack ${names.join(' ')}\`.`;
-  const result = await run(command, script ? [script, ...args] : args, folder, signal, errors);
+  const preload = resolvePath(folder, PRELOAD_FILE);
+  await writeFile(preload, PRELOAD_SCRIPT).catch((cause: Error) => {
+    throw errors('unwritable', { folder, reason: cause.message }, { cause });
+  });
+  const running = run(command, script ? [script, ...args] : args, { cwd: folder, preload }, signal, errors);
+  const result = await running.finally(() => rm(preload, { force: true }));
   if (result.ending !== undefined) throw npmError(result, { folder, remedy }, errors);
   // npm's report changes its shape between major versions, but the archives' names do not.
   const archives = wanted.map(({ name, version }) => `${name.replace(/^@/, '').replace('/', '-')}-${version}.tgz`);
@@ -104,12 +113,13 @@ interface NpmResult {
 function run(
   command: string,
   args: string[],
-  cwd: string,
+  { cwd, preload }: { cwd: string; preload: string },
   signal: AbortSignal,
   errors: NpmPackageErrorFactory,
 ): Promise<NpmResult> {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, ...buildProxyVariables(process.env, { withCredentials: true }) };
+    env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} --require ${JSON.stringify(preload)}`.trim();
     const child = spawn(command, args, { cwd, env, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
     const capture = (stream: NodeJS.ReadableStream) => {
       let text = '';

@@ -9,12 +9,16 @@ import https from 'node:https';
 import { isIP, isIPv6, type LookupFunction, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
+import { extendConnectionAttempts } from './connection-attempts.js';
 import { getBareHostname, getBasicAuthorization, getUrlPort, selectProxy } from './proxy-settings.js';
 
 const IDLE_MS = 5 * 60_000;
 const TUNNEL_MS = 60_000;
 const ADDRESSES_MAX = 4;
 const BODILESS_STATUSES = [204, 205, 304];
+
+// Every process and thread that contacts other services loads this module, also in a program that embeds a node.
+extendConnectionAttempts();
 
 /** How a request reaches its server. */
 export interface OutgoingRoute {
@@ -130,13 +134,18 @@ export function openProxyTunnel(proxy: URL, host: string, port: number, signal: 
   });
 }
 
-/** Returns the first connection that succeeds. IPv4 is first, because a missing IPv6 route may cost a timeout. */
+/** Puts IPv4 first, because a missing IPv6 route may cost a timeout. */
+function sortByFamily(addresses: readonly string[]): string[] {
+  return addresses.toSorted((a, b) => isIP(a) - isIP(b));
+}
+
+/** Returns the first connection that succeeds. */
 export async function tryAddresses<T>(
   addresses: readonly string[],
   connect: (address: string) => Promise<T>,
 ): Promise<T> {
   let failure: unknown;
-  for (const address of [...addresses].sort((a, b) => isIP(a) - isIP(b)).slice(0, ADDRESSES_MAX)) {
+  for (const address of sortByFamily(addresses).slice(0, ADDRESSES_MAX)) {
     try {
       return await connect(address);
     } catch (error) {
@@ -215,7 +224,7 @@ function serverNameOf(host: string): string {
 }
 
 function createFixedLookup(addresses: readonly string[]): LookupFunction {
-  const known = addresses.map((address) => ({ address, family: isIP(address) }));
+  const known = sortByFamily(addresses).map((address) => ({ address, family: isIP(address) }));
   return (_host, { all }, done) => {
     if (all) done(null, known);
     else done(null, known[0]?.address ?? '', known[0]?.family);
