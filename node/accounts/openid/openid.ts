@@ -161,9 +161,28 @@ export class OpenIdClient {
    * @throws `openid/refused`, `openid/no-provider`
    */
   async check(issuer: string, idToken: string, nonce: string): Promise<OpenIdClaims> {
-    const provider = this.providers.find((one) => one.issuer === issuer)?.id;
-    if (provider === undefined) throw openIdErrors('no-provider', { provider: issuer });
-    const config = await this.configuration(provider, 'id_token');
+    // Several entries can have one issuer, each with its own client.
+    let failure: unknown;
+    const isExact = (one: OpenIdProvider) => Number(one.issuer === issuer);
+    for (const provider of this.providers.toSorted((a, b) => isExact(b) - isExact(a))) {
+      if (!mayAnnounceIssuer(provider.issuer, issuer)) continue;
+      try {
+        const config = await this.configuration(provider.id, 'id_token');
+        if (isExact(provider) || isAnnouncedIssuer(config.serverMetadata().issuer, issuer))
+          return await this.verify(provider.id, config, idToken, nonce);
+      } catch (error) {
+        failure ??= error;
+      }
+    }
+    throw failure ?? openIdErrors('no-provider', { provider: issuer });
+  }
+
+  private async verify(
+    provider: string,
+    config: client.Configuration,
+    idToken: string,
+    nonce: string,
+  ): Promise<OpenIdClaims> {
     try {
       const responseUrl = new URL(
         `http://localhost/#${new URLSearchParams({ id_token: idToken, state: 'passed-on' })}`,
@@ -196,6 +215,21 @@ export class OpenIdClient {
       throw openIdErrors('away', { provider: id, reason: describeFailure(error) }, { cause: error });
     }
   }
+}
+
+/** Whether discovery can accept `issuer` for a configured address. At Microsoft's hosts, it accepts any issuer. */
+function mayAnnounceIssuer(configured: string, issuer: string): boolean {
+  const { href, hostname } = new URL(configured);
+  return (
+    /^login\.microsoftonline\.com$|\.b2clogin\.com$/.test(hostname) ||
+    (URL.canParse(issuer) && new URL(issuer).href === href)
+  );
+}
+
+/** Whether a token's issuer is the one from discovery, in which Entra has a placeholder if it serves several tenants. */
+function isAnnouncedIssuer(announced: string, issuer: string): boolean {
+  const [before = '', after] = announced.split('{tenantid}');
+  return after === undefined ? announced === issuer : issuer.startsWith(before) && issuer.endsWith(after);
 }
 
 async function discover(
