@@ -5,7 +5,7 @@ import { DataManagers } from '../jobs/data-managers/data-managers.js';
 import { ToolAndDataBundleStore } from '../network/bundles/held.js';
 import type { NodeToolboxAndDataTables } from '../network/bundles/local-tools.js';
 import { ToolAndDataRequirementChecker } from '../toolbox/capabilities.js';
-import { createDataTables } from '../toolbox/data-tables/data-tables.js';
+import { PrefetchedTables } from '../toolbox/data-tables/prefetched-tables.js';
 import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
 import { CondaEnvironmentCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
@@ -53,7 +53,7 @@ export async function createToolServices(core: NodeCore) {
     folder: folder.file(TOOL_PATHS_IN_DATA_FOLDER.tables),
     adopted: options['tools.dataTables'],
   }));
-  const tables = createDataTables(tablesPlace);
+  const tables = lifecycle.add('data tables', new PrefetchedTables({ clock, logger }, tablesPlace, folder.path));
   const references = new ReferenceDataDigests(
     { tables, store, disk: core.runtime.referenceDisk, clock, log: logger },
     { peerId: key.peerId },

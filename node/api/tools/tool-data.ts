@@ -22,6 +22,8 @@ import { parseRange } from '../http/ranges.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const MODEL = 'TabularToolDataTable';
+/** The routes that should show a change in a table's file at once. */
+const READS_TABLES = /^\/api\/(?:tools|tool_data|workflows|genomes)\b|^\/admin\/data_tables/;
 
 const tableParams = z.object({ table: z.string().max(1024) });
 const fieldParams = tableParams.extend({ field: z.string().max(4096) });
@@ -42,12 +44,20 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => 
     return field;
   };
 
+  app.addHook('preHandler', ({ routeOptions: { url = '' } }, _reply, done) => {
+    if (!READS_TABLES.test(url) || tables?.refresh === undefined) return done();
+    // A fault in the tables is reported by the route that reads them.
+    const proceed = () => done();
+    tables.refresh().then(proceed, proceed);
+  });
+
   app.get('/api/tool_data', async () => tables.names().map((name) => ({ name, model_class: MODEL })));
 
-  // Table files are re-read whenever they change, so a reload is the same as a read.
+  // Table files are re-read whenever they change, so a reload only brings the next check forward.
   for (const path of ['/api/tool_data/:table', '/api/tool_data/:table/reload']) {
     app.get(path, async (request) => {
       requireReader(request);
+      if (path.endsWith('/reload')) await tables.refresh?.(true);
       return serializeTable(tableOf(request.params));
     });
   }
@@ -57,6 +67,7 @@ export const toolDataRoutes: ApiRouteRegistrar<'tables'> = (app, { tables }) => 
     const { name } = tableOf(request.params);
     const { values } = parseRequestInput(removed, request.body);
     removeDataTableRow(tables, name, values.split('\t'));
+    await tables.refresh?.(true);
     return serializeTable(tableOf(request.params));
   });
 

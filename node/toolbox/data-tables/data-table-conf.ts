@@ -2,7 +2,7 @@
  * Reads data table definitions from Galaxy's `tool_data_table_conf.xml`. Common tables are predefined, so that a genome
  * can be added to a node without any configuration.
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { invalidWrapperError } from '../errors.js';
 import { parseColumnIndexes } from '../wrapper/columns.js';
@@ -14,6 +14,7 @@ import {
   parseXmlBoolean,
   type XmlElement,
 } from '../wrapper/wrapper-xml.js';
+import { DIRECT_TABLE_DISK, getFileStamp, type TableDisk } from './table-disk.js';
 
 export interface DataTableDefinition {
   name: string;
@@ -66,6 +67,7 @@ export function loadTableDefinitions(
   more: readonly string[],
   failed: (file: string, error: unknown) => void,
   adopted: readonly string[] = [],
+  disk = DIRECT_TABLE_DISK,
 ): Map<string, DataTableDefinition> {
   const found = new Map<string, DataTableDefinition>();
   for (const [name, columns] of Object.entries(WELL_KNOWN)) {
@@ -74,7 +76,7 @@ export function loadTableDefinitions(
   const configured = new Set<string>();
   for (const file of [...configurations(folder), ...more, ...adopted]) {
     try {
-      for (const table of readDataTableConfig(file, (error) => failed(file, error))) {
+      for (const table of readDataTableConfig(file, (error) => failed(file, error), disk)) {
         const existing = configured.has(table.name) ? found.get(table.name) : undefined;
         if (existing && String([...existing.columns]) !== String([...table.columns])) {
           failed(
@@ -125,7 +127,11 @@ function configurations(folder: string): string[] {
  * Parses a data table configuration file. Throws if it is unreadable or its root is not `<tables>`. An invalid table is
  * reported to `failed`, or thrown if there is no callback.
  */
-export function readDataTableConfig(file: string, failed?: (error: unknown) => void): DataTableDefinition[] {
+export function readDataTableConfig(
+  file: string,
+  failed?: (error: unknown) => void,
+  disk = DIRECT_TABLE_DISK,
+): DataTableDefinition[] {
   const each = <T>(given: readonly XmlElement[], read: (one: XmlElement) => T): T[] =>
     given.flatMap((one) => {
       try {
@@ -136,7 +142,7 @@ export function readDataTableConfig(file: string, failed?: (error: unknown) => v
         return [];
       }
     });
-  const root = parseXml(readFileSync(file), file);
+  const root = parseXml(disk.read(file), file);
   if (root.name !== 'tables') throw invalidWrapperError(`the root element is <${root.name}>, expected <tables>`, root);
   return each(childElements(root, 'table'), (table) => {
     const { name, type = 'tabular' } = table.attributes;
@@ -150,7 +156,7 @@ export function readDataTableConfig(file: string, failed?: (error: unknown) => v
       separator: table.attributes.separator ?? '\t',
       duplicates: parseXmlBoolean(table.attributes.allow_duplicate_entries, true),
       empty: emptyFields(table),
-      files: each(childElements(table, 'file'), (one) => filePath(one, file)),
+      files: each(childElements(table, 'file'), (one) => filePath(one, file, disk)),
     };
   });
 }
@@ -190,7 +196,8 @@ function emptyFields(table: XmlElement): Map<string, string> {
  * Resolves the path of a `<file>` as Galaxy does: relative to Galaxy's root (the parent of `config` and `tool-data`),
  * then by base name in `tool-data`, then with a `.sample` suffix.
  */
-function filePath(given: XmlElement, configuration: string): string {
+function filePath(given: XmlElement, configuration: string, disk: TableDisk): string {
+  const exists = (place: string) => getFileStamp(disk, place) !== '';
   const { path } = given.attributes;
   if (!path) throw invalidWrapperError('a <file> has no path (url and from_config are not supported)', given);
   const here = dirname(configuration);
@@ -199,10 +206,10 @@ function filePath(given: XmlElement, configuration: string): string {
   if (written.split('/').includes('..')) throw invalidWrapperError(`the path "${path}" must not contain ".."`, given);
   if (basename(here) === 'tool-data') {
     const places = [join(here, written.replace(/^tool-data\//, '')), join(here, basename(written))];
-    return places.find((place) => existsSync(place)) ?? (places[0] as string);
+    return places.find(exists) ?? (places[0] as string);
   }
   const roots = basename(here) === 'config' ? [dirname(here), here] : [here];
   const places = roots.flatMap((root) => [join(root, written), join(root, 'tool-data', basename(written))]);
   const samples = basename(here) === 'config' ? places.map((place) => `${place}.sample`) : [];
-  return [...places, ...samples].find((place) => existsSync(place)) ?? (places[0] as string);
+  return [...places, ...samples].find(exists) ?? (places[0] as string);
 }

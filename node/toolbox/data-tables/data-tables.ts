@@ -3,11 +3,11 @@
  * tools. This file reads them. A changed file is reloaded on the next access, without a watcher. Invalid rows are
  * skipped and reported with file and line.
  */
-import { readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { toolErrors } from '../errors.js';
 import { type ToolLoadProblem, toToolLoadProblem } from '../problem.js';
 import { type DataTableDefinition, loadTableDefinitions } from './data-table-conf.js';
+import { DIRECT_TABLE_DISK, getFileStamp, type TableDisk } from './table-disk.js';
 
 export interface DataTable {
   name: string;
@@ -25,6 +25,11 @@ export interface DataTables {
   definition(name: string): DataTableDefinition | undefined;
   /** Lists the invalid configurations and rows found in the tables accessed so far. */
   problems(): ToolLoadProblem[];
+  /**
+   * Gives changes in files that are read in the background a moment to arrive. Unless `isUrgent`, it does so only if
+   * that is cheap.
+   */
+  refresh?(isUrgent?: boolean): Promise<void>;
 }
 
 export interface DataTablesOptions {
@@ -54,7 +59,7 @@ export function createDataTables(options: DataTablesOptions): DataTables {
   return new FileTables(options);
 }
 
-class FileTables implements DataTables {
+export class FileTables implements DataTables {
   private readonly files = new Map<string, ParsedLocFile>();
   /** Cache of assembled tables, each with the definition and parsed files that it was built from. */
   private readonly tableCache = new Map<
@@ -62,10 +67,14 @@ class FileTables implements DataTables {
     { definition: DataTableDefinition; parts: ParsedLocFile[]; table: DataTable }
   >();
   private definitions: ReadonlyMap<string, DataTableDefinition> = new Map();
+  private examined: ReadonlyMap<string, DataTableDefinition> | undefined;
   private stamp: string | undefined;
   private configProblems: ToolLoadProblem[] = [];
 
-  constructor(private readonly options: DataTablesOptions) {}
+  constructor(
+    private readonly options: DataTablesOptions,
+    private readonly disk: TableDisk = DIRECT_TABLE_DISK,
+  ) {}
 
   table(name: string): DataTable | undefined {
     const definition = this.definition(name);
@@ -83,7 +92,7 @@ class FileTables implements DataTables {
   file(name: string, separator: string): readonly (readonly string[])[] | undefined {
     if (isAbsolute(name) || name.includes('\0') || name.split('/').includes('..')) return undefined;
     const path = join(this.options.folder, name);
-    if (getFileStamp(path) === '') return undefined;
+    if (getFileStamp(this.disk, path) === '') return undefined;
     const none = new Map<string, number>();
     return this.read(path, { ...PLAIN_FILE, name: `file ${JSON.stringify(separator)}`, columns: none, separator }).rows;
   }
@@ -103,15 +112,24 @@ class FileTables implements DataTables {
     );
   }
 
+  /** Asks the disk about every file of every table, unless the definitions are the same as at the last call. */
+  examineFiles(): void {
+    const definitions = this.loadDefinitions();
+    if (definitions === this.examined) return;
+    this.examined = definitions;
+    for (const { files } of definitions.values()) for (const file of files) getFileStamp(this.disk, file);
+  }
+
   /** Returns the table definitions, reloading them if a configuration file or the folder has changed. */
   private loadDefinitions(): ReadonlyMap<string, DataTableDefinition> {
     const { folder, configurations = [], adopted = [] } = this.options;
     const usual = ['tool_data_table_conf.xml', 'shed_tool_data_table_conf.xml'].map((name) => join(folder, name));
-    const stamp = [folder, ...usual, ...configurations, ...adopted].map(getFileStamp).join('|');
+    const stamps = [folder, ...usual, ...configurations, ...adopted].map((file) => getFileStamp(this.disk, file));
+    const stamp = [this.disk.version?.(), ...stamps].join('|');
     if (stamp !== this.stamp) {
       this.configProblems = [];
       const failed = (file: string, error: unknown) => this.configProblems.push(toToolLoadProblem(file, error));
-      this.definitions = loadTableDefinitions(folder, configurations, failed, adopted);
+      this.definitions = loadTableDefinitions(folder, configurations, failed, adopted, this.disk);
       this.tableCache.clear();
       this.stamp = stamp;
     }
@@ -120,28 +138,22 @@ class FileTables implements DataTables {
 
   private read(file: string, definition: DataTableDefinition): ParsedLocFile {
     const key = JSON.stringify([file, definition.name]);
-    const stamp = getFileStamp(file);
+    const stamp = getFileStamp(this.disk, file) || `none ${this.disk.version?.()}`;
     const { columns, separator, comment, empty } = definition;
     const shape = JSON.stringify([[...columns], separator, comment, [...empty]]);
     const cached = this.files.get(key);
     if (cached?.stamp === stamp && cached.shape === shape) return cached;
-    const read: ParsedLocFile = { stamp, shape, ...readRows(file, definition) };
+    const read: ParsedLocFile = { stamp, shape, ...readRows(this.disk, file, definition) };
     this.files.set(key, read);
     return read;
   }
 }
 
-function getFileStamp(file: string): string {
-  try {
-    // Avoid exceptions, which cost several times the `stat`: every job checks these files, and most are absent.
-    const found = statSync(file, { throwIfNoEntry: false });
-    return found === undefined ? '' : `${found.mtimeMs}:${found.size}:${found.ino}`;
-  } catch {
-    return '';
-  }
-}
-
-function readRows(file: string, definition: DataTableDefinition): Pick<ParsedLocFile, 'rows' | 'problems'> {
+function readRows(
+  disk: TableDisk,
+  file: string,
+  definition: DataTableDefinition,
+): Pick<ParsedLocFile, 'rows' | 'problems'> {
   const rows: string[][] = [];
   const problems: ToolLoadProblem[] = [];
   const fault = (line: number | undefined, reason: string) => {
@@ -153,11 +165,14 @@ function readRows(file: string, definition: DataTableDefinition): Pick<ParsedLoc
   };
   let text: string;
   try {
-    if (statSync(file).size > LOC_FILE_BYTES_MAX) {
+    if ((disk.stat(file)?.size ?? 0) > LOC_FILE_BYTES_MAX) {
       fault(undefined, `the file is larger than ${LOC_FILE_BYTES_MAX} bytes`);
       return { rows, problems };
     }
-    text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
+    text = disk
+      .read(file)
+      .toString()
+      .replace(/^\uFEFF/, '');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'ENOENT') fault(undefined, `the file cannot be read (${code ?? 'unknown'})`);

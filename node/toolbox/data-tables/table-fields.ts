@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { toolErrors } from '../errors.js';
@@ -48,13 +48,14 @@ export async function getTableRowDetails(table: DataTable, value: string): Promi
 /** Lists the files in a folder or, for an index prefix, the files whose names begin with it. */
 async function filesOf(path: string | undefined): Promise<Pick<DataTableRowDetails, 'folder' | 'files'>> {
   if (path === undefined || !isAbsolute(path)) return { folder: undefined, files: new Map() };
-  const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  const isFolder = (await stat(path).catch(() => undefined))?.isDirectory() === true;
   const folder = isFolder ? path : dirname(path);
   const names = await readdir(folder, { withFileTypes: true }).catch(() => []);
   const files = names.filter((one) => one.isFile() && (isFolder || one.name.startsWith(basename(path))));
   const paths = files.map(({ name }) => join(folder, name)).sort();
-  const sizes = paths.slice(0, FILES_MAX).map((file): [string, number] => [file, statSync(file).size]);
-  return { folder, files: new Map(sizes) };
+  const sizes = new Map<string, number>();
+  for (const file of paths.slice(0, FILES_MAX)) sizes.set(file, (await stat(file)).size);
+  return { folder, files: sizes };
 }
 
 /**

@@ -1,0 +1,167 @@
+/**
+ * The data tables of a running node. Files outside its data folder may be on CVMFS or NFS, where one access can take
+ * seconds, so they are read in the background and served from memory. The old rows stay in use until the new ones are
+ * complete.
+ */
+import { readFile, stat } from 'node:fs/promises';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { type DataTables, type DataTablesOptions, FileTables, LOC_FILE_BYTES_MAX } from './data-tables.js';
+import { DIRECT_TABLE_DISK, formatFileStamp, type TableDisk } from './table-disk.js';
+
+interface PrefetchedFile {
+  stats?: ReturnType<TableDisk['stat']>;
+  bytes?: Buffer;
+  error?: unknown;
+}
+
+export interface PrefetchedTablesDeps {
+  clock: Clock;
+  logger: Pick<Logger, 'warn'>;
+  files?: {
+    stat(path: string): Promise<NonNullable<PrefetchedFile['stats']>>;
+    readFile(path: string): Promise<Buffer>;
+  };
+}
+
+const START_WAIT_MS = 30_000;
+/** How long after a check began a request still waits for it. */
+const CHECK_WAIT_MS = 1000;
+const CHECK_INTERVAL_MS = 5000;
+/** With more files than this, requests neither start a check each nor wait for one. */
+const CHECKED_ALWAYS_MAX = 32;
+/** A slow access occupies one of Node.js's four file threads, which the store needs too. */
+const READERS = 2;
+const NOT_READ: PrefetchedFile = {
+  error: Object.assign(new Error('it has not been read yet'), { code: 'still waiting' }),
+};
+
+export class PrefetchedTables implements DataTables, LifecycleService {
+  private files = new Map<string, PrefetchedFile>();
+  private version = 0;
+  private readonly tables: FileTables;
+  /** The files that the tables have asked for and that are not in memory. */
+  private readonly wanted = new Set<string>();
+  private running: Promise<void> | undefined;
+  private checkedAt = Number.NEGATIVE_INFINITY;
+  private isStopped = false;
+
+  constructor(
+    private readonly deps: PrefetchedTablesDeps,
+    private readonly options: DataTablesOptions,
+    private readonly dataFolder: string,
+  ) {
+    this.tables = new FileTables(options, {
+      ...this.diskOf(() => this.files, this.wanted),
+      version: () => this.version,
+    });
+  }
+
+  async start(): Promise<void> {
+    await waitAtMost(this.deps.clock, START_WAIT_MS, this.check());
+    if (this.running) this.deps.logger.warn({}, 'starting without some data tables, whose files are slow to respond');
+  }
+
+  async stop(): Promise<void> {
+    // An access to a file system that hangs cannot be cancelled, so it is not awaited.
+    this.isStopped = true;
+  }
+
+  table = (name: string) => this.fresh().table(name);
+  file = (name: string, separator: string) => this.tables.file(name, separator);
+  names = () => this.fresh().names();
+  definition = (name: string) => this.fresh().definition(name);
+  problems = () => this.tables.problems();
+
+  async refresh(isUrgent = false): Promise<void> {
+    const { clock } = this.deps;
+    this.tables.examineFiles();
+    const isCheap = this.files.size > 0 && this.files.size <= CHECKED_ALWAYS_MAX;
+    if (!isUrgent && !isCheap && this.wanted.size === 0) return;
+    const done = this.check();
+    const leftMs = this.checkedAt + CHECK_WAIT_MS - clock.monotonic();
+    if (leftMs > 0) await waitAtMost(clock, leftMs, done);
+  }
+
+  /** Returns the tables, and starts a check of their files if one is due. */
+  private fresh(): FileTables {
+    const isDue = this.files.size > 0 && this.deps.clock.monotonic() - this.checkedAt > CHECK_INTERVAL_MS;
+    if (isDue || this.wanted.size > 0) void this.check();
+    return this.tables;
+  }
+
+  private check(): Promise<void> {
+    if (this.running) return this.running;
+    this.checkedAt = this.deps.clock.monotonic();
+    this.running = this.update()
+      .catch((err: unknown) => this.deps.logger.warn({ err }, 'failed to read the data tables'))
+      .finally(() => {
+        this.running = undefined;
+      });
+    return this.running;
+  }
+
+  private async update(): Promise<void> {
+    const old = this.files;
+    // At first there are no old rows to keep, so each file is served as soon as it has been read.
+    const next = old.size === 0 ? old : new Map<string, PrefetchedFile>();
+    await this.fetchAll([...old.keys()], next);
+    if (old.size > 0 && this.wanted.size === 0 && [...old].every(([path, file]) => next.get(path) === file)) return;
+    // A configuration names further files, and which of them exist decides the paths of its tables.
+    const missing = new Set<string>();
+    do {
+      await this.fetchAll([...missing], next);
+      missing.clear();
+      new FileTables(
+        this.options,
+        this.diskOf(() => next, missing),
+      ).examineFiles();
+    } while (missing.size > 0 && !this.isStopped);
+    this.files = next;
+    this.wanted.clear();
+    this.version++;
+  }
+
+  private async fetchAll(paths: string[], into: Map<string, PrefetchedFile>): Promise<void> {
+    const read = async () => {
+      for (let path = paths.pop(); path !== undefined && !this.isStopped; path = paths.pop()) {
+        into.set(path, await this.fetch(path, this.files.get(path)));
+        if (into === this.files) this.version++;
+      }
+    };
+    await Promise.all(Array.from({ length: READERS }, read));
+  }
+
+  /** Reads a file, or returns `old` if it has not changed. */
+  private async fetch(path: string, old: PrefetchedFile | undefined): Promise<PrefetchedFile> {
+    const { files = { stat, readFile } } = this.deps;
+    try {
+      const stats = await files.stat(path);
+      if (old && formatFileStamp(old.stats) === formatFileStamp(stats)) return old;
+      return stats.size > LOC_FILE_BYTES_MAX ? { stats } : { stats, bytes: await files.readFile(path) };
+    } catch (error) {
+      const codeOf = (one: unknown) => (one as NodeJS.ErrnoException | undefined)?.code;
+      return old && codeOf(old.error) === codeOf(error) ? old : { error };
+    }
+  }
+
+  private diskOf(files: () => ReadonlyMap<string, PrefetchedFile>, missing: Set<string>): TableDisk {
+    const isOwn = (path: string) => path === this.options.folder || path.startsWith(`${this.dataFolder}/`);
+    const find = (path: string) => {
+      const file = files().get(path);
+      if (file === undefined) missing.add(path);
+      return file ?? NOT_READ;
+    };
+    return {
+      stat: (path) => (isOwn(path) ? DIRECT_TABLE_DISK.stat(path) : find(path).stats),
+      read: (path) => {
+        if (isOwn(path)) return DIRECT_TABLE_DISK.read(path);
+        const { bytes, error = new Error(`the file is larger than ${LOC_FILE_BYTES_MAX} bytes`) } = find(path);
+        if (bytes === undefined) throw error;
+        return bytes;
+      },
+    };
+  }
+}
