@@ -5,9 +5,9 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { type DataTables, type DataTablesOptions, FileTables, LOC_FILE_BYTES_MAX } from './data-tables.js';
 import { DIRECT_TABLE_DISK, formatFileStamp, type TableDisk } from './table-disk.js';
 
@@ -19,7 +19,7 @@ interface PrefetchedFile {
 
 export interface PrefetchedTablesDeps {
   clock: Clock;
-  logger: Pick<Logger, 'warn'>;
+  logger: Logger;
   files?: {
     stat(path: string): Promise<NonNullable<PrefetchedFile['stats']>>;
     readFile(path: string): Promise<Buffer>;
@@ -46,13 +46,14 @@ export class PrefetchedTables implements DataTables, LifecycleService {
   private readonly wanted = new Set<string>();
   private running: Promise<void> | undefined;
   private checkedAt = Number.NEGATIVE_INFINITY;
-  private isStopped = false;
+  private readonly background: BackgroundTasks;
 
   constructor(
     private readonly deps: PrefetchedTablesDeps,
     private readonly options: DataTablesOptions,
     private readonly dataFolder: string,
   ) {
+    this.background = new BackgroundTasks({ log: deps.logger });
     this.tables = new FileTables(options, {
       ...this.diskOf(() => this.files, this.wanted),
       version: () => this.version,
@@ -64,9 +65,8 @@ export class PrefetchedTables implements DataTables, LifecycleService {
     if (this.running) this.deps.logger.warn({}, 'starting without some data tables, whose files are slow to respond');
   }
 
-  async stop(): Promise<void> {
-    // An access to a file system that hangs cannot be cancelled, so it is not awaited.
-    this.isStopped = true;
+  stop(): Promise<void> {
+    return this.background.stop();
   }
 
   table = (name: string) => this.fresh().table(name);
@@ -95,11 +95,13 @@ export class PrefetchedTables implements DataTables, LifecycleService {
   private check(): Promise<void> {
     if (this.running) return this.running;
     this.checkedAt = this.deps.clock.monotonic();
-    this.running = this.update()
-      .catch((err: unknown) => this.deps.logger.warn({ err }, 'failed to read the data tables'))
-      .finally(() => {
-        this.running = undefined;
-      });
+    if (this.background.signal.aborted) return Promise.resolve();
+    const update = this.update().finally(() => {
+      this.running = undefined;
+    });
+    // A failed check is not retried, because the next access starts another.
+    this.background.run('read the data tables', () => update);
+    this.running = update.catch(() => {});
     return this.running;
   }
 
@@ -118,7 +120,7 @@ export class PrefetchedTables implements DataTables, LifecycleService {
         this.options,
         this.diskOf(() => next, missing),
       ).examineFiles();
-    } while (missing.size > 0 && !this.isStopped);
+    } while (missing.size > 0);
     this.files = next;
     this.wanted.clear();
     this.version++;
@@ -126,8 +128,9 @@ export class PrefetchedTables implements DataTables, LifecycleService {
 
   private async fetchAll(paths: string[], into: Map<string, PrefetchedFile>): Promise<void> {
     const read = async () => {
-      for (let path = paths.pop(); path !== undefined && !this.isStopped; path = paths.pop()) {
-        into.set(path, await this.fetch(path, this.files.get(path)));
+      for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
+        // An access to a file system that hangs cannot be cancelled, so a stop leaves it behind.
+        into.set(path, await raceWithAbortSignal(this.fetch(path, this.files.get(path)), this.background.signal));
         if (into === this.files) this.version++;
       }
     };

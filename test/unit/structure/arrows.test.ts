@@ -341,7 +341,6 @@ const FOREGROUND_LOOPS = [
   'node/network/replication/log-pacing.ts',
   'node/peers/takeover-wait.ts',
   'node/remote/download.ts',
-  'node/toolbox/data-tables/prefetched-tables.ts',
   'node/toolbox/requirements/conda-create.ts',
   'node/toolbox/requirements/conda-create.ts',
   'node/toolbox/shed/mercurial.ts',
