@@ -81,6 +81,25 @@ describe('an import that this node has not fetched', () => {
       expect(lyon.parts.jobs.local(job)).toBeUndefined();
     }));
 
+  it('is noticed as lost after a restart, although nobody reads it', () =>
+    play(async (scene) => {
+      const { world, uppsala, freiburg, lyon, anna, bea } = await prepareImport(scene);
+      await scene.importHistory(anna, bea);
+      await scene.untilSafe(bea, lyon);
+      await world.until(lyon.command('option', { name: 'replication.paused', value: true }));
+      await runLocalOnlyCommand(scene, lyon, bea, true);
+      lyon.kill();
+      for (const user of [anna, bea]) {
+        user.giveUp();
+        scene.forget(user);
+      }
+      for (const blobs of [uppsala.parts.blobs, freiburg.parts.blobs, world.coordinator.parts.repository.blobs])
+        expect(await world.until(blobs.remove(file.blob, async () => true))).toBe(true);
+      await scene.restart(lyon);
+      await world.pass(30_000);
+      expect(lyon.parts.replication.status()).toMatchObject({ safe: { blobs: 0 }, lost: { objects: 1 } });
+    }));
+
   it("reaches a local-only account after the original's owner has purged it and become local-only too", () =>
     play(async (scene) => {
       const { world, uppsala, lyon, anna, bea, original } = await prepareImport(scene);
