@@ -184,7 +184,7 @@ function readResponse({ status, headers, body }: GalaxyApiResponse, { contains }
 /**
  * Extracts a field from a JSON response or an HTML page's embedded JSON. `location` is the last segment of that header.
  */
-function fieldOf(response: GalaxyApiResponse, field: string): string | undefined {
+export function fieldOf(response: GalaxyApiResponse, field: string): string | undefined {
   if (field === 'location') return response.headers.location?.split('/').at(-1);
   if (!response.headers['content-type']?.includes('json')) {
     return new RegExp(`"${field}":\\s*"([^"]+)"`).exec(response.body.toString())?.[1];
