@@ -90,6 +90,8 @@ export interface JobSubmission
   known?: PrecomputedJobOutcome;
   /** Id of the earlier job whose outcome is reused. */
   copiedFrom?: string;
+  /** Ids of the datasets from which a workflow read parameter values. */
+  valuesFrom?: string[];
   /** Whether the outputs are validated against their datatypes before the job finishes. */
   validates?: true;
 }

@@ -19,6 +19,7 @@ import {
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
 import { buildAddedRoleDrafts } from '../../data/sharing/derivation.js';
+import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { deriveDiscoveredDatasetId } from '../outputs/discovered-list.js';
 import { computeJobResultDigest } from '../rules/ranked-outcome.js';
 import {
@@ -28,6 +29,7 @@ import {
   type CollectionOpResult,
   invalidCollectionOpError,
 } from './elements.js';
+import { findCollectionOperation } from './operations.js';
 
 export type CollectionOpOutcomeFields = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt' | 'found'>;
 
@@ -60,6 +62,9 @@ export function buildCollectionOpLogEntries(
   let reserved = { next: 0, end: 0 };
   let copies = 0;
   const derivation = { kind: 'collection-operation', user: now.account, defaults: undefined } as const;
+  // Tags that were read from a file reveal its content.
+  const files = (findCollectionOperation(job.tool)?.files ?? []).flatMap((path) => job.inputs[path] ?? []);
+  const fileRoles = files.flatMap(({ id }) => getRequiredRoles(now, now.get('dataset', id) ?? {}));
   const copied = ({ dataset, tags, note }: CollectionOpLeafElement, key: string): string => {
     const id = deriveDiscoveredDatasetId(job.id, key);
     copies += 1;
@@ -73,7 +78,7 @@ export function buildCollectionOpLogEntries(
       hid: existing?.hid ?? (reserved.next < reserved.end ? reserved.next++ : hid++),
       at: by.endedAt,
       sharesJob: true,
-      derivation,
+      derivation: tags ? { ...derivation, defaults: fileRoles } : derivation,
     });
     if (draft === undefined)
       throw invalidCollectionOpError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);

@@ -15,7 +15,7 @@ import {
 } from '../../data/sharing/derivation.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 
-type Job = Partial<Pick<JobRecord, 'tool' | 'inputs' | 'library' | 'copiedFrom'>>;
+type Job = Partial<Pick<JobRecord, 'tool' | 'inputs' | 'library' | 'copiedFrom' | 'valuesFrom'>>;
 
 /** Adds access restrictions to the drafts that create datasets. An existing dataset only gains roles. */
 export function addInheritedDatasetPermissions(view: AccountView, drafts: readonly DraftLogEntry[]): DraftLogEntry[] {
@@ -73,9 +73,9 @@ function getDerivationKind({ tool = '', copiedFrom }: Job, { derivedFrom, output
 }
 
 /**
- * Creates a lookup of the datasets that a job's outputs are made from: its inputs, and the outputs that it takes from
- * the job cache. Datasets of one history with the same roles are listed once, because a job may have thousands of both
- * inputs and outputs.
+ * Creates a lookup of the datasets that a job's outputs are made from: its inputs, the sources of its parameter
+ * values, and the outputs that it takes from the job cache. Datasets of one history with the same roles are listed
+ * once, because a job may have thousands of both inputs and outputs.
  */
 function createJobSourceLookup(view: AccountView): (job: Job) => readonly DerivationSource[] {
   const known = new Map<Job | string, DerivationSource[]>();
@@ -97,8 +97,8 @@ function createJobSourceLookup(view: AccountView): (job: Job) => readonly Deriva
   return (job) =>
     distinct(job, () => {
       const cached = job.copiedFrom === undefined ? undefined : view.get('job', job.copiedFrom);
-      const outputs = Object.values(cached?.outputs ?? {}).map((id) => view.get('dataset', id));
+      const others = [...Object.values(cached?.outputs ?? {}), ...(job.valuesFrom ?? [])];
       const inputs = Object.values(job.inputs ?? {}).flat();
-      return [...inputs.flatMap(datasetsOf), ...outputs];
+      return [...inputs.flatMap(datasetsOf), ...others.map((id) => view.get('dataset', id))];
     });
 }

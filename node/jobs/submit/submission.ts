@@ -64,10 +64,11 @@ export type ImplicitCollectionsByOutput = ReadonlyMap<string, { id: string; hid:
  * @throws `jobs/too-large`, `jobs/too-many-outputs`
  */
 export function assertJobsFitInLogEntries(submissions: readonly JobSubmission[], first = 0): void {
-  for (const [at, { state, inputs, outputs, collections, outputChanges, references }] of submissions.entries()) {
+  for (const [at, submission] of submissions.entries()) {
+    const { state, inputs, outputs, collections, outputChanges, references, valuesFrom } = submission;
     const index = first + at;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
-    const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references });
+    const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references, valuesFrom });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
     if (computeSmallestJobOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX) {
       throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length, max: JOB_OUTCOME_BYTES_MAX });
@@ -102,6 +103,7 @@ export function planSubmission(
     ...(submission.toolCode && { toolCode: submission.toolCode }),
     ...(submission.references && { references: submission.references as JsonObject[] }),
     ...(submission.credentials && { credentials: submission.credentials }),
+    ...(submission.valuesFrom && { valuesFrom: submission.valuesFrom }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),
     ...(submission.copiedFrom === undefined ? {} : { copiedFrom: submission.copiedFrom }),

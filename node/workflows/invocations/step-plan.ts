@@ -60,6 +60,8 @@ export interface PlannedWorkflowStepJob {
    * skip.
    */
   isValid: boolean;
+  /** Ids of the datasets from which parameter values were read. */
+  valuesFrom: string[];
 }
 
 export interface WorkflowStepJobPlan {
@@ -194,7 +196,8 @@ export class WorkflowStepJobPlanner {
       this.deps.onInvalid?.(state, errors);
       throw this.invalidParameters(errors, slice);
     }
-    return { job, isSkipped, isValid };
+    const sources = [...inputs.values()].flat().flatMap((one) => (one.kind === 'value' && one.from) || []);
+    return { job, isSkipped, isValid, valuesFrom: [...new Set(sources)] };
   }
 
   /** Returns the collections that the request assigns to parameters. They are mapped over like connected ones. */
@@ -245,7 +248,9 @@ export class WorkflowStepJobPlanner {
     for (const [path, all] of unread) {
       const isText = finder(path).every(({ type }) => type === 'text');
       const values = all.map(async (one) =>
-        one.kind === 'dataset' ? { kind: 'value' as const, value: await this.deps.values.read(one.id, isText) } : one,
+        one.kind === 'dataset'
+          ? { kind: 'value' as const, value: await this.deps.values.read(one.id, isText), from: one.id }
+          : one,
       );
       read.set(path, await Promise.all(values));
     }

@@ -165,7 +165,8 @@ export class WorkflowStepRunner {
     const nullBlob = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeJsonNullBlob(this.deps.blobs) : '';
     const planned = named.submissions.map((one, number): JobSubmission => {
       const job = plan.jobs[number];
-      if (!job?.isSkipped) return { ...one, toolCode: pinned?.need.digest };
+      const valuesFrom = job?.valuesFrom.length ? { valuesFrom: job.valuesFrom } : {};
+      if (!job?.isSkipped) return { ...one, ...valuesFrom, toolCode: pinned?.need.digest };
       const skipped = markSubmissionSkipped(one, nullBlob);
       // A skipped collection operation is still submitted, because only running it determines its collections'
       // elements.
@@ -294,7 +295,7 @@ export class WorkflowStepRunner {
       // names may contain it.
       inputs[inner] =
         given.kind === 'dataset' && takesValue(input)
-          ? { kind: 'value', value: await values.read(given.id) }
+          ? { kind: 'value', value: await values.read(given.id), from: given.id }
           : (given as JsonObject);
     }
     const parameters = groupSubworkflowParameters(record.parameters?.[step] ?? {});

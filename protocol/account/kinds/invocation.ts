@@ -21,7 +21,8 @@ const index = z.string().regex(/^\d{1,5}$/);
 
 const invocationInput = z.union([
   z.object({ kind: z.enum(['dataset', 'collection']), id: entityId }),
-  z.object({ kind: z.literal('value'), value: anyJsonSchema }),
+  // `from` is the dataset from which an enclosing workflow read the value.
+  z.object({ kind: z.literal('value'), value: anyJsonSchema, from: entityId.optional() }),
 ]);
 export type InvocationInput = z.output<typeof invocationInput>;
 

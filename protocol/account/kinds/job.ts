@@ -64,6 +64,8 @@ const submitted = z.object({
   createdAt: timestampSchema,
   /** The earlier job whose cached result this job reused instead of running. */
   copiedFrom: entityId.optional(),
+  /** The datasets from which a workflow read parameter values. The outputs inherit their restrictions. */
+  valuesFrom: z.array(entityId).optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
   /**
    * Set for a collection operation in a skipped step. Its outputs have their usual structure, but contain null
