@@ -162,10 +162,8 @@ export class ReaderView implements AccountView {
     switch (kind) {
       case 'dataset':
         return this.filterDataset(record as DatasetRecord);
-      case 'collection': {
-        const isRemoved = getRemovalStamp(this.unfiltered, kind, record.id) !== undefined;
-        return isRemoved && !this.mayRead(kind, record.id) ? undefined : toSharedCollection(record as CollectionRecord);
-      }
+      case 'collection':
+        return this.filterCollection(record as CollectionRecord);
       case 'job': {
         const job = withholdJobText(record as JobRecord, this.console.mayReadConsole(record as JobRecord));
         return this.mayRead(kind, job.id) ? job : { ...job, params: {} };
@@ -184,6 +182,16 @@ export class ReaderView implements AccountView {
       default:
         return record;
     }
+  }
+
+  private filterCollection(record: CollectionRecord): CollectionRecord | undefined {
+    const { id, tags = [] } = record;
+    const isRemoved = getRemovalStamp(this.unfiltered, 'collection', id) !== undefined;
+    if (isRemoved && !this.mayRead('collection', id)) return undefined;
+    // A tool gives its output collections the name tags of its inputs, which may be restricted.
+    const ownTags = tags.filter((tag) => !tag.startsWith('name:'));
+    const showsTags = ownTags.length === tags.length || this.mayRead('elements', id);
+    return toSharedCollection(showsTags ? record : { ...record, tags: ownTags });
   }
 
   private filterDataset(record: DatasetRecord): DatasetRecord {
