@@ -10,7 +10,7 @@ import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release
 const LEAKING_PATHS = [
   'datasets/$hdaBy_deferred_download/display',
   'datasets/$datasetSigned',
-  'libraries/datasets/$shelvedFiltered',
+  'libraries/datasets/$shelvedQuoting',
   'dataset_collections/$collectionList',
   'pages/$pageOpen/revisions/$revisionDraft',
   'folders/$folderDeleted',
@@ -28,7 +28,7 @@ it.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
     await runs.prepare(steps.filter(({ since }) => since === undefined));
     for (const path of LEAKING_PATHS) {
       const responses = await runs.play('anonymous', parseReplayStep(`anonymous GET /api/${path}`));
-      expect(await findDifferences(responses), path).not.toEqual([]);
+      expect.soft(await findDifferences(responses), path).not.toEqual([]);
     }
     await runs.start();
     await runs.prepare(steps.filter(({ since }) => since !== undefined));

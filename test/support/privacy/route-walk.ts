@@ -15,7 +15,7 @@ const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they serve files of the product': / \/static\//,
   'they report the node’s totals': / \/(healthz|readyz|metrics|api\/node\/status)$/,
   'they convert any id': / \/api\/configuration\/(en|de)code\//,
-  'they sign the caller in or out': / \/(user\/|galaxy-node\/|api\/authenticate\/)/,
+  'they manage the caller’s own session and keys': / \/(user\/|galaxy-node\/|api\/authenticate\/)/,
   'they need a container; interactive.test.ts checks them': / \/(interactivetool|api\/entry_points)\//,
   'they need a secret link; sharing.test.ts checks them': / \/display_data\//,
 };
@@ -52,6 +52,7 @@ const PATH_VALUES: [before: RegExp, value: string][] = [
   [/\/unprivileged_tools\/$/, '$userTool'],
   [/\/resumable_upload\/$/, '$upload'],
   [/\/notifications\/(broadcast\/)?$/, '$notification'],
+  [/\/api_keys\/$/, '$apiKey'],
   [/\/credentials\/$/, '$credentials'],
   [/\/credentials\/\$credentials\/groups\/$/, '$credentialGroup'],
   [/\/(users?|roles|groups|quotas|deleted)\/$/, '$owner'],
