@@ -17,6 +17,7 @@ const VARIABLE_TEXTS: [pattern: RegExp, replacement: string][] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?( [AP]M)?/g, '<time>'],
   [/\b127(\.\d+){3}(:|%3A)\d+/g, '<address>'],
   [/12D3Koo\w+/g, '<peer>'],
+  [/(?<=create_time_pretty":")[^"]+/g, '<time>'],
   [/(?<=server_startttime":)\d+/g, '0'],
   // The web client's page has a session token, and its hash in the content security policy.
   [/(?<="session_csrf_token":")[^"]+|(?<='sha256-)[^']+/g, '<token>'],
