@@ -1,4 +1,5 @@
 /** Checks the planned items of an upload, and decides for each whether it is copied, linked or deferred. */
+
 import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
@@ -11,6 +12,7 @@ import { checkDownloadHost, getBareHostname } from '../../remote/allowed-hosts.j
 import { fileSourceErrors } from '../../remote/errors.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import type { DiscoveredUploadDatasetTarget, UploadJobItem, UploadSource } from '../job.js';
+import { listUploadNames, removeSourceSecrets } from './download-names.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from './planned-item.js';
 
 export interface UploadPlanDeps {
@@ -47,6 +49,7 @@ export async function resolveUpload(
       parseFileSourceUri(options['uploads.fileSources'], one.url);
     }
   }
+  const names = listUploadNames(planned);
   const isDeferred = planned.map(shouldDefer);
   const isLinked = planned.map((one, index) => !isDeferred[index] && shouldLink(options['uploads.fileSources'], one));
   const resolved = async (source: PlannedUploadSource): Promise<{ source: UploadSource; name?: string }> => {
@@ -57,7 +60,7 @@ export async function resolveUpload(
   for (const [index, one] of planned.entries()) {
     const { extra = [], place, folders: _folders, link: _link, isDeferred: _isDeferred, ...item } = one;
     const { source, name: own = '' } = await resolved(item.source);
-    const name = removeSourceSecrets(item.name || own, source);
+    const name = names[index] || own;
     const more: NonNullable<UploadJobItem['extra']> = [];
     for (const one of extra) more.push({ ...one, source: (await resolved(one.source)).source });
     items.push({
@@ -67,22 +70,13 @@ export async function resolveUpload(
       source,
       ...(isDeferred[index] ? { isDeferred: true } : {}),
       // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
-      ...(name ? { createdFrom: removeSourceSecrets(item.createdFrom ?? (own || name), source) } : {}),
+      ...(name ? { createdFrom: removeSourceSecrets(item.createdFrom ?? (own || name), item.source) } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
       ...(place ? { place: placeOf(place, name) } : {}),
       ...(more.length > 0 ? { extra: more } : {}),
     });
   }
   return items;
-}
-
-/** Removes the password and query of a download from a name that was made from its URL, since others see names. */
-function removeSourceSecrets(name: string, source: UploadSource): string {
-  if (source.kind !== 'url') return name;
-  const query = resolveDownloadUrl(source.url)?.search ?? '';
-  // The start of the query is enough to recognise it in a name that was shortened.
-  const at = query === '' ? -1 : name.indexOf(query.slice(0, 4));
-  return removeUrlSecrets(at > 0 ? name.slice(0, at) : name);
 }
 
 /**

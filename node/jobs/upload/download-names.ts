@@ -1,0 +1,40 @@
+/** Keeps the secrets of a URL out of the name of its download, which others see. Clients make names from URLs. Pure. */
+import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
+import { resolveDownloadUrl } from '../../remote/zip-member.js';
+import type { PlannedUploadItem, PlannedUploadSource } from './planned-item.js';
+
+const URL_USER = /:\/\/[^\s/?#]*@/;
+const SECRET_PARAMETER = /[?&;][^=&;]*(?:sig|token|key|secret|pass|pwd|auth|cred|sess|code|ticket|access(?!ion))/i;
+/** Longer than the accessions of sequence databases. */
+const TOKEN_LIKE_VALUE = /[\w%+/-]{16}/;
+/** A dataset's name is never longer, and the patterns above are not linear. */
+const QUERY_CHARS_MAX = 1024;
+
+/** Cuts a password and a query that may hold a token from a name. One that only selects data, as `?id=1` does, stays. */
+export function removeSourceSecrets(name: string, source: PlannedUploadSource): string {
+  if (source.kind !== 'url') return name;
+  const search = resolveDownloadUrl(source.url)?.search ?? '';
+  // The start of the query is enough to recognise it in a name that was shortened.
+  const at = search === '' ? -1 : name.indexOf(search.slice(0, 4));
+  const query = /\?.*/s.exec(name)?.[0] ?? '';
+  const hasSecret =
+    query.length > QUERY_CHARS_MAX ||
+    URL_USER.test(name) ||
+    SECRET_PARAMETER.test(query) ||
+    TOKEN_LIKE_VALUE.test(query);
+  return hasSecret ? removeUrlSecrets(at > 0 ? name.slice(0, at) : name) : name;
+}
+
+/** Returns the items' names without secrets. Names that differed still do, as the identifiers of one list must. */
+export function listUploadNames(items: readonly Pick<PlannedUploadItem, 'name' | 'source' | 'place'>[]): string[] {
+  const keyOf = (place: PlannedUploadItem['place'], name: string) =>
+    JSON.stringify([place?.collection, place?.around, name]);
+  const used = new Set(items.map(({ place, name }) => keyOf(place, name)));
+  return items.map(({ name, source, place }, index) => {
+    let bare = removeSourceSecrets(name, source);
+    if (bare === name) return name;
+    while (used.has(keyOf(place, bare))) bare += ` (${index + 1})`;
+    used.add(keyOf(place, bare));
+    return bare;
+  });
+}
