@@ -3,6 +3,7 @@
  * file is the service for a user's stored workflows, with their names, sharing settings and versions. All of these are
  * in the owner's account log, so they move with the account.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { LogEntryPayload } from '../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
@@ -12,6 +13,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { normalizeTag } from '../data/datasets/tag-text.js';
 import type { ShareableItemWithOwner } from '../data/sharing/owners.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../data/sharing/shareables.js';
+import { buildShareableUpdate } from '../data/sharing/sharing-start.js';
 import { deriveUuidFromText } from '../formats/uuid.js';
 import { findSubworkflows, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
@@ -242,7 +244,7 @@ export class Workflows {
         ...this.shown.fields(now, record, change.name ?? record.name, { published, importable, slug }),
       };
       return [
-        ...(Object.keys(fields).length > 0 ? [{ type: 'workflow.updated', payload: { ...fields, id } }] : []),
+        ...buildShareableUpdate('workflow', record, fields),
         ...(revised ? buildWorkflowVersionDrafts(version, revised, previous) : []),
       ];
     });

@@ -21,6 +21,7 @@ import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { type HistoryWithOwner, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { ItemSharingService } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
+import { buildShareableUpdate } from '../sharing/sharing-start.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { historyErrors } from './errors.js';
 import { generateHistoryItemCopySteps } from './item-copies.js';
@@ -115,7 +116,7 @@ export class Histories {
       const { published, importable, slug, ...others } = change;
       const fields = this.shareables.fields(now, record, record.name, { published, importable, slug });
       for (const [field, value] of Object.entries(others)) if (value !== undefined) fields[field] = value;
-      return Object.keys(fields).length === 0 ? [] : [{ type: 'history.updated', payload: { ...fields, id } }];
+      return buildShareableUpdate('history', record, fields);
     });
     return requireOwnHistory(view, id);
   }

@@ -11,6 +11,7 @@ import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../..
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
+import { buildShareableUpdate } from '../sharing/sharing-start.js';
 import { pageErrors } from './errors.js';
 
 export interface GalaxyPageServiceDeps extends ItemSharingServiceDeps {
@@ -112,7 +113,7 @@ export class GalaxyPageService {
         ...this.shown.fields(now, record, record.title, { slug: change.slug }),
       };
       return [
-        ...(Object.keys(fields).length > 0 ? [{ type: 'page.updated', payload: { ...fields, id } }] : []),
+        ...buildShareableUpdate('page', record, fields),
         ...(text ? this.revision(id, change.title ?? record.title, text) : []),
       ];
     });

@@ -30,6 +30,7 @@ import {
   type SharedItemOwnerLookupDeps,
 } from './owners.js';
 import { getReaderView } from './reader-view.js';
+import { buildShareableUpdate } from './sharing-start.js';
 import { createSlugLookup, generateUniqueSlug, isSlug } from './slugs.js';
 
 export interface ItemSharingServiceDeps extends SharedItemOwnerLookupDeps {
@@ -211,10 +212,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
         throw historyErrors('slug-conflict', { slug: change.slug, kind: this.kind });
       }
       const fields = this.fields(now, record, record.title ?? record.name ?? '', change, Boolean(people?.length));
-      return [
-        ...(Object.keys(fields).length > 0 ? [{ type: `${this.kind}.updated`, payload: { ...fields, id } }] : []),
-        ...(people ? this.sharing(record, people) : []),
-      ];
+      return [...buildShareableUpdate(this.kind, record, fields), ...(people ? this.sharing(record, people) : [])];
     });
     return view.get(this.kind, id) as AccountRecordsByKind[K];
   }

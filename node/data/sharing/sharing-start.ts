@@ -3,7 +3,7 @@
  * they are the same on all nodes. All functions are pure.
  */
 
-import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, HybridTimeWriterStamp, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, ShareableItemKind, SharingFields } from '../../../protocol/account/records.js';
 import { findContentSources } from './content-sources.js';
 
@@ -28,6 +28,22 @@ export function getSharingStart(
   ].sort();
   // Nothing was shared while the item was deleted.
   return deleted === false && stampOf('deleted') > start ? stampOf('deleted') : start;
+}
+
+/**
+ * Builds the entry that changes a shareable item, if anything is left to write. A setting that already opens the item
+ * is not repeated, because its new stamp would restart the sharing.
+ */
+export function buildShareableUpdate(
+  kind: ShareableItemKind,
+  record: SharingFields & { id: string },
+  change: JsonObject,
+): DraftLogEntry[] {
+  const fields = { ...change };
+  if (record.published && fields.published === true) delete fields.published;
+  if (record.importable && fields.importable === true) delete fields.importable;
+  if (!record.deleted && fields.deleted === false) delete fields.deleted;
+  return Object.keys(fields).length === 0 ? [] : [{ type: `${kind}.updated`, payload: { ...fields, id: record.id } }];
 }
 
 /**

@@ -2,6 +2,7 @@
  * Visualisations saved by users. Each saved configuration is a permanent revision, and the newest one is current. They
  * are stored in the owner's account log, so they move with the account.
  */
+
 import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
@@ -13,6 +14,7 @@ import type {
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { ItemSharingService, type ItemSharingServiceDeps } from '../sharing/shareables.js';
+import { buildShareableUpdate } from '../sharing/sharing-start.js';
 
 export const savedVisualizationErrors = defineErrors('saved-visualizations', {
   'not-found': {
@@ -162,10 +164,7 @@ export class SavedVisualizations {
         (build ?? null) !== (latest.genomeBuild ?? null) ||
         JSON.stringify(shown) !== JSON.stringify(latest.config);
       const drafts: DraftLogEntry[] = revised ? [this.revision(id, title, build, shown)] : [];
-      if (Object.keys(change).length > 0) {
-        drafts.unshift({ type: 'visualization.updated', payload: { ...change, id } as JsonObject });
-      }
-      return drafts;
+      return [...buildShareableUpdate('visualization', record, change as JsonObject), ...drafts];
     });
     return { saved: this.get(view, id), revised };
   }
