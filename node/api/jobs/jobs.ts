@@ -16,6 +16,7 @@ import {
   hasMatchingUnchangedInputs,
   normalizeJobInputs,
 } from '../../data/datasets/same-inputs.js';
+import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
 import { ReaderView } from '../../data/sharing/reader-view.js';
 import { buildJobErrorReport } from '../../jobs/error-report.js';
@@ -121,8 +122,9 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     log: 'stdout' | 'stderr',
     range: { position: number; length: number },
   ): Promise<string> => {
-    // Parts of a log cannot be searched for URLs, and a data source may print its own.
-    if (!mayReadConsole(view, record.id) || (view.unfiltered && 'URL' in record.params)) return '';
+    // Parts of a log cannot be searched for URLs, and a job may print one that it was given.
+    const stored = view.unfiltered?.get('job', record.id);
+    if (!mayReadConsole(view, record.id) || (stored && mayPrintUrlSecret(stored))) return '';
     return (await jobs.liveLog?.(record.id, log, range)) ?? '';
   };
 

@@ -17,6 +17,7 @@ import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { hasAllRequiredRoles, type UserDataAccessSettings } from '../sharing/access.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
+import { toDiscardedElement } from '../sharing/withheld.js';
 import { historyErrors } from './errors.js';
 import { iterateHistoryRecords } from './item-walk.js';
 
@@ -47,13 +48,18 @@ export function* generateHistoryItemCopySteps(
   const sharesJob = source.account === account;
   const links = new CopiedItemToJobLinker(source.view, { account, history, mayRead });
   const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;
+  const mayCopy = (dataset: DatasetRecord) => {
+    if (dataset.isWithheld) return false;
+    if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) return false;
+    // Skip restricted datasets, because a copy would give permanent access to their content.
+    return sharesJob || hasAllRequiredRoles(account, source.view, dataset, community);
+  };
   const wanted: DatasetRecord[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {
     yield;
-    if (dataset === undefined || dataset.purged || dataset.isWithheld) continue;
-    if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) continue;
-    // Skip restricted datasets, because a copy would give permanent access to their content.
-    if (sharesJob || hasAllRequiredRoles(account, source.view, dataset, community)) wanted.push(dataset);
+    if (dataset === undefined || dataset.purged) continue;
+    const copied = mayCopy(dataset) ? dataset : toDiscardedElement(source.view, dataset);
+    if (copied) wanted.push(copied);
     if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
   }
   wanted.sort((a, b) => getHistoryItemNumber(a) - getHistoryItemNumber(b));

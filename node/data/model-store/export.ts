@@ -20,6 +20,7 @@ import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { toDiscardedElement } from '../sharing/withheld.js';
 import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
 import { ExportArchiveJobSerializer, formatModelStoreTime } from './export-jobs.js';
 
@@ -53,6 +54,9 @@ export interface InvocationExportData {
 /** Placeholder for the id of another history, which must not be revealed to the reader. */
 const OTHER_HISTORY = 'other';
 
+const WITHHELD_SOURCE_NOTE =
+  'This deferred dataset was exported without its URL, which is private to another user. Fetch its data before exporting it.';
+
 /** Builds the member list of a history archive. Yields after each item, for `EventLoopYielder.run`. */
 export function* buildHistoryArchiveMembers(
   view: AccountView,
@@ -75,13 +79,15 @@ export function* buildHistoryArchiveMembers(
   }
   for (const item of items) {
     if (item.kind !== 'collection' || (item.deleted && !isIncluded(item))) continue;
-    const inside = Array.from(iterateCollectionDatasets(view, item.record), ({ id }) => id);
+    const inside = Array.from(iterateCollectionDatasets(view, item.record));
     // Omit a partly readable collection, which would be mistaken for the complete one.
-    if (!inside.every(isReadable)) continue;
+    if (!inside.every((one) => isReadable(one.id) || toDiscardedElement(view, one))) continue;
     // The same applies to a collection with unknown elements, but the datasets that it already has are exported.
     if (getPopulatedState(view, item.record).is === 'ok') collections.push(item.record);
-    for (const id of inside) {
-      if (!listed.has(id)) listed.set(id, facts(id));
+    for (const element of inside) {
+      const { id } = element;
+      const record = toDiscardedElement(view, element);
+      if (!listed.has(id)) listed.set(id, record ? withoutContent({ ...facts(id), record }) : facts(id));
       if (isIncluded(item)) wanted.add(id);
       yield;
     }
@@ -206,7 +212,7 @@ function serializeDataset(facts: ComputedDatasetState, files: readonly ExportArc
     hid,
     name: record.name,
     extension,
-    info,
+    info: content?.deferred && content.origin?.uri === undefined ? `${WITHHELD_SOURCE_NOTE}\n${info}`.trim() : info,
     blurb: content?.blurb ?? '',
     peek: content?.peek ?? '',
     state,

@@ -2,6 +2,7 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { hasUrlSecret, listSelectedTexts, mapSelectedTexts } from '../../../protocol/account/url-secrets.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import { BLANK_ID, blankPlantedIds, listMentionedIds } from '../sharing/planted-ids.js';
@@ -146,11 +147,12 @@ export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecor
   // A data source's URL and an imported job's upload request can contain access tokens.
   const { request_json: _request, ...harmless } = job.params;
   // Blank the URL instead of removing it, or a rerun would silently use the tool's default URL.
-  const isDataSource = 'URL' in harmless;
-  if (isDataSource) harmless.URL = '';
+  if ('URL' in harmless) harmless.URL = '';
   const params = isUploadJob(job)
     ? (withoutSecretsIn(showsConsole ? harmless : {}) as JsonObject)
-    : mapDataReferences(harmless, (reference) => withoutSecretsIn(reference));
+    : mapSelectedTexts(mapDataReferences(harmless, withoutSecretsIn), true, (text, isRequest) =>
+        isSecretParameter(text, isRequest) ? '' : text,
+      );
   if (outcome === undefined) return { ...rest, params };
   const { message, matchedRules, stdoutBlob, stderrBlob, stdout, stderr, ...silent } = outcome;
   const text = showsConsole && {
@@ -159,9 +161,19 @@ export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecor
     ...(message !== undefined && { message: withoutUrlSecrets(message) }),
     ...(matchedRules && { matchedRules: withoutSecretsIn(matchedRules as JsonValue) as typeof matchedRules }),
     // A complete log is streamed as it is, and that of a download can quote the URL.
-    ...(!isDataSource && !isUploadJob(job) && { stdoutBlob, stderrBlob }),
+    ...(!mayPrintUrlSecret(job) && { stdoutBlob, stderrBlob }),
   };
   return { ...rest, params, outcome: { ...silent, stdout: '', stderr: '', ...text, commandLine: '', outputs: {} } };
+}
+
+/** Whether a job was given a URL whose secrets its log may quote. Needs the owner's record of the job. */
+export function mayPrintUrlSecret(job: JobRecord): boolean {
+  return isUploadJob(job) || 'URL' in job.params || listSelectedTexts(job.params, true, isSecretParameter).length > 0;
+}
+
+function isSecretParameter(text: string, isRequest: boolean): boolean {
+  // Requiring a scheme spares regular expressions such as `https?://(www)?`.
+  return isRequest || (hasUrlSecret(text) && /[a-z0-9]:\/\//i.test(text));
 }
 
 function withoutSecretsIn(value: JsonValue): JsonValue {

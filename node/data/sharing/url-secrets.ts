@@ -1,5 +1,7 @@
 /** Removes the parts of URLs that can grant access: the user name, the password and the query. All functions are pure. */
+
 import type { DatasetContent } from '../../../protocol/account/entries.js';
+import { hasUrlSecret } from '../../../protocol/account/url-secrets.js';
 
 /** A file source's URI is a path, in which `?` and `@` have no special meaning. */
 const URL_IN_TEXT = /\b(?!gxfiles:)[a-z][a-z0-9]{1,15}:\/\/\S+/gi;
@@ -12,7 +14,10 @@ const CLOSING_PUNCTUATION = /[.,:;)\]"']{0,3}$/;
 export type ShownOrigin = NonNullable<DatasetContent['origin']> & { bareUri?: string };
 
 function toBareUrl(url: string): string {
-  return /^gxfiles:/i.test(url) ? url : url.replace(/^([^/]*\/\/)[^/?#]*@/, '$1').replace(/\?.*/s, '');
+  if (/^gxfiles:/i.test(url)) return url;
+  const anonymous = url.replace(/^([^/]*\/\/)[^/?#]*@/, '$1');
+  const isPublic = /^https?:\/\/\S+$/i.test(anonymous) && !hasUrlSecret(anonymous);
+  return isPublic ? anonymous : anonymous.replace(/\?.*/s, '');
 }
 
 /** Removes the secrets from every URL in a name or message. */

@@ -33,6 +33,20 @@ export function toWithheldDataset(view: AccountView, record: DatasetRecord, isNa
   };
 }
 
+/**
+ * Returns the empty dataset that copies and exports get for an element that was deleted before the sharing began, so
+ * that they keep its collection. Undefined for any other dataset.
+ */
+export function toDiscardedElement(view: AccountView, record: DatasetRecord): DatasetRecord | undefined {
+  const { id, history, hid, settledHid, createdAt, applied, writtenAt, deleted, purged, isWithheld } = record;
+  if (!isWithheld || !(deleted || purged) || view.isListed?.('dataset', id) !== false) return undefined;
+  return {
+    ...{ id, history, hid, settledHid, createdAt, applied, writtenAt, deleted: true, purged, visible: false },
+    ...{ name: 'Deleted dataset', uuid: '', extension: 'data', metadata: {} },
+    content: { state: 'discarded', extension: 'data', files: [], size: 0, peek: '', blurb: '', info: '', metadata: {} },
+  };
+}
+
 /** Returns a dataset that the reader may read, with its content in the record. `job` is the job that produced it. */
 export function toSharedDataset(
   view: AccountView,

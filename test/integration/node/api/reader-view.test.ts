@@ -107,6 +107,21 @@ describe('console text', () => {
     }
   });
 
+  it('is withheld in a library even if the tool named an original file, unlike the Info of an upload', async () => {
+    const { ana, root, anonymous, finish, job, storeDataset, newLibrary } = await withResult();
+    await finish();
+    const folder = await newLibrary();
+    await root.post(`/api/folders/${folder}/permissions`, { action: 'set_permissions', 'add_ids[]': [ana.account] });
+    const isShown = async (fields: JsonObject) => {
+      const from_hda_id = await storeDataset(ana, fields, { info: SECRET, createdFrom: 'table.csv' });
+      const { id } = (await ana.post(`/api/folders/${folder}/contents`, { from_hda_id })).body;
+      const { status, text } = await anonymous.get(`/api/datasets/${id}`);
+      expect(status).toBe(200);
+      return text.includes(SECRET);
+    };
+    expect([await isShown({ job, output: 'out_file1' }), await isShown({})]).toEqual([false, true]);
+  });
+
   it('is withheld from a copy that 0.3.0 made', async () => {
     const { bob, finish, result, importHistory, storeDataset } = await withResult();
     await finish();
@@ -216,6 +231,34 @@ describe('the query of a source URL', () => {
     }
     expect(jobs.fetched.map(({ items }) => items[0]?.source)).toMatchObject([{ url: SIGNED_URL }, { url: SIGNED_URL }]);
   });
+
+  it('is exported with a deferred copy if it is public, and otherwise its absence is explained', async () => {
+    const { ana, bob, storeDataset, share, readAll, importHistory } = await setUp();
+    const deferred = { extension: 'txt', toPosixLines: true, spaceToTab: false, autoDecompress: true };
+    const uri = 'https://example.org/reads.txt?download=1';
+    await storeDataset(ana, {}, { origin: { uri }, deferred });
+    await storeDataset(ana, { hid: 91 }, { origin: { uri: SIGNED_URL }, deferred });
+    await share();
+    const text = await readAll(bob, await importHistory());
+    expect(text).toContain(`"model_class":"DatasetSource","source_uri":"${uri}"`);
+    expect(text.match(/exported without its URL/g)).toHaveLength(1);
+  });
+
+  it('is withheld from the parameters of a job', async () => {
+    const { core, ana, bob, history, store, storeDataset, share, readAll, importHistory } = await setUp();
+    const job = core.ids.next();
+    const outputs = { out_file1: await storeDataset(ana, { job, output: 'out_file1' }, {}) };
+    const params = { source: { address: SIGNED_URL }, pattern: 'https?://(www)?x' };
+    const submitted = { id: job, tool: 'cat1', toolVersion: '1.0.0', history, createdAt: 1 };
+    await store(ana, 'job.submitted', { ...submitted, params, inputs: {}, outputs });
+    const ended = { id: job, epoch: 0, attempt: 1, state: 'ok', executor: 'node', startedAt: 1, endedAt: 2 };
+    await store(ana, 'job.outcome', { ...ended, exitCode: 0, commandLine: '', stdout: '', stderr: '', outputs: {} });
+    await share();
+    expect(await readAll(ana)).toContain(SECRET);
+    for (const text of [await readAll(bob), await readAll(bob, await importHistory())]) {
+      expect([text.includes(params.pattern), text.includes(SECRET)]).toEqual([true, false]);
+    }
+  });
 });
 
 describe('what was removed before the sharing began', () => {
@@ -257,6 +300,40 @@ describe('what was removed before the sharing began', () => {
     await share();
     expect((await bob.get(`${url}/contents`)).body).toMatchObject([{ id: reused }, { id: list }]);
     expect(await readAll(bob)).not.toContain(SECRET);
+  });
+
+  it('leaves a discarded element in the copies and exports of a collection', async () => {
+    const { ana, bob, url, paste, collect, share, readAll, importHistory } = await setUp();
+    const [gone, kept] = [await paste(SECRET, undefined, `${SECRET}\n`), await paste('kept')];
+    await collect('samples', { gone, kept });
+    await ana.delete(`/api/datasets/${gone}`);
+    await share();
+    const copy = await importHistory();
+    const [list] = (await bob.get(`${copy}/contents?types=dataset_collection`)).body;
+    expect((await bob.get(`/api/dataset_collections/${list?.id}`)).body.elements).toMatchObject([
+      { element_identifier: 'gone', object: { state: 'discarded', deleted: true } },
+      { element_identifier: 'kept', object: { state: 'ok' } },
+    ]);
+    for (const text of [await readAll(bob, url), await readAll(bob, copy)]) {
+      expect(text).toContain('"display_name":"samples"');
+      expect(text).toMatch(/"name":"Deleted dataset","extension":"data",[^{}]*"state":"discarded"/);
+      expect(text).not.toContain(SECRET);
+    }
+  });
+
+  it('does not grow when a sharing setting is repeated', async () => {
+    const { ana, anonymous, url, paste } = await setUp();
+    const dataset = `/api/datasets/${await paste('withdrawn')}`;
+    const page = `/api/pages/${(await ana.post('/api/pages', { title: 'Results', content: 'first' })).body.id}`;
+    for (const path of [url, page]) await ana.put(`${path}/publish`);
+    await ana.delete(dataset);
+    await ana.put(page, { content: 'second' });
+    for (const path of [url, page]) {
+      await ana.put(`${path}/publish`);
+      expect((await ana.put(path, { published: true, importable: true, deleted: false })).status).toBe(200);
+    }
+    expect((await anonymous.get(dataset)).status).toBe(200);
+    expect((await anonymous.get(`${page}/revisions`)).body).toHaveLength(2);
   });
 
   it('depends on when each reader got access', async () => {

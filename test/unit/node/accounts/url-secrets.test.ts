@@ -9,6 +9,7 @@ import type { NewNotification } from '../../../../node/accounts/notifications/no
 import { ClearSecretNotifier } from '../../../../node/accounts/url-secrets/notices.js';
 import { hasUnsharedKey, UrlSecrets } from '../../../../node/accounts/url-secrets/url-secrets.js';
 import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
+import { withholdJobText } from '../../../../node/data/provenance/job-references.js';
 import { withoutSourceSecrets } from '../../../../node/data/sharing/url-secrets.js';
 import { resolveUpload, truncateUrlForMessage } from '../../../../node/jobs/upload/plan.js';
 import { resolveDownloadUrl } from '../../../../node/remote/zip-member.js';
@@ -16,6 +17,7 @@ import { parseGaWorkflow } from '../../../../node/workflows/ga.js';
 import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../../../node/workflows/versions.js';
 import { datasetContentSchema } from '../../../../protocol/account/content.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { JobRecord } from '../../../../protocol/account/records.js';
 import { hasUrlSecret } from '../../../../protocol/account/url-secrets.js';
 import { ACCOUNT_LOG_DB_NAMESPACE_SET, parseSegmentKey } from '../../../../protocol/log/namespaces.js';
 import { viewToCanonicalJson } from '../../../../protocol/log/view.js';
@@ -132,6 +134,35 @@ describe('recognising secrets', () => {
       ['reads.fastq', 'reads.fastq'],
     ]);
     expect(truncateUrlForMessage(pasted)).toBe(PLAIN);
+  });
+
+  it.each([
+    [['efetch.fcgi?id=1', 'efetch.fcgi?id=2'], undefined],
+    [['https://example.org/a?accession=GCF_000001405.40', 'https://example.org/a?download=1'], undefined],
+    [
+      ['a?token=x', 'a?t=0123456789abcdef', 'b?id=1&sig=x', 'b'],
+      ['a', 'a (2)', 'b (3)', 'b'],
+    ],
+  ])('keeps the given names %j distinct, and unchanged unless they hold a token', async (names, expected) => {
+    const planned = names.flatMap((name) => {
+      const url = new URL(name, 'https://example.org').href;
+      return planLegacyUpload({ 'files_0|url_paste': url, 'files_0|NAME': name }, () => false);
+    });
+    const options = { 'uploads.privateHosts': [], 'uploads.fileSources': [] };
+    const items = await resolveUpload(
+      { datatypes: { get: () => undefined }, options, identity: { name: 'n', peerId: 'p' } },
+      planned.map((item) => ({ ...item, place: { collection: 'list', around: [], isNamed: true } })),
+      { requireFileSourceAccess: () => {}, claimFile: () => Promise.reject(new Error('there is no file')) },
+    );
+    expect(items.map(({ name }) => name)).toEqual(expected ?? names);
+    expect(items.flatMap(({ place }) => place?.identifiers)).toEqual(expected ?? names);
+  });
+
+  it('gives other readers no complete log of a job that was given one', () => {
+    const outcome = { stdout: '', stderr: '', stdoutBlob: { blob: 'b', size: 1 } };
+    const logOf = (address: string) =>
+      withholdJobText({ tool: 'get', params: { address }, outcome } as unknown as JobRecord, true).outcome?.stdoutBlob;
+    expect([logOf(PLAIN), logOf(SIGNED)]).toEqual([outcome.stdoutBlob, undefined]);
   });
 });
 
