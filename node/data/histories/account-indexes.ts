@@ -89,7 +89,7 @@ export function getHistoryRows(
     const own = indexes.of(history).now();
     if (view.unfiltered === undefined) return own;
     const changedAt = view.changedAt(history) + indexes.touchedAt(history);
-    return getReaderRows(view, history, { own, changedAt }, activity);
+    return getReaderRows(view, history, { index: indexes.of(history), changedAt }, activity);
   };
 }
 

@@ -21,7 +21,7 @@ import {
   toHistoryIndexDatasetRow,
 } from '../datasets/item-row.js';
 import { AccountRecordReindexQueue } from './backlog.js';
-import { HistoryIndexRowsByHidBlock } from './row-blocks.js';
+import { type HistoryIndexRowChanges, HistoryIndexRowsByHidBlock } from './row-blocks.js';
 
 export interface HistoryTotals {
   /** Total size of the non-purged datasets, in bytes. Content shared by copies counts once. */
@@ -51,6 +51,11 @@ class ItemRows<Summary> {
   private readonly later = new Map<string, HistoryIndexRow>();
 
   constructor(readonly list: HistoryItemList<Summary> | undefined) {}
+
+  get(id: string): HistoryIndexRow | undefined {
+    const index = this.list?.indexOf(id);
+    return index === undefined ? this.later.get(id) : this.listed[index];
+  }
 
   /** Sets or removes an item's row, and returns its previous one. */
   exchange(id: string, row: HistoryIndexRow | undefined): HistoryIndexRow | undefined {
@@ -101,6 +106,26 @@ export class HistoryIndex {
     this.addSummarisedRows(Number.POSITIVE_INFINITY);
     this.backlog.clear();
     return { totals: this.totals, blocks: this.blocks };
+  }
+
+  /** Returns an item's row as of the last call of `now`. */
+  rowOf(kind: HistoryIndexRow['kind'], id: string): HistoryIndexRow | undefined {
+    return this.rows[kind].get(id);
+  }
+
+  /** Returns the totals and rows as they would be with these changes, without visiting all rows. */
+  withChanges(changes: HistoryIndexRowChanges): ReturnType<HistoryIndex['now']> {
+    const count = (totals: HistoryTotals, by: 1 | -1) => {
+      for (const [row, replacement] of changes) {
+        countHistoryRow(totals, this.blobs, row, by === 1 ? -1 : 1);
+        if (replacement) countHistoryRow(totals, this.blobs, replacement, by);
+      }
+    };
+    const totals = { ...this.totals, states: { ...this.totals.states } };
+    count(totals, 1);
+    // The table of blobs is as long as the history, so it is changed and restored instead of copied.
+    count(createEmptyHistoryTotals(), -1);
+    return { totals, blocks: this.blocks.withChanges(changes) };
   }
 
   /**
@@ -182,7 +207,7 @@ export class HistoryIndex {
 }
 
 /** Adds a row to a history's totals, or subtracts it. `blobs` holds the files of the rows counted so far. */
-export function countHistoryRow(totals: HistoryTotals, blobs: BlobSizeTotal, row: HistoryIndexRow, by: 1 | -1): void {
+function countHistoryRow(totals: HistoryTotals, blobs: BlobSizeTotal, row: HistoryIndexRow, by: 1 | -1): void {
   if (row.deleted) totals.deleted += by;
   else if (row.visible) totals.active += by;
   else totals.hidden += by;

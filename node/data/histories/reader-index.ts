@@ -5,17 +5,14 @@
 
 import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { BlobSizeTotal } from '../../../protocol/log/blob-size-total.js';
 import type { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { compileHistoryContentsQuery } from '../datasets/contents.js';
 import { getComputedCollectionState, getComputedDatasetState, type LiveJobStates } from '../datasets/item-info.js';
 import { type HistoryIndexRow, toHistoryIndexCollectionRow, toHistoryIndexDatasetRow } from '../datasets/item-row.js';
 import { findContentSources } from '../sharing/content-sources.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { withoutUrlSecrets } from '../sharing/url-secrets.js';
 import { AccountRecordReindexQueue } from './backlog.js';
-import { countHistoryRow, createEmptyHistoryTotals, type HistoryIndex } from './history-index.js';
-import { HistoryIndexRowsByHidBlock } from './row-blocks.js';
+import type { HistoryIndex } from './history-index.js';
 
 type Rows = ReturnType<HistoryIndex['now']>;
 
@@ -35,11 +32,11 @@ export async function prepareReaderRows(view: AccountView, history: string, slic
   await slices.each([...(guarded?.ids ?? [])], (id) => view.isListed?.('dataset', id));
 }
 
-/** Adapts the owner's rows of a history to a reader. `changedAt` must differ whenever those rows do. */
+/** Adapts the owner's up-to-date index of a history to a reader. `changedAt` must differ whenever its rows do. */
 export function getReaderRows(
   view: AccountView,
   history: string,
-  { own, changedAt }: { own: Rows; changedAt: number },
+  { index, changedAt }: { index: HistoryIndex; changedAt: number },
   activity: LiveJobStates,
 ): Rows {
   const known = rowsCache.get(view)?.get(history);
@@ -47,16 +44,15 @@ export function getReaderRows(
   const owner = getOwnerView(view);
   const guarded = findGuardedDatasets(owner, history);
   guarded?.backlog.clear();
-  if (guarded?.ids.size === 0 && owner.itemIds(history, 'collection').length === 0) return own;
-  const rows = { totals: createEmptyHistoryTotals(), blocks: new HistoryIndexRowsByHidBlock() };
-  const blobs = new BlobSizeTotal();
-  for (const row of own.blocks.matching(compileHistoryContentsQuery({}))) {
-    const isSame = row.kind === 'dataset' && guarded?.ids.has(row.id) === false;
-    const shown = isSame ? row : toReaderRow(view, row, activity);
-    if (shown === undefined) continue;
-    countHistoryRow(rows.totals, blobs, shown, 1);
-    rows.blocks.add(shown);
+  const changes = new Map<HistoryIndexRow, HistoryIndexRow | undefined>();
+  for (const kind of ['dataset', 'collection'] as const) {
+    for (const id of kind === 'dataset' && guarded ? guarded.ids : owner.itemIds(history, kind)) {
+      const row = index.rowOf(kind, id);
+      const shown = row && toReaderRow(view, row, activity);
+      if (row && shown !== row) changes.set(row, shown);
+    }
   }
+  const rows = index.withChanges(changes);
   rowsCache.set(view, (rowsCache.get(view) ?? new Map()).set(history, { changedAt, rows }));
   return rows;
 }

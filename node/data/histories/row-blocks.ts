@@ -30,6 +30,9 @@ interface Block {
   ids: Partial<Record<DatasetState, string[]>> | undefined;
 }
 
+/** Maps a row to its replacement, or to undefined if it is omitted. */
+export type HistoryIndexRowChanges = ReadonlyMap<HistoryIndexRow, HistoryIndexRow | undefined>;
+
 export class HistoryIndexRowsByHidBlock {
   /** The non-empty blocks, by block number. */
   private readonly blocks = new Map<number, Block>();
@@ -45,6 +48,19 @@ export class HistoryIndexRowsByHidBlock {
     if (rows.length > 0) return;
     this.blocks.delete(number);
     this.sorted = undefined;
+  }
+
+  /** Returns a copy with rows replaced or omitted. It shares the other blocks, so it is valid until they change. */
+  withChanges(changes: HistoryIndexRowChanges): HistoryIndexRowsByHidBlock {
+    const copy = new HistoryIndexRowsByHidBlock();
+    const added = [...changes.values()].filter((row) => row !== undefined);
+    const touched = new Set([...changes.keys(), ...added].map(getBlockNumber));
+    for (const [number, block] of this.blocks) {
+      if (!touched.has(number)) copy.blocks.set(number, block);
+      else for (const row of block.rows) if (!changes.has(row)) copy.add(row);
+    }
+    for (const row of added) copy.add(row);
+    return copy;
   }
 
   /** Returns all rows that match the query, unsorted. */
@@ -96,8 +112,8 @@ export class HistoryIndexRowsByHidBlock {
     }
   }
 
-  private invalidateBlock({ hid }: HistoryIndexRow): Block {
-    const number = Math.floor(hid / HIDS_PER_BLOCK);
+  private invalidateBlock(row: HistoryIndexRow): Block {
+    const number = getBlockNumber(row);
     let block = this.blocks.get(number);
     if (block === undefined) {
       block = { number, rows: [], summary: undefined, ids: undefined };
@@ -113,6 +129,10 @@ export class HistoryIndexRowsByHidBlock {
     this.sorted ??= [...this.blocks.values()].sort((a, b) => a.number - b.number);
     return this.sorted;
   }
+}
+
+function getBlockNumber({ hid }: HistoryIndexRow): number {
+  return Math.floor(hid / HIDS_PER_BLOCK);
 }
 
 /** Returns whether all, some or none of a block's rows satisfy the query's range filters. */

@@ -1,5 +1,7 @@
 /** Tests what readers other than the owner see of shared items. Entries are stored unfiltered, as in every release. */
-import { afterEach, describe, expect, it } from 'vitest';
+
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { HistoryIndexRowsByHidBlock } from '../../../../node/data/histories/row-blocks.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -173,6 +175,23 @@ describe('a restricted dataset', () => {
     expect(await read()).toEqual([5, 5, open]);
     await ana.put(`/api/datasets/${closed}/permissions`, { action: 'remove_restrictions' });
     expect(await read()).toEqual([19, 19, closed]);
+  });
+
+  it("makes a reader's page rebuild only the rows near it, and leaves those of the owner alone", async () => {
+    const { ana, bob, url, storeDataset } = await withRestricted();
+    for (let hid = 1000; hid < 1020; hid++) await storeDataset(ana, { hid }, {});
+    const read = async (user: TestUser) => [(await user.get(url)).body, (await user.get(`${url}/contents`)).body];
+    const before = await read(ana);
+    const add = vi.spyOn(HistoryIndexRowsByHidBlock.prototype, 'add');
+    onTestFinished(() => add.mockRestore());
+    expect((await bob.get(`${url}/contents?v=dev&order=hid-asc&offset=2&limit=2`)).body).toMatchObject([
+      { hid: 3 },
+      { hid: 1000 },
+    ]);
+    expect(add.mock.calls.map(([{ hid }]) => hid).sort()).toEqual([1, 2, 3]);
+    expect(await read(ana)).toEqual(before);
+    await storeDataset(ana, { hid: 1020 }, {});
+    expect([(await ana.get(url)).body, (await bob.get(url)).body]).toMatchObject([{ size: 19 }, { size: 5 }]);
   });
 
   it('shows only its name, number and state in a collection', async () => {
