@@ -178,7 +178,7 @@ export async function createCoordinatorCore(
     tombstones: base.tombstones,
     placement: base.placement,
     blobRules: base.blobRules,
-    eviction: createLocalOnlyAccountEviction(base, storage, usage),
+    eviction: createLocalOnlyAccountEviction(base, storage, usage, { ...services, sources }),
     erasures,
     evicted: base.evicted,
     createHost: base.createHost,

@@ -18,7 +18,7 @@ import { UnreferencedBlobChecker } from '../repository/deletion-checker.js';
 import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import { CoordinatorAccountErasureService } from '../repository/erasures.js';
 import { AccountLogToHomeForwarder } from '../repository/forwarding.js';
-import { LocalOnlyNeedSurvey } from '../repository/local-needs.js';
+import { findUnfetchedBlobs, LocalOnlyNeedSurvey } from '../repository/local-needs.js';
 import { CoordinatorStorageRebuilder } from '../repository/rebuild.js';
 import { NodeToCoordinatorLogWatermarks } from '../repository/reports.js';
 import type { CoordinatorDataRepositoryOptions } from '../repository/repository.js';
@@ -330,9 +330,17 @@ export function createLocalOnlyAccountEviction(
   { lifecycle, blobRules, evicted, store, seat, feeds }: CoordinatorSharedResources,
   { repository }: Storage,
   usage: UsageStatisticsService,
+  { registry, sources }: Pick<MemberServices, 'registry'> & { sources: NodeAccountLogAndBlobFetcher },
 ): LocalOnlyDataEvictor {
   const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
   const isErasedAtStandby = async () =>
     seat.partner?.machine === undefined || feeds.repository.isConfirmedWithin(STANDBY_EVICTION_MS);
-  return lifecycle.add('eviction', new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby, node: undefined }));
+  const findUnfetched = (peer: string, blobs: string[]) =>
+    findUnfetchedBlobs(registry.get(peer)?.record, blobs, () =>
+      sources.held(peer, blobs, new AbortController().signal),
+    );
+  return lifecycle.add(
+    'eviction',
+    new LocalOnlyDataEvictor({ ...deps, isErasedAtStandby, findUnfetched, node: undefined }),
+  );
 }

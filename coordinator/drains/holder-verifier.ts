@@ -20,8 +20,8 @@ export interface HolderContentQueries {
   /** Reads one whole chunk and checks it against the blob's id; throws when it is wrong. */
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void>;
   /**
-   * Returns the peer's version vector for an account: segment key → last sequence number. Omits a segment that is as
-   * long as in `known`, but ends in another hash.
+   * Returns the peer's version vector for an account: segment key → last sequence number. A segment with a hash in
+   * `known` counts only up to that entry, and is omitted if it has another hash there.
    */
   vector(
     peer: string,

@@ -8,6 +8,7 @@ import { chunkLength, getBlobManifestByteLength, isValidChunk, verifyManifest } 
 import type { DrainInventoryItem } from '../../protocol/calls/handover.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { accountLogRpcCalls } from '../../protocol/log/exchange-calls.js';
+import { getVectorUpTo } from '../../protocol/log/forks.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
@@ -80,9 +81,12 @@ export class DrainHolderQueryClient implements HolderContentQueries {
     signal: AbortSignal,
     known: Pick<DrainInventoryItem, 'vector' | 'hashes'> = {},
   ): Promise<Readonly<Record<string, number>>> {
+    const upTo =
+      known.hashes && Object.fromEntries(Object.keys(known.hashes).map((one) => [one, known.vector?.[one] ?? 0]));
+    const request = { account, ...(upTo && { upTo }) };
     const held = this.isLocal(peer)
-      ? await this.deps.repository.accounts.vector(account)
-      : (await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, { account }, signal)).vector;
+      ? await getVectorUpTo(this.deps.repository.accounts, account, upTo)
+      : (await callPeer(this.deps.host, peer, accountLogRpcCalls.vector, request, signal)).vector;
     const unforked = Object.entries(held).filter(
       ([segment, { seq, hash }]) => seq !== known.vector?.[segment] || hash.startsWith(known.hashes?.[segment] ?? ''),
     );

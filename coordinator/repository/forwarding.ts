@@ -5,6 +5,7 @@
  * new lease. The batch that stores either also marks the account, atomically. The mark is cleared once the home has all
  * entries; unmarked accounts cost nothing. See docs/design/decisions/030.
  */
+import { tolerateFork } from '../../protocol/log/forks.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isExpectedFailure } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -178,9 +179,11 @@ export class AccountLogToHomeForwarder implements LifecycleService {
         return false;
       }
       const entries = await this.transferLimit.run(() =>
-        runWithTimeout(clock, OFFER_MS, signal, (limit) => offer(home, account, limit)),
+        runWithTimeout(clock, OFFER_MS, signal, (limit) =>
+          tolerateFork(offer(home, account, limit), log, { account, peer: home }),
+        ),
       );
-      if (entries > 0) log.info({ account, home, entries }, 'forwarded log entries to the home node');
+      if (entries) log.info({ account, home, entries }, 'forwarded log entries to the home node');
       return true;
     });
   }

@@ -96,6 +96,20 @@ export class LocalOnlyNeedSurvey {
   }
 }
 
-function isTooOldToAnswer({ version }: Member): boolean {
+/**
+ * Returns the blobs that a node of 0.3.0 wants erased although it lacks them. Such a node does not fetch purged files,
+ * which an import may need, so they are left to the cleanup and its survey.
+ */
+export async function findUnfetchedBlobs(
+  member: Pick<Member, 'version'> | undefined,
+  blobs: string[],
+  queryHeld: () => Promise<ReadonlySet<string>>,
+): Promise<string[]> {
+  if (blobs.length === 0 || (member !== undefined && !isTooOldToAnswer(member))) return [];
+  const held = await queryHeld();
+  return blobs.filter((blob) => !held.has(blob));
+}
+
+function isTooOldToAnswer({ version }: Pick<Member, 'version'>): boolean {
   return compareVersions(version, FIRST_VERSION_THAT_ANSWERS) < 0;
 }

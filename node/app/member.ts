@@ -31,9 +31,8 @@ import { describeOtherNode } from '../network/node-names.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
-import type { PossibleFileHolders } from '../network/replication/file-search.js';
+import { listPossibleMemberHolders, type PossibleFileHolders } from '../network/replication/file-search.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
-import { isHolderReachable } from '../network/replication/holders.js';
 import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
 import type { ReplicationStatus } from '../network/replication/replication.js';
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
@@ -272,13 +271,9 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     );
 
   get fileHolders(): PossibleFileHolders {
-    const { lanes, peers, registration } = this.network;
+    const { host, lanes, members, peers, registration } = this.network;
     const list = () => {
       const { coordinator } = this.deps.record;
-      const nodes = peers.list().filter(({ peer, kind }) => {
-        const state = peers.status(peer)?.state;
-        return kind === 'node' && state !== 'drained' && state !== 'joined';
-      });
       return [
         // Without a registration, the member list may be incomplete, and peers may deny having what they withhold.
         {
@@ -287,12 +282,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
           isRepository: true,
           isReachable: registration.registered,
         },
-        ...nodes.map((node) => ({
-          peer: node.peer,
-          name: node.domain,
-          isRepository: false,
-          isReachable: isHolderReachable(node),
-        })),
+        ...listPossibleMemberHolders(host.peerId, members, peers),
       ];
     };
     return { list, have: (...query) => lanes.have(...query) };

@@ -123,6 +123,8 @@ export interface AccountLog extends LifecycleService {
   receive(run: LogSegmentEntryBatch): Promise<AccountLogSegmentPosition>;
   /** Reads and decodes one entry. */
   entry(key: AccountLogSegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
+  /** Returns the chain hash at one entry, in hex, or undefined if the entry is not stored. */
+  hashAt?(key: AccountLogSegmentKey, seq: number): Promise<string | undefined>;
   /** The journal of one writer, from `position` on (1 is the first). */
   journal(writer: AccountLogWriterProcessId, position: number, limit: number): Promise<AccountLogJournalItem[]>;
   /** Lists the local journals, of this process and of earlier starts, with the last position of each. */

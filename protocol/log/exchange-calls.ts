@@ -97,11 +97,14 @@ export const accountLogRpcCalls = {
     request: z.object({ runs: z.array(wireRun).max(ACCOUNT_LOG_BATCHES_PER_MESSAGE_MAX) }),
     response: z.object({ storeId }),
   }),
-  /** Returns the peer's version vector for an account. */
+  /** Returns the peer's version vector for an account, with the segments in `upTo` cut off at the given seq. */
   vector: defineCall({
     protocol,
     name: 'vector',
-    request: z.object({ account: accountId }),
+    request: z.object({
+      account: accountId,
+      upTo: z.record(z.string().max(80), z.number().int().nonnegative()).optional(),
+    }),
     response: z.object({ vector: versionVectorSchema, storeId }),
   }),
   /** Reads entries of a segment. With `short`, they may be split into several batches: `run`, followed by `more`. */

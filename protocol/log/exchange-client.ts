@@ -174,13 +174,14 @@ export class AccountLogExchangeClient {
   /**
    * Sends a holder all entries of the account that it is missing. If the holder has another version of a segment, the
    * others are sent before the error is thrown.
-   * @throws `log/chain-broken`, `log/untrusted`
+   * @throws `log/untrusted`, or `log/chain-broken` if only forked segments were refused
    */
   async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<AccountLogSendResult> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
     let entries = 0;
     let refused: unknown;
+    let forked: unknown;
     for (const [name, own] of Object.entries(ours).sort(([a], [b]) => (a < b ? -1 : 1))) {
       const key = requireSegmentKey(name);
       const { seq: have, hash } = theirs[name] ?? { seq: 0 };
@@ -190,10 +191,15 @@ export class AccountLogExchangeClient {
         else if (hash !== own.hash) throw accountLogErrors('chain-broken', { segment: name, seq: have });
       } catch (error) {
         if (!isDomainError(error, 'log/chain-broken') && !isDomainError(error, 'log/untrusted')) throw error;
-        refused ??= error;
+        // To a holder with a shorter version, the entries merely fail to match their signed head.
+        const ourHash = have > 0 && hash ? await this.deps.log.hashAt?.(key, have) : undefined;
+        if (isDomainError(error, 'log/chain-broken')) forked ??= error;
+        else if (ourHash !== undefined && ourHash !== hash)
+          forked ??= accountLogErrors('chain-broken', { segment: name, seq: have });
+        else refused ??= error;
       }
     }
-    if (refused !== undefined) throw refused;
+    if (refused !== undefined || forked !== undefined) throw refused ?? forked;
     const entriesAhead = Object.entries(theirs).reduce(
       (sum, [name, { seq }]) => sum + Math.max(0, seq - (ours[name]?.seq ?? 0)),
       0,

@@ -20,6 +20,7 @@ import {
   LISTED_ACCOUNT_LOGS_PAGE_MAX,
   type WireEntryBatch,
 } from './exchange-calls.js';
+import { getVectorUpTo } from './forks.js';
 import { collectShortBatches } from './short-runs.js';
 
 /**
@@ -120,11 +121,11 @@ export async function serveAccountLogProtocol(deps: {
       await receiveRuns(peer, runs, accounts);
       return { storeId: deps.storeId };
     }),
-    defineRpcHandler(accountLogRpcCalls.vector, async ({ account }, { peer }) => {
+    defineRpcHandler(accountLogRpcCalls.vector, async ({ account, upTo }, { peer }) => {
       const reason = policy.mayRead(peer, account);
       const mayCompare = () => policy.mayCompare !== undefined && policy.mayCompare(peer, account) === undefined;
       if (reason !== undefined && !mayCompare()) throw accountLogExchangeErrors('not-allowed', { reason });
-      return { vector: await log.vector(account), storeId: deps.storeId };
+      return { vector: await getVectorUpTo(log, account, upTo), storeId: deps.storeId };
     }),
     defineRpcHandler(accountLogRpcCalls.read, async ({ key, from, short }, { peer }) => {
       await policy.requirePlace?.(peer, key.account);

@@ -106,7 +106,7 @@ export class AccountLogReplicationReader {
     return { hash: found.hash, time: found.entry.time };
   }
 
-  private async chained(
+  async chained(
     key: AccountLogSegmentKey,
     seq: number,
   ): Promise<{ hash: Uint8Array; entry: AccountLogEntry } | undefined> {

@@ -246,6 +246,11 @@ export class StoreAccountLog implements AccountLog {
     return this.reader.entry(key, seq);
   }
 
+  async hashAt(key: AccountLogSegmentKey, seq: number): Promise<string | undefined> {
+    const found = await this.reader.chained(key, seq);
+    return found && toHex(found.hash);
+  }
+
   journal(writer: AccountLogWriterProcessId, position: number, limit: number): Promise<AccountLogJournalItem[]> {
     return this.reader.journal(writer, position, limit);
   }

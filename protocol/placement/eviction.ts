@@ -68,6 +68,8 @@ export interface LocalOnlyDataEvictorDeps {
   usage: { refresh(): Promise<unknown> };
   /** Whether the coordinator's standby has erased its copy too. The call may wait briefly for the standby. */
   isErasedAtStandby: (() => Promise<boolean>) | undefined;
+  /** Returns the blobs that the requesting node has not fetched, and whose last copy may therefore be this one. */
+  findUnfetched?: (peer: string, blobs: string[]) => Promise<string[]>;
   /** Hooks that only a node supplies; undefined on the coordinator. */
   node:
     | {
@@ -96,7 +98,12 @@ export class LocalOnlyDataEvictor {
   answers() {
     return [
       defineRpcHandler(dataPlacementCalls.evictFiles, ({ account, blobs }, { peer }) =>
-        this.ifAllowed(account, peer, async () => ({ shared: await this.evictFiles(account, blobs) })),
+        this.ifAllowed(account, peer, async () => {
+          const held = blobs.filter((blob) => this.deps.blobs().has(blob));
+          const kept = new Set(await this.deps.findUnfetched?.(peer, held));
+          const erasable = blobs.filter((blob) => !kept.has(blob));
+          return { shared: kept.size + (await this.evictFiles(account, erasable)) };
+        }),
       ),
       defineRpcHandler(dataPlacementCalls.evictLog, async ({ account, vector }, { peer }) => {
         await this.ifAllowed(account, peer, (serial) => this.evictLog(account, vector, serial));

@@ -12,7 +12,7 @@
 import type { BlobId, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
@@ -75,6 +75,8 @@ const POLL_MS = 1000;
 const LARGE_BACKLOG = 10_000;
 /** Maximum number of blob ids in one log line. */
 const LOGGED_IDS_MAX = 100;
+const FORKED_REASON =
+  'other holders have another version of this log (log/chain-broken), so some entries here cannot be copied; keep the data folder';
 
 interface HolderResponse {
   peer: string;
@@ -89,6 +91,8 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   readonly bar = 'copying';
   private readonly wakeup: WakeupSignal;
   private readonly suspects = new Map<string, UnderReplicatedDrainItem>();
+  /** The accounts of whose log a holder had another version at the last offer. */
+  private readonly forked = new Set<string>();
   /** Why placement rules block copying the blobs that were under-replicated at the last check, if they do. */
   private restriction: string | undefined;
   /** Whether the coordinator's list of under-replicated items was truncated, so that all blobs must be rechecked. */
@@ -127,6 +131,14 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   distrust({ objects, first }: Pick<UnderReplicatedDataSummary, 'objects' | 'first'>): void {
     for (const item of first) this.suspects.set(`${item.kind} ${item.id}`, item);
     this.suspectsAll = objects > first.length;
+  }
+
+  /** Names the forks among the coordinator's findings, since no copying can mend them. */
+  explain(unsafe: UnderReplicatedDataSummary): UnderReplicatedDataSummary {
+    const first = unsafe.first.map((item) =>
+      item.kind === 'account' && this.forked.has(item.id) ? { ...item, reason: FORKED_REASON } : item,
+    );
+    return { ...unsafe, first };
   }
 
   async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
@@ -238,6 +250,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   }
 
   async undo(): Promise<void> {
+    this.forked.clear();
     this.suspects.clear();
     this.suspectsAll = false;
     this.isUrgent = false;
@@ -347,6 +360,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   private async offer(account: string, signal: AbortSignal): Promise<void> {
     const { clock, offerAccount } = this.deps;
     const domains = new Set<string>();
+    this.forked.delete(account);
     const localTo = this.deps.blobRules?.ruleFor([{ account }]).localTo;
     const holders =
       localTo === undefined
@@ -362,6 +376,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
         domains.add(domain);
       } catch (error) {
         signal.throwIfAborted();
+        if (isDomainError(error, 'log/chain-broken')) this.forked.add(account);
         this.deps.logger.info(
           { peer, account, reason: describeError(error) },
           'a holder did not accept an account log',

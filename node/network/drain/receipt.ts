@@ -79,7 +79,7 @@ export function formatDrainReceiptSummary({
 export interface ObtainReceiptDrainStepDeps {
   handover: Pick<CoordinatorDrainApi, 'compare' | 'receipt'>;
   inventory: Pick<SendInventoryDrainStep, 'root' | 'forget'>;
-  data: Pick<ReplicateAllDataDrainStep, 'distrust'>;
+  data: Pick<ReplicateAllDataDrainStep, 'distrust'> & Partial<Pick<ReplicateAllDataDrainStep, 'explain'>>;
   /** Throws if the receipt is not valid for the inventory with this Merkle root. */
   check: (receipt: string, root: string) => unknown;
   clock: Clock;
@@ -136,7 +136,8 @@ export class ObtainReceiptDrainStep implements NodeDrainStep {
     { signal, report, unsafe }: NodeDrainStepContext,
   ): Promise<DrainInventoryComparisonResponse> {
     for (let polls = 0; ; polls++) {
-      const response = await this.deps.handover.compare(root, this.round, signal);
+      const compared = await this.deps.handover.compare(root, this.round, signal);
+      const response = { ...compared, missing: this.deps.data.explain?.(compared.missing) ?? compared.missing };
       const { state, checked, total, missing } = response;
       const lacking = missing.objects > 0 ? `, ${missing.objects} not yet safe` : '';
       report({

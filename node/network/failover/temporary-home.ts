@@ -8,6 +8,7 @@
  * happens.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { tolerateFork } from '../../../protocol/log/forks.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
@@ -109,10 +110,10 @@ export class TemporaryHomeNodeService {
 
   /**
    * Hands a failed-over account back to `home`. Rejects, and leaves the account pending, if `home` did not receive all
-   * entries.
+   * entries that it can accept.
    */
   async handBack(account: string, home: string, signal: AbortSignal): Promise<void> {
-    const { guests, courier, clock, signer } = this.deps;
+    const { guests, courier, clock, signer, logger } = this.deps;
     const sendLog = async () => {
       if (home === signer.peerId) return;
       await runWithTimeout(clock, TRANSFER_MS, signal, (limit) => courier.offerAccount(home, account, limit));
@@ -121,10 +122,10 @@ export class TemporaryHomeNodeService {
     await sendLog().catch(() => {});
     await this.accountMutex.take(account, async () => {
       await this.close(account, signal);
-      await sendLog();
+      await tolerateFork(sendLog(), logger, { account, peer: home });
       await guests.forget(account);
     });
-    this.deps.logger.info({ account, home }, 'handed a failed-over account back to its home');
+    logger.info({ account, home }, 'handed a failed-over account back to its home');
   }
 
   private async admit(

@@ -3,6 +3,7 @@
  * as the new home is reachable. Pending transfers are stored by held-leases.ts and survive restarts. The log partners
  * have the entries too, but this transfer is how the new home learns of them.
  */
+import { tolerateFork } from '../../../protocol/log/forks.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -71,19 +72,16 @@ export class MovedAccountLogForwarder implements LifecycleService {
 
   /** Sends an account's entries to its new home. Returns false after a failure, which is retried later. */
   async give(account: string, epoch: number, home: string, onError?: (error: unknown) => void): Promise<boolean> {
-    const { clock, offerAccount } = this.deps;
+    const { clock, offerAccount, logger } = this.deps;
     try {
       await runWithTimeout(clock, SEND_TIMEOUT_MS, this.background.signal, (limit) =>
-        offerAccount(home, account, limit),
+        tolerateFork(offerAccount(home, account, limit), logger, { account, peer: home }),
       );
       await this.deps.leases.given(account, epoch);
       return true;
     } catch (error) {
       const reason = describeError(error);
-      this.deps.logger.info(
-        { account, home, reason },
-        "failed to send an account's entries to its new home; will retry",
-      );
+      logger.info({ account, home, reason }, "failed to send an account's entries to its new home; will retry");
       onError?.(error);
       return false;
     }

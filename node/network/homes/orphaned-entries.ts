@@ -4,6 +4,7 @@
  * them. So every holder offers such accounts to the repository, which forwards new entries to the home (decision 030).
  * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
+import { tolerateFork } from '../../../protocol/log/forks.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { accountLogSegmentRowSchema } from '../../../protocol/log/rows.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -104,15 +105,17 @@ export class LostNodeAccountLogForwarder implements LifecycleService {
    * home is unreachable.
    */
   private async offer(account: string, signal: AbortSignal): Promise<boolean> {
-    const { self, repository, courier, homeOf } = this.deps;
+    const { self, repository, courier, homeOf, logger } = this.deps;
+    const offerTo = (peer: string) =>
+      tolerateFork(courier.offerAccount(peer, account, signal), logger, { account, peer });
     try {
-      await courier.offerAccount(repository, account, signal);
+      await offerTo(repository);
     } catch (error) {
       if (!isDomainError(error, 'placement/forbidden')) throw error;
       const home = await homeOf(account);
       if (home === undefined || home === self) return true;
       if (!this.reaches(home)) return false;
-      await courier.offerAccount(home, account, signal);
+      await offerTo(home);
     }
     return true;
   }

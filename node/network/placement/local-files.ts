@@ -4,6 +4,7 @@
  * changes with its account's, when another user stores the same content, or when such a user arrives or leaves.
  * Also tells the coordinator which files local-only accounts need, before it has the copies outside deleted.
  */
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { LocalOnlyBlobNeeds } from '../../../protocol/calls/placement.js';
 import { listBlobIdsInAccountLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -25,7 +26,7 @@ export interface LocalOnlyFileConfirmationPrunerDeps {
   blobRules: BlobPlacementRules;
   store: KeyValueStore;
   log: Pick<AccountLog, 'onApplied' | 'needs'>;
-  blobs: { has(blob: string): boolean };
+  blobs: { has(blob: string): boolean } & Partial<Pick<BlobStore, 'onAdded'>>;
   /** Programs written against 0.3.0 may omit it. */
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
@@ -72,6 +73,8 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       this.wakeup.wake();
     });
     if (release) this.releases.push(release);
+    const releaseAdded = tally && this.deps.blobs.onAdded?.(({ blob }) => policy.hasLocalOnly && this.add([blob]));
+    if (releaseAdded) this.releases.push(releaseAdded);
     this.background.repeat('review the copies of local-only files', {
       clock,
       wakeup: this.wakeup,
@@ -155,7 +158,11 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
     const rules = await blobRules.of([...tracked.keys()]);
     for (const blob of blobs) {
       const isLocal = own !== undefined && rules.get(blob)?.localTo === own;
-      tally?.set(blob, isLocal ? tracked.get(blob) : undefined);
+      const one = tracked.get(blob);
+      // An import stays at risk until the institution has fetched it.
+      const isInside = () =>
+        this.deps.blobs.has(blob) || one?.confirmations.some(({ peer }) => policy.institutionOfPeer(peer) === own);
+      tally?.set(blob, isLocal && isInside() ? one : undefined);
     }
     await this.keepOnly(tracked, (blob, institution) => {
       const localTo = rules.get(blob)?.localTo;

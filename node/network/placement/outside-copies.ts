@@ -11,7 +11,7 @@ import { listBlobIdsInAccountLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
@@ -56,7 +56,7 @@ export interface OutsideInstitutionErasureStatus {
 export interface OutsideInstitutionCopyEraserDeps {
   policy: DataPlacementPolicy;
   store: KeyValueStore;
-  log: Pick<AccountLog, 'vector'>;
+  log: Pick<AccountLog, 'vector'> & Partial<Pick<AccountLog, 'needs'>>;
   holders: ReplicaHolderList;
   /** Returns the PeerIds of all current and former members, and of the repository. */
   everybody(): string[];
@@ -192,8 +192,27 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     await Promise.all(this.due(account).map(([peer, known]) => limit.run(() => visit(peer, known))));
   }
 
+  /**
+   * Fetches the files, including purged ones: an import that the repository does not know of may need them. Returns the
+   * purged files that another owner's rules keep from this institution, which stay where they are.
+   */
+  private async fetchAll(account: string, peer: string, blobs: string[], signal: AbortSignal): Promise<Set<string>> {
+    const { log, fetchFrom } = this.deps;
+    const withheld = new Set<string>();
+    const files = blobs.map((blob) => ({ blob }));
+    await fetchBlobsConcurrently(files, signal, ({ blob }, stop) =>
+      fetchFrom(peer, blob, stop).catch(async (error: unknown) => {
+        const isRefused =
+          isDomainError(error, 'placement/forbidden') || getErrorMessage(error).includes('blobs/not-allowed');
+        if (!isRefused || ((await log.needs?.of(blob))?.neededBy.has(account) ?? true)) throw error;
+        withheld.add(blob);
+      }),
+    );
+    return withheld;
+  }
+
   private async visit(account: string, peer: string, known: Row, signal: AbortSignal): Promise<void> {
-    const { store, log, lane, fetchFrom, evictFiles, evictLog } = this.deps;
+    const { store, log, lane, evictFiles, evictLog } = this.deps;
     const { storeId } = this.deps.describe(peer);
     const departures = this.departures(account);
     await lane.pull(peer, account, signal);
@@ -204,11 +223,10 @@ export class OutsideInstitutionCopyEraser implements LifecycleService {
     for (const files = [...named]; files.length > 0; ) {
       const page = files.splice(0, DATA_PLACEMENT_BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
-      const heldThere = held.map((blob) => ({ blob }));
-      // Fetch purged files too: an import that the repository does not know of may need them.
-      await fetchBlobsConcurrently(heldThere, signal, ({ blob }, stop) => fetchFrom(peer, blob, stop));
+      const withheld = await this.fetchAll(account, peer, held, signal);
+      const erasable = page.filter((blob) => !withheld.has(blob));
       heldFiles += held.length;
-      sharedFiles += (await evictFiles(peer, account, page, signal)).shared;
+      sharedFiles += withheld.size + (await evictFiles(peer, account, erasable, signal)).shared;
     }
     await evictLog(peer, account, Object.fromEntries(vector), signal);
     await this.saving.take(account, async () => {

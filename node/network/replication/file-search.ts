@@ -6,7 +6,7 @@ import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { BlobTransferChannel } from './holders.js';
+import { type BlobTransferChannel, isHolderReachable, type ReplicaHolder } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 
 const QUERY_TIMEOUT_MS = 10_000;
@@ -22,6 +22,20 @@ export interface PossibleFileHolder {
 /** The holders that may have a file: the repository, and every member that has not left. */
 export interface PossibleFileHolders extends Pick<BlobTransferChannel, 'have'> {
   list(): PossibleFileHolder[];
+}
+
+/** Lists the other members that may have a file. One whose credential has expired cannot be asked, but keeps its files. */
+export function listPossibleMemberHolders(
+  self: string,
+  members: { list(): { peerId: string; name: string }[] },
+  peers: { get(peer: string): ReplicaHolder | undefined; status(peer: string): { state: string } | undefined },
+): PossibleFileHolder[] {
+  return members.list().flatMap(({ peerId: peer, name }) => {
+    const state = peers.status(peer)?.state;
+    if (peer === self || state === 'drained' || state === 'joined') return [];
+    const holder = peers.get(peer);
+    return { peer, name, isRepository: false, isReachable: holder !== undefined && isHolderReachable(holder) };
+  });
 }
 
 export type FileWhereabouts =

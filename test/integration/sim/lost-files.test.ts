@@ -3,7 +3,12 @@ import { assessLostFiles } from '../../../bin/doctor/lost-files.js';
 import type { LostFileReport } from '../../../node/commands/lost-files.js';
 import { computeTextBlobId } from '../../sim/executor.js';
 import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
-import { createSimApiClient, listFileHolders, runLocalOnlyCommand } from '../../support/placement-scene.js';
+import {
+  createSimApiClient,
+  listAccountLogHolders,
+  listFileHolders,
+  runLocalOnlyCommand,
+} from '../../support/placement-scene.js';
 
 const TEXT = 'reads of a colleague\n';
 const file = { blob: computeTextBlobId(TEXT) };
@@ -114,6 +119,24 @@ describe('an import that this node has not fetched', () => {
       for (const user of [anna, bea]) user.isLocalOnly = true;
     }));
 
+  it('is at risk for a local-only account until its only node has it', () =>
+    play(async (scene) => {
+      const { world, lyon, anna, bea } = await prepareImport(scene);
+      await runLocalOnlyCommand(scene, lyon, bea, true);
+      bea.isLocalOnly = true;
+      await world.until(lyon.command('option', { name: 'replication.paused', value: true }));
+      const [copy = ''] = await scene.importHistory(anna, bea);
+      const count = async () => {
+        await world.pass(5000);
+        const { atRisk, localOnly } = lyon.parts.replication.shownStatus();
+        return { atRisk: atRisk.blobs, localOnly: localOnly?.blobs ?? 0 };
+      };
+      expect(await count()).toEqual({ atRisk: 1, localOnly: 0 });
+      await scene.result(bea, copy);
+      expect(await count()).toEqual({ atRisk: 0, localOnly: 1 });
+      await world.until(lyon.command('option', { name: 'replication.paused', value: false }));
+    }));
+
   it('is fetched for a local-only account without a read, so that an erasure leaves no copy outside', () =>
     play(async (scene) => {
       const { world, uppsala, lyon, anna, bea } = await prepareImport(scene);
@@ -128,3 +151,23 @@ describe('an import that this node has not fetched', () => {
       expect(lyon.parts.replication.status().safe.blobs).toBe(0);
     }));
 });
+
+it("a purged file that another owner's rules withhold does not keep a local-only account's log outside", () =>
+  runSimScenario({
+    nodes: 3,
+    setups: { Lyon: { options: { 'replication.maySendTo': ['Freiburg'] } } },
+    async play(scene) {
+      const { world, uppsala, anna, bea, original } = await prepareImport(scene);
+      await scene.dataset(bea, TEXT);
+      await world.until(anna.purge(original));
+      await world.pass(10_000);
+      expect(await world.until(uppsala.parts.blobs.remove(file.blob, async () => true))).toBe(true);
+      await runLocalOnlyCommand(scene, uppsala, anna, true);
+      anna.isLocalOnly = true;
+      await world.pass(30_000);
+      expect(await listAccountLogHolders(scene, anna)).toEqual(['Uppsala']);
+      expect(listFileHolders(scene, file)).toEqual(['Freiburg', 'Lyon', 'repository']);
+      const report = JSON.stringify(await runLocalOnlyCommand(scene, uppsala, anna));
+      expect(report.match(/"state":"erased","sharedFiles":1/g)).toHaveLength(3);
+    },
+  }));

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { PeerState } from '../../../coordinator/members/peer.js';
 import { UnreferencedBlobChecker } from '../../../coordinator/repository/deletion-checker.js';
-import { LocalOnlyNeedSurvey } from '../../../coordinator/repository/local-needs.js';
+import { findUnfetchedBlobs, LocalOnlyNeedSurvey } from '../../../coordinator/repository/local-needs.js';
 import type { LocalOnlyBlobNeeds } from '../../../protocol/calls/placement.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { LocalOnlyDataEvictor } from '../../../protocol/placement/eviction.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 /** A member without `needs` does not respond. */
@@ -78,5 +79,24 @@ describe('the cleanup of purged files', () => {
   it('names the silent node first among those that hold it up', async () => {
     const held = (...of: string[]) => ({ may: 'stay', because: 'reports', of });
     expect(await judge({ name: 'Perth' })).toEqual([held('Perth'), held('Perth'), held('Perth', 'Uppsala')]);
+  });
+});
+
+describe("the repository's eviction of a local-only account", () => {
+  it.each([
+    ['0.3.0', ['purged']],
+    ['0.4.0', []],
+  ])('for a node of %s keeps %j', async (version, kept) => {
+    const stored = new Set(['fetched', 'purged']);
+    const policy = { require: async () => {}, ruleOf: () => ({ isLocalOnly: true }), mayPlace: () => false };
+    const [evictFiles] = new LocalOnlyDataEvictor({
+      blobRules: { policy, allOwners: async () => [], localOwners: async () => [] },
+      blobs: () => ({ has: (blob: string) => stored.has(blob), remove: async (blob: string) => stored.delete(blob) }),
+      findUnfetched: (_peer: string, blobs: string[]) =>
+        findUnfetchedBlobs({ version }, blobs, async () => new Set(['fetched'])),
+    } as never).answers();
+    const request = { account: 'ada', blobs: ['fetched', 'purged', 'absent'] };
+    expect(await evictFiles?.handle(request, { peer: 'home' } as never)).toEqual({ shared: kept.length });
+    expect([...stored]).toEqual(kept);
   });
 });

@@ -392,12 +392,30 @@ describe('offering an account to a holder with another version of a segment', ()
 
   it.each(['x', 'ax', 'axc'])('fails if the holder has %s in place of ab, but sends the rest', async (theirs) => {
     const { there, sent } = await offerTo(theirs);
-    await expect(sent).rejects.toMatchObject({ kind: 'untrusted' });
+    await expect(sent).rejects.toMatchObject({ code: 'log/chain-broken' });
     expect(Object.keys(await there.log.vector(ACCOUNT))).toHaveLength(2);
   });
 
   it('succeeds if the holder only has more', async () => {
     expect(await (await offerTo('abcd')).sent).toMatchObject({ entries: 1, holderHasMore: true, entriesAhead: 2 });
+  });
+
+  it.each([
+    ['axc', []],
+    ['abc', [2]],
+  ])('counts a longer %s in a drain only if it continues ab', async (theirs, seqs) => {
+    const { host, here, there } = await pair();
+    await here.log.receive(forge('ab'));
+    await there.log.receive(forge(theirs));
+    const blobs = { damaged: () => [], async *list() {} };
+    const { value: item } = await listDrainInventory({ log: here.log, blobs }).next();
+    const client = new DrainHolderQueryClient({
+      host,
+      repository: { accounts: there.log },
+      clock: systemClock,
+    } as never);
+    for (const peer of ['there', host.peerId])
+      expect(Object.values(await client.vector(peer, ACCOUNT, timeout(), item ?? {}))).toEqual(seqs);
   });
 
   it("is no copy in the coordinator's check of a drain either", async () => {
