@@ -3,6 +3,8 @@ import { assessLostFiles } from '../../../bin/doctor/lost-files.js';
 import type { LostFileReport } from '../../../node/commands/lost-files.js';
 import { computeTextBlobId } from '../../sim/executor.js';
 import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import type { SimUser } from '../../sim/user.js';
 import {
   createSimApiClient,
   listAccountLogHolders,
@@ -26,6 +28,16 @@ async function prepareImport(scene: SimScenarioDriver) {
   const [anna, bea] = [await scene.user('anna', uppsala), await scene.user('bea', lyon)];
   const original = await scene.dataset(anna, TEXT);
   return { world: scene.world, uppsala, freiburg, lyon, anna, bea, original };
+}
+
+/** Makes the user local-only, and keeps her home from fetching what she imports next. */
+async function pauseAsLocalOnly(scene: SimScenarioDriver, home: NodeMachine, user: SimUser): Promise<void> {
+  await runLocalOnlyCommand(scene, home, user, true);
+  // The erasure of outside copies fetches the account's files even during a pause, so it must be over.
+  await scene.world.pass(15_000);
+  const { outside } = await runLocalOnlyCommand(scene, home, user);
+  expect(outside?.filter(({ state }) => state !== 'erased')).toEqual([]);
+  await scene.world.until(home.command('option', { name: 'replication.paused', value: true }));
 }
 
 describe('an import that this node has not fetched', () => {
@@ -108,8 +120,7 @@ describe('an import that this node has not fetched', () => {
   it("reaches a local-only account after the original's owner has purged it and become local-only too", () =>
     play(async (scene) => {
       const { world, uppsala, lyon, anna, bea, original } = await prepareImport(scene);
-      await runLocalOnlyCommand(scene, lyon, bea, true);
-      await world.until(lyon.command('option', { name: 'replication.paused', value: true }));
+      await pauseAsLocalOnly(scene, lyon, bea);
       const [copy = ''] = await scene.importHistory(anna, bea);
       await world.until(anna.purge(original));
       await runLocalOnlyCommand(scene, uppsala, anna, true);
@@ -122,9 +133,8 @@ describe('an import that this node has not fetched', () => {
   it('is at risk for a local-only account until its only node has it', () =>
     play(async (scene) => {
       const { world, lyon, anna, bea } = await prepareImport(scene);
-      await runLocalOnlyCommand(scene, lyon, bea, true);
+      await pauseAsLocalOnly(scene, lyon, bea);
       bea.isLocalOnly = true;
-      await world.until(lyon.command('option', { name: 'replication.paused', value: true }));
       const [copy = ''] = await scene.importHistory(anna, bea);
       const count = async () => {
         await world.pass(5000);
