@@ -15,10 +15,11 @@ const FILES = 8;
 const FILE_BYTES = 2 ** 20;
 const LEAVER = { name: 'Leaver', at: '59,17', address: getLoopbackAddress(1, 41) };
 const HEIR = { name: 'Heir', at: '48,7', address: getLoopbackAddress(1, 42) };
-/** Capacity for only some of the files, so that the drain stalls in its data step until the limit is lifted. */
-const LOW_CAPACITY = ['--set', `storage.capacityBytes=${3 * FILE_BYTES}`];
-
-const UNLIMITED_CAPACITY = ['--set', 'storage.capacityBytes=null'];
+/**
+ * Capacity for only some of the files, so that the drain stalls in its data step until the limit is lifted. The
+ * repository has the limit, because the heir's own would not apply to the files of a user whom it hosts.
+ */
+const LOW_CAPACITY = 3 * FILE_BYTES;
 
 const scratch = scratchFolder('galaxy-drain-signals-');
 const network = new DemoNetwork({
@@ -53,6 +54,11 @@ function beginDrain(node: RunningDemoNode): { midway: Promise<void>; outcome: Pr
   return { midway, outcome };
 }
 
+async function setRepositoryCapacity(bytes: number | null): Promise<void> {
+  const args = ['config', 'set', 'repository.capacityBytes', String(bytes), '--data', network.folderOf('coordinator')];
+  expect(await runProgramToExit('galaxy-coordinator', args)).toMatchObject({ code: 0 });
+}
+
 const startLeaver = () => network.startNode('leaver', LEAVER);
 
 /** Restarts the draining node and waits until its drain has resumed in the data step. */
@@ -67,11 +73,9 @@ async function startMidway(): Promise<RunningDemoNode> {
 
 beforeAll(async () => {
   await network.startCoordinator();
-  for (const [id, place, more] of [
-    ['leaver', LEAVER, []],
-    ['heir', HEIR, LOW_CAPACITY],
-  ] as const) {
-    await network.startNode(id, place, [...more]);
+  await setRepositoryCapacity(LOW_CAPACITY);
+  for (const [id, place] of Object.entries({ leaver: LEAVER, heir: HEIR })) {
+    await network.startNode(id, place);
     await network.join(id);
   }
   const { visitor, history } = await signUpTestUser(network.node('leaver').ready.url, 'ada');
@@ -129,7 +133,8 @@ describe('a drain that is replicating data', () => {
     // A second `drain` command attaches to the drain in progress.
     const { outcome } = beginDrain(node);
     await network.node('heir').program.stop();
-    await network.startNode('heir', HEIR, UNLIMITED_CAPACITY);
+    await setRepositoryCapacity(null);
+    await network.startNode('heir', HEIR);
     const { safe, text } = await outcome;
     expect([safe, text[0]]).toEqual([true, 'All data has been handed over and verified.']);
     expect((await node.program.exited).code).toBe(0);
