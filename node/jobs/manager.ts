@@ -69,7 +69,7 @@ export interface JobManagerDeps
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room' | 'verify'>;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
-  tables: Pick<DataTables, 'table'>;
+  tables: Pick<DataTables, 'table' | 'untilCurrent'>;
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
   programs: ToolProgramResolver | undefined;
   /** This node's tools and reference data. Without them, reference data is not identified and missing tools fail jobs. */

@@ -24,6 +24,7 @@ import type { ToolCredentials } from '../../accounts/tool-credentials/tool-crede
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { usesDataTables } from '../../toolbox/data-tables/used-lines.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import { isOutOfSpaceError } from '../disk-space.js';
@@ -37,6 +38,7 @@ import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../queu
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import type { JobExecutor, JobRunResourceLimits } from '../run-spec.js';
+import { findJobTool } from '../submit/conversions.js';
 import {
   type DispatchedJobCallbacks,
   JobRunCompletionHandler,
@@ -66,7 +68,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   log: AccountLog;
   leases: AccountLogWriteLeaseSource;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
-  tables: Pick<DataTables, 'table'>;
+  tables: Pick<DataTables, 'table' | 'untilCurrent'>;
   /** Resolves the environment in which a tool runs. Undefined if no tool has requirements. */
   programs: ToolProgramResolver | undefined;
   capabilities: ToolAndDataRequirementChecker | undefined;
@@ -331,6 +333,9 @@ export class JobDispatcher {
     // Enter `starting` now, so that a node shutdown does not count this attempt as a crash.
     if (isEarly) this.events.moved(item, 'starting', RECORDING);
     try {
+      const tool = item.note.fetch === undefined ? findJobTool(this.deps, view, job) : undefined;
+      if (tool && usesDataTables(tool) && (await this.deps.tables.untilCurrent?.()) === false)
+        return decideNextDispatchStep(item, { is: 'tables late' });
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
       // Re-check readiness, because the inputs may have changed while large files were being hashed.
       if (!isIntact || !this.events.mayRun(item, view))

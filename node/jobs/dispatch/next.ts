@@ -21,6 +21,8 @@ export type JobDispatchEvent =
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** The attempt to record the job's start has completed. */
   | { is: 'noted'; start: JobStartedLogWriteResult }
+  /** The files of the data tables have not been read in time. */
+  | { is: 'tables late' }
   /** An unexpected error prevented the job's start, for the `count`th time. */
   | { is: 'faulted'; count: number }
   /** The job's start was recorded, but no handler accepted the run. */
@@ -85,7 +87,9 @@ function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): Jo
   }
   if (event.is === 'taken' && !event.isKnown) return { do: 'forget', why: 'the job is not in the account log' };
   if (job.unwanted === 'cancelled' || (event.is === 'finished' && event.result.state === 'stopped')) {
-    const when = ['taken', 'noted', 'faulted'].includes(event.is) ? 'before it started' : 'while it was running';
+    const when = ['taken', 'noted', 'tables late', 'faulted'].includes(event.is)
+      ? 'before it started'
+      : 'while it was running';
     return { do: 'end', as: 'deleted', why: `The job was cancelled ${when}.` };
   }
   switch (event.is) {
@@ -97,6 +101,8 @@ function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): Jo
       return event.start === 'recorded'
         ? { do: 'give', why: 'sent to a job handler' }
         : { do: 'put back', pause: event.start === 'failed', why: NOT_RECORDED };
+    case 'tables late':
+      return { do: 'put back', pause: true, why: "the files of this node's data tables are slow to respond" };
     case 'faulted':
       // An upload keeps waiting, because its end would delete the only copy of its files.
       return event.count < START_FAULTS_MAX || job.note.fetch !== undefined

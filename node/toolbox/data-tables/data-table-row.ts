@@ -80,6 +80,7 @@ export function appendMissingTableRows(tables: DataTables, table: string, lines:
   if (file === undefined)
     throw toolErrors('table-row', { table, reason: "the table's configuration lists no .loc file" });
   append(file, `${added.join('\n')}\n`);
+  tables.noteWritten?.(file);
 }
 
 /** Appends lines to a file. Synchronous, so that concurrent updates in one process cannot overwrite each other. */

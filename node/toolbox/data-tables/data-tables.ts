@@ -30,6 +30,10 @@ export interface DataTables {
    * that is cheap.
    */
   refresh?(isUrgent?: boolean): Promise<void>;
+  /** Waits until the files that are read in the background have just been checked. False if they are too slow. */
+  untilCurrent?(): Promise<boolean>;
+  /** Makes this process's own change of a file visible at once. */
+  noteWritten?(path: string): void;
 }
 
 export interface DataTablesOptions {

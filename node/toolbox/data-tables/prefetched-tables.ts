@@ -30,6 +30,8 @@ const START_WAIT_MS = 30_000;
 /** How long after a check began a request still waits for it. */
 const CHECK_WAIT_MS = 1000;
 const CHECK_INTERVAL_MS = 5000;
+/** How long a job keeps its slot while it waits for a check. */
+const JOB_WAIT_MS = 30_000;
 /** With more files than this, requests neither start a check each nor wait for one. */
 const CHECKED_ALWAYS_MAX = 32;
 /** A slow access occupies one of Node.js's four file threads, which the store needs too. */
@@ -46,6 +48,7 @@ export class PrefetchedTables implements DataTables, LifecycleService {
   private readonly wanted = new Set<string>();
   private running: Promise<void> | undefined;
   private checkedAt = Number.NEGATIVE_INFINITY;
+  private completedAt = Number.NEGATIVE_INFINITY;
   private readonly background: BackgroundTasks;
 
   constructor(
@@ -85,6 +88,25 @@ export class PrefetchedTables implements DataTables, LifecycleService {
     if (leftMs > 0) await waitAtMost(clock, leftMs, done);
   }
 
+  async untilCurrent(): Promise<boolean> {
+    const { clock } = this.deps;
+    const since = clock.monotonic() - CHECK_INTERVAL_MS;
+    const isCurrent = () => {
+      this.tables.examineFiles();
+      const hasOnlyOwnFiles = this.files.size === 0 && this.running === undefined;
+      return this.wanted.size === 0 && (hasOnlyOwnFiles || this.completedAt >= since);
+    };
+    if (!isCurrent()) await waitAtMost(clock, JOB_WAIT_MS, this.check());
+    return isCurrent();
+  }
+
+  noteWritten = (path: string) => {
+    if (!this.files.has(path)) return;
+    // The write was synchronous too, so the file system has just responded.
+    this.files.set(path, { stats: DIRECT_TABLE_DISK.stat(path), bytes: DIRECT_TABLE_DISK.read(path) });
+    this.version++;
+  };
+
   /** Returns the tables, and starts a check of their files if one is due. */
   private fresh(): FileTables {
     const isDue = this.files.size > 0 && this.deps.clock.monotonic() - this.checkedAt > CHECK_INTERVAL_MS;
@@ -96,9 +118,13 @@ export class PrefetchedTables implements DataTables, LifecycleService {
     if (this.running) return this.running;
     this.checkedAt = this.deps.clock.monotonic();
     if (this.background.signal.aborted) return Promise.resolve();
-    const update = this.update().finally(() => {
-      this.running = undefined;
-    });
+    const update = this.update()
+      .then(() => {
+        this.completedAt = this.deps.clock.monotonic();
+      })
+      .finally(() => {
+        this.running = undefined;
+      });
     // A failed check is not retried, because the next access starts another.
     this.background.run('read the data tables', () => update);
     this.running = update.catch(() => {});
@@ -146,6 +172,8 @@ export class PrefetchedTables implements DataTables, LifecycleService {
       return stats.size > LOC_FILE_BYTES_MAX ? { stats } : { stats, bytes: await files.readFile(path) };
     } catch (error) {
       const codeOf = (one: unknown) => (one as NodeJS.ErrnoException | undefined)?.code;
+      // An error of the file system says nothing about the rows, unlike a file that is gone.
+      if (old?.bytes && codeOf(error) !== 'ENOENT') return old;
       return old && codeOf(old.error) === codeOf(error) ? old : { error };
     }
   }

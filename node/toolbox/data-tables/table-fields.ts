@@ -71,11 +71,16 @@ export function removeDataTableRow(tables: DataTables, name: string, fields: rea
     const reason = `a row needs ${columns.length} fields (${columns.join(', ')}), not ${fields.length}`;
     throw toolErrors('table-row', { table: name, reason });
   }
-  for (const file of definition.files) removeRowFromFile(file, definition, fields);
+  for (const file of definition.files) if (removeRowFromFile(file, definition, fields)) tables.noteWritten?.(file);
 }
 
-function removeRowFromFile(file: string, { separator, comment }: DataTableDefinition, fields: readonly string[]): void {
-  if (statSync(file, { throwIfNoEntry: false }) === undefined) return;
+/** Returns whether the file had the row. */
+function removeRowFromFile(
+  file: string,
+  { separator, comment }: DataTableDefinition,
+  fields: readonly string[],
+): boolean {
+  if (statSync(file, { throwIfNoEntry: false }) === undefined) return false;
   const lines = readFileSync(file, 'utf8').split('\n');
   const expanded = (field: string) => field.replace(DATA_TABLE_HERE_VARIABLE_PATTERN, () => dirname(file));
   const matches = (line: string) => {
@@ -86,4 +91,5 @@ function removeRowFromFile(file: string, { separator, comment }: DataTableDefini
   };
   const kept = lines.filter((line) => line === '' || !matches(line));
   if (kept.length < lines.length) writeDurably(dirname(file), basename(file), kept.join('\n'), 0o644);
+  return kept.length < lines.length;
 }

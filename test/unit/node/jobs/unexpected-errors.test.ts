@@ -108,6 +108,22 @@ it('fails a job whose start can never be written to the log, and counts each fai
   expect(tasks.failureTotals.get('starting a job')).toBe(8);
 });
 
+it('does not prepare a job that reads data tables until they are current', async () => {
+  const fixture = await JobManagerFixture.create();
+  const { toolbox } = fixture;
+  const findTool = toolbox.tool.bind(toolbox);
+  toolbox.tool = (...args) => {
+    const tool = findTool(...args);
+    return tool && { ...tool, templateText: '$chromInfo' };
+  };
+  const untilCurrent = vi.fn().mockResolvedValueOnce(false).mockResolvedValue(true);
+  fixture.deps.tables = { table: () => undefined, untilCurrent };
+  await fixture.open();
+  await fixture.submit('true', { outputs: [] });
+  await fixture.fake.until(1);
+  expect(untilCurrent).toHaveBeenCalledTimes(2);
+});
+
 it('keeps an upload waiting after any number of unexpected errors, as no other node has its files', () => {
   const upload = { attempt: 0, crashes: 0, note: { fetch: {} } } as DispatchedJobState;
   expect(decideNextDispatchStep(upload, { is: 'faulted', count: 100 })).toMatchObject({ do: 'put back', pause: true });

@@ -1,5 +1,10 @@
-import { expect, it } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { appendMissingTableRows } from '../../../../node/toolbox/data-tables/data-table-row.js';
 import { PrefetchedTables } from '../../../../node/toolbox/data-tables/prefetched-tables.js';
+import { removeDataTableRow } from '../../../../node/toolbox/data-tables/table-fields.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -37,7 +42,7 @@ function openTables() {
   const place = { folder: '/nonexistent/tool-data', adopted: [CONFIG] };
   const tables = new PrefetchedTables({ clock, logger: silentLogger, files }, place, '/nonexistent');
   const rows = (name: string) => tables.table(name)?.rows.flat();
-  return { texts, hold, clock, tables, rows };
+  return { texts, hold, held, clock, tables, rows };
 }
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
@@ -77,4 +82,48 @@ it('starts without a file that does not respond, and adds its rows later', async
   release();
   await settle();
   expect(rows('slow')).toEqual(['old']);
+});
+
+it('is not current for a job until every file has been read', async () => {
+  const { hold, clock, tables, rows } = openTables();
+  const release = hold('/share/tool-data/slow.loc');
+  const first = tables.untilCurrent();
+  await settle();
+  clock.advance(30_000);
+  expect(await first).toBe(false);
+  release();
+  expect([await tables.untilCurrent(), rows('slow')]).toEqual([true, ['old']]);
+});
+
+it('gives a job the rows that changed while the node was idle', async () => {
+  const { texts, clock, tables, rows } = openTables();
+  await tables.start();
+  texts.set('/share/tool-data/slow.loc', 'newer\n');
+  clock.advance(3_600_000);
+  expect([await tables.untilCurrent(), rows('slow')]).toEqual([true, ['newer']]);
+});
+
+it('keeps the rows of a file that cannot be read for a moment', async () => {
+  const { texts, held, tables, rows } = openTables();
+  await tables.start();
+  texts.set('/share/tool-data/slow.loc', 'newer\n');
+  const failure = Promise.reject(Object.assign(new Error('no server'), { code: 'EIO' }));
+  failure.catch(() => {});
+  held.set('/share/tool-data/slow.loc', failure);
+  await tables.refresh();
+  expect(rows('slow')).toEqual(['old']);
+});
+
+it("shows the node's own changes of an outside file at once", async () => {
+  const share = mkdtempSync(join(tmpdir(), 'galaxy-tables-'));
+  onTestFinished(() => rmSync(share, { recursive: true }));
+  const config = join(share, 'tables.xml');
+  writeFileSync(config, `<tables>${table('genomes').replace('tool-data', share)}</tables>`);
+  const place = { folder: '/nonexistent/tool-data', configurations: [config] };
+  const tables = new PrefetchedTables({ clock: new ManualClock(), logger: silentLogger }, place, '/nonexistent');
+  await tables.start();
+  appendMissingTableRows(tables, 'genomes', [['hg38'], ['mm10']]);
+  expect(tables.table('genomes')?.rows).toEqual([['hg38'], ['mm10']]);
+  removeDataTableRow(tables, 'genomes', ['hg38']);
+  expect(tables.table('genomes')?.rows).toEqual([['mm10']]);
 });
