@@ -62,3 +62,9 @@ export function markLike(source: string): (text: string) => string {
 export function escapeMarked(text: string, escapeText: (plain: string) => string): string {
   return hasMarks(text) ? markLike(text)(escapeText(unmarkText(text))) : escapeText(text);
 }
+
+/** Like `trim`, but also removes the marks of white space. */
+export function trimMarked(text: string): string {
+  const plain = unmarkText(text);
+  return text.slice(plain.length - plain.trimStart().length, plain.trimEnd().length);
+}

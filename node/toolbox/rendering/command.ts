@@ -6,7 +6,7 @@
 import { dirname, join } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { FileTextTracer } from '../cheetah/file-text.js';
+import { FileTextTracer, trimMarked } from '../cheetah/file-text.js';
 import {
   CheetahTemplateScratchSpace,
   type CompiledCheetahTemplate,
@@ -130,7 +130,7 @@ function renderTemplates(
   const environment: Record<string, string> = {};
   for (const { name, template, strip } of tool.environment) {
     const value = render(template, names, renderOptions);
-    environment[name] = strip ? value.trim() : value;
+    environment[name] = strip ? trimMarked(value) : value;
   }
   const entryPoints = tool.entryPoints?.map((point) => {
     const filled = (text: string) =>

@@ -2,13 +2,23 @@
  * Decides whether the marked characters in shell code (cheetah/file-text.ts) are sure to stay text. The scanner follows
  * only the wrapper's own quotes and separators, because a marked one is a reason to reject the job.
  */
+import { basename } from 'node:path';
 import { hasMarks, hasSpecialMarks, unmarkText, withoutMarks } from '../cheetah/file-text.js';
 
 /** Programs that run their arguments or their input as shell code, in which the outer quotes no longer protect. */
 const RUNS_SHELL =
   /(?<![\w.-])(?:(?:ba|da|z|k|a)?sh|eval|source|chmod|ssh|su|xargs|parallel|trap|watch|flock)(?![\w./-])/;
 const TAKES_PROGRAM = /(?:^|\/)(?:[gmn]?awk|bioawk|sed)$/;
-const INTERPRETER = /(?:^|\/)(?:python[\d.]*|perl|ruby|R|Rscript|node|php|julia|octave|gnuplot|sqlite3)$/;
+const LANGUAGES = '(?:python[\\d.]*|perl|ruby|R|Rscript|node|php|julia|octave|gnuplot|sqlite3)';
+const INTERPRETER = new RegExp(`(?:^|/)${LANGUAGES}$`);
+/** An interpreter with its first operand. Without one, it runs its standard input. */
+const RUNS_SCRIPT = new RegExp(
+  `(\\|\\s*(?:[\\w.-]*/)*|(?<![\\w.-]))${LANGUAGES}(?![\\w./-])(?:\\s+-[\\w-]+)*[\\s<]*['"]?([^\\s'";&|)<>]*)`,
+  'g',
+);
+const REDIRECTION = />\s*['"]?([^\s'";&|)<>]+)/g;
+/** A word in the middle or at an end of quoted file text, such as "source" in a column's title. */
+const WORD_OF_FILE = /(?<=[\ufdd0-\ufdef])\w+(?=[\ufdd0-\ufdef'"])|(?<=['"])\w+(?=[\ufdd0-\ufdef])/g;
 const CODE_OPTION = /^(?:-[a-zA-Z]*[ceEpr]|--eval|-cmd)$/;
 /** Words after which the next one is still a command. */
 const BEFORE_COMMAND =
@@ -41,9 +51,9 @@ const newCommand = (closer: string): Command => ({
 /** `isScript` says that line breaks end commands. A wrapper's command is joined into one line instead. */
 export function isFileTextSafeInShell(code: string, isScript: boolean): boolean {
   if (!hasMarks(code)) return true;
-  const runsShell = RUNS_SHELL.test(code);
+  const runsShell = RUNS_SHELL.test(code.replace(WORD_OF_FILE, ''));
   // The scanner does not know here-documents, in which quotes protect nothing.
-  const isStrict = isScript || runsShell;
+  const isStrict = isScript || runsShell || runsOwnOutput(code);
   const outer: Command[] = [];
   let command = newCommand('');
   let blanksEnd = 0;
@@ -88,6 +98,14 @@ export function isFileTextSafeInShell(code: string, isScript: boolean): boolean 
     } else command.word += char;
   }
   return [command, ...outer].every(endWord);
+}
+
+/** Whether an interpreter runs what the command has printed, through a pipe or a file. */
+function runsOwnOutput(code: string): boolean {
+  const written = new Set(Array.from(code.matchAll(REDIRECTION), ([, path = '']) => basename(path)));
+  return Array.from(code.matchAll(RUNS_SCRIPT)).some(([, pipe, script = '']) =>
+    script === '' || script === '-' ? pipe !== '' : written.has(basename(script)),
+  );
 }
 
 /** Whether white space that begins with a marked character can at most split an argument into harmless ones. */

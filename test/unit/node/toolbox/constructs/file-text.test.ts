@@ -41,6 +41,9 @@ describe('text that would run as a command is rejected', () => {
     ["eval echo '$x'", 'a; touch canary'],
     ["awk '/$x/' '$i'", 'a/{system("touch canary")}/b'],
     ['awk \'BEGIN { print "$x" }\'', 'a"; system("touch canary"); print "'],
+    ['echo \'title="$x"\' > s.R && Rscript --vanilla ./s.R', 'a";system("touch canary");b="'],
+    ["echo 'n = $x' | python3", '1; open("canary", "w")'],
+    ["echo 'n = $x' | /usr/bin/python3 - '$i'", '1; open("canary", "w")'],
     ["python3 -c 'print $x'", '(1); open("canary", "w")'],
   ])('in %s, for %s', (command, text) => expect(run(inCommand(command), text)).rejects.toThrow(REJECTED));
 
@@ -88,6 +91,8 @@ describe('harmless text gives the command that the template describes', () => {
     ['echo "$x"', LINE, 'Müller 2,5% A/B', 'Müller 2,5% A/B'],
     ["echo 'Name: $x'", `${LINE}.lstrip('>')`, '>gi|12| a; b', 'Name: gi|12| a; b'],
     ['echo "$x"', `${LINE}.split('\\t')[2]`, TABLE, 'Weight (kg)'],
+    ["echo '$x'", LINE, 'Sample source (site)', 'Sample source (site)'],
+    ["echo '$x' > title && cat title || python3 plot.py title", LINE, 'Weight (kg)', 'Weight (kg)'],
     ["NAME='$x'; sh -c 'echo $x'", LINE, 'Gene name', 'Gene name'],
     ["awk -v name='$x' 'BEGIN { print name }'", LINE, 'a|b', 'a|b'],
     ['echo $x', `${LINE}.split('\\t').index('Gene name')`, TABLE, '1'],
@@ -111,6 +116,12 @@ describe('harmless text gives the command that the template describes', () => {
   ])('in the file %s', async (script, command, text, printed) => {
     const { stdout } = await run(inFile(script, command, 'open(str($i)).read().strip()'), text);
     expect(stdout.trim()).toBe(printed);
+  });
+
+  it('in a variable that is stripped', async () => {
+    const variable = `<environment_variable name="X" strip="true">\${open(str($i)).readline()}</environment_variable>`;
+    const wrapper = { before: `<environment_variables>${variable}</environment_variables>`, command: 'echo "\\$X"' };
+    expect((await run(wrapper, 'abc')).stdout).toBe('abc\n');
   });
 
   it('in a quoted variable', async () => {
