@@ -11,6 +11,7 @@ import { rejectDataFolderOverlap } from '../data/file-sources/source-folder.js';
 import type { Tours } from '../data/tours/tours.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NODE_OPTIONS, type NodeOptions } from '../options.js';
+import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { NodeCore } from './core.js';
 import { JOB_LIMIT_AND_ROUTING_OPTION_NAMES, loadJobRules, logJobRoutingProblems } from './job-options.js';
@@ -21,6 +22,8 @@ interface ReconfigurableServices {
   jobs: Pick<JobManager, 'reconfigure'>;
   mail: Pick<OutgoingMailQueue, 'use'>;
   openId: Pick<OpenIdClient, 'use'>;
+  /** Programs written against earlier releases omit it. */
+  tables?: Pick<DataTables, 'untilCurrent'>;
   toolbox: Pick<Toolbox, 'reload'>;
   tours: Pick<Tours, 'load'>;
 }
@@ -56,5 +59,6 @@ export function registerOptionChangeHandlers(
   }
   // An invalid wrapper or tour does not reject the option change. It is only logged, as at startup.
   live.prepare(['tools.folders'], async () => () => parts.toolbox.reload());
+  live.prepare(['tools.dataTables'], async () => () => parts.tables?.untilCurrent?.());
   live.prepare(['tours.folder'], async () => () => parts.tours.load());
 }

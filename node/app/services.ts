@@ -73,7 +73,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const site = await createSiteServices(core);
-  registerOptionChangeHandlers(core, { jobs, mail, openId, toolbox, tours: site.tours });
+  registerOptionChangeHandlers(core, { jobs, mail, openId, tables, toolbox, tours: site.tours });
 
   return {
     usage,
