@@ -133,7 +133,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     this.suspectsAll = objects > first.length;
   }
 
-  /** Names the forks among the coordinator's findings, since no copying can mend them. */
+  /** Reports the forked logs that the coordinator found, because replication cannot repair them. */
   explain(unsafe: UnderReplicatedDataSummary): UnderReplicatedDataSummary {
     const first = unsafe.first.map((item) =>
       item.kind === 'account' && this.forked.has(item.id) ? { ...item, reason: FORKED_REASON } : item,
