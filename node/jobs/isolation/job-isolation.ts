@@ -16,7 +16,12 @@ import {
   findDataFoldersOfPeer,
   listAcceleratorDeviceFiles,
 } from './machine-paths.js';
-import { findConfiguredEntries, findMentionedEntries, PRIVATE_FOLDERS } from './private-folders.js';
+import {
+  findConfiguredEntries,
+  findConfiguredFolders,
+  findMentionedEntries,
+  PRIVATE_FOLDERS,
+} from './private-folders.js';
 import { type DataTableRowList, findReferenceFiles, listReferenceFileWithIndexes } from './reference-files.js';
 import { selectSmallInputsToCopy } from './staged-inputs.js';
 
@@ -116,9 +121,11 @@ export class JobIsolation implements LifecycleService {
     const indexFiles = (await Promise.all(references.map(listReferenceFileWithIndexes))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
+    const settings = [job.setUp ?? '', ...Object.entries(job.environment).map(([name, value]) => `${name}=${value}`)];
     // If several rules have the same path, the last one wins.
     const rules = [
-      // These readable paths are only guessed from names. They come first, so that the rule hiding a file source wins
+      rulesFor('write', await findConfiguredFolders(settings)),
+      // These readable paths are only guessed from names. They come early, so that the rule hiding a file source wins
       // if it has the same path.
       rulesFor('read', indexFiles, libraryFolders),
       rulesFor('hidden', fileSources),
@@ -132,7 +139,7 @@ export class JobIsolation implements LifecycleService {
     const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
     const overridden = rulesFor('read', added.read, added.write, added.hidden).map(({ path }) => path);
     const privateFolders = PRIVATE_FOLDERS.filter((folder) => !overridden.includes(folder));
-    const configured = findConfiguredEntries([job.setUp ?? '', ...Object.values(job.environment)]);
+    const configured = findConfiguredEntries(settings);
     for (const folder of privateFolders) {
       if (rules.some(({ path, access }) => path === folder && access === 'read'))
         configured.push(...(await findMentionedEntries(folder, job.command)));

@@ -3,8 +3,8 @@
  * space instead of memory, count towards the job's size and are removed with it.
  */
 import { mkdtempSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir } from 'node:fs/promises';
+import { join, normalize } from 'node:path';
 import type { RenderedJobCommand } from '../../toolbox/tool.js';
 
 export const PRIVATE_FOLDERS = ['/tmp', '/var/tmp', '/dev/shm'] as const;
@@ -17,6 +17,8 @@ export interface PrivateFolder {
 }
 
 const PRIVATE_ENTRY = new RegExp(`(?<![\\w/.])(?:${PRIVATE_FOLDERS.join('|')})/[^\\s/'",;:]+`, 'g');
+const PRIVATE_PATH = new RegExp(`${PRIVATE_ENTRY.source}[^\\s'",;:)]*`, 'g');
+const SEARCH_PATH_ASSIGNMENT = /\w*PATH=\S*/g;
 
 /**
  * Creates a folder for each of `targets`. Every start gets new ones, because the tool may have replaced earlier ones
@@ -29,6 +31,31 @@ export function createPrivateFolders(run: string, targets: readonly string[]): P
 /** Returns the entries of the machine's temporary folders that the administrator's shell code or variables name. */
 export function findConfiguredEntries(texts: readonly string[]): string[] {
   return [...new Set(texts.join('\n').match(PRIVATE_ENTRY))];
+}
+
+/**
+ * Returns the folders below the machine's temporary folders that the administrator's shell code or variables name, such
+ * as `/tmp/galaxy` for `TMPDIR=/tmp/galaxy/$USER`. Jobs may write there. Search paths and files are only read.
+ */
+export async function findConfiguredFolders(texts: readonly string[]): Promise<string[]> {
+  const paths = new Set(texts.join('\n').replace(SEARCH_PATH_ASSIGNMENT, '').match(PRIVATE_PATH));
+  return (await Promise.all(Array.from(paths, findExistingFolder))).flatMap((folder) => folder ?? []);
+}
+
+/** Returns the longest part of `path` that exists, if that is a folder. It follows no link, which a job may have made. */
+async function findExistingFolder(path: string): Promise<string | undefined> {
+  const plain = normalize(path);
+  const root = PRIVATE_FOLDERS.find((folder) => plain.startsWith(`${folder}/`));
+  if (root === undefined) return undefined;
+  let found: string | undefined;
+  for (const name of plain.slice(root.length).split('/').filter(Boolean)) {
+    const next = join(found ?? root, name);
+    const entry = await lstat(next).catch(() => undefined);
+    if (!entry) break;
+    if (!entry.isDirectory()) return undefined;
+    found = next;
+  }
+  return found;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../../node/app/core.js';
@@ -81,4 +81,30 @@ it("keeps the temporary folders private unless an option names one, and lists th
     privateFolders: ['/tmp', '/var/tmp'],
     configured: ['/tmp/modules', '/var/tmp/db'],
   });
+});
+
+it('lets jobs write to the temporary folders that the administrator names, but not to programs or through links', async () => {
+  const site = mkdtempSync('/var/tmp/job-isolation-');
+  onTestFinished(() => rmSync(site, { recursive: true }));
+  for (const name of ['users', 'java', 'work', 'bin', 'lib', 'modules', 'kept']) mkdirSync(join(site, name));
+  writeFileSync(join(site, 'modules/init.sh'), '');
+  symlinkSync(scratch.path, join(site, 'link'));
+  const isolation = await isolateJob(
+    [],
+    'index',
+    { 'jobs.readable': [`${site}/kept`] },
+    {
+      environment: {
+        TMPDIR: `${site}/users/$USER`,
+        _JAVA_OPTIONS: `-Djava.io.tmpdir=${site}/java`,
+        LD_LIBRARY_PATH: `${site}/lib`,
+        OTHERS: `${site}/kept:${site}/link/node:/var/tmp/../lib`,
+      },
+      setUp: `. ${site}/modules/init.sh\nexport PATH="${site}/bin:$PATH"\nmkdir -p "${site}/work/new/deep"`,
+    },
+  );
+  const access = new Map(isolation?.rules.map(({ path, access }) => [path, access]));
+  expect([...access.keys()].filter((path) => path.startsWith('/var/') && access.get(path) === 'write')).toEqual(
+    ['work', 'users', 'java'].map((name) => join(site, name)),
+  );
 });
