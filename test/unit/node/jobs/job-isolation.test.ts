@@ -105,6 +105,6 @@ it('lets jobs write to the temporary folders that the administrator names, but n
   );
   const access = new Map(isolation?.rules.map(({ path, access }) => [path, access]));
   expect([...access.keys()].filter((path) => path.startsWith('/var/') && access.get(path) === 'write')).toEqual(
-    ['work', 'users', 'java'].map((name) => join(site, name)),
+    ['work', 'users', 'java', 'users/$USER'].map((name) => join(site, name)),
   );
 });
