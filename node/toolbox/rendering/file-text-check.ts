@@ -4,7 +4,7 @@
  */
 import { basename } from 'node:path';
 import { hasMarks, hasSpecialMarks, markText, unmarkText, withoutMarks } from '../cheetah/file-text.js';
-import { isFileTextSafeInShell } from './shell-file-text.js';
+import { isFileTextSafeInShell, runsShellCode } from './shell-file-text.js';
 
 export interface RenderedTexts {
   /** The command before its lines are joined. */
@@ -16,7 +16,7 @@ export interface RenderedTexts {
 
 /** A program that runs a file in which words and line breaks are enough for a command, and the first operand. */
 const RUNS_FILE =
-  /(?:(?<![\w.-])(?:(?:ba|da|z|k|a)?sh|source|eval|chmod|xargs|parallel|perl|ruby|make)(?![\w./-])|(?<!\S)\.(?=\s))(?:\s+-\w+)*\s*['"]?([^\s'"]*)/g;
+  /(?:(?<![\w.-])(?:(?:ba|da|z|k|a)?sh|source|eval|chmod|xargs|parallel|perl|ruby|make)(?![\w./-])|(?<=^|[;&|({\n]|\b(?:then|else|do)\s)[ \t]*\.(?=\s))(?:\s+-\w+)*\s*['"]?([^\s'"]*)/g;
 /** Signs that a script passes strings on to a shell or an interpreter. */
 const RUNS_STRINGS = /system|exec|eval|popen|subprocess|shell|pipe|parse\s*\(|`/i;
 const QUOTED_LABEL = /(?<=^|[\s=(,:[])(["'])[\w .,:=/@%+\u0080-\uffff-]*\1/g;
@@ -49,9 +49,12 @@ export function findUnsafeFileText(
 
 /** The shell does not run what a variable contains, but the command may expand it inside another program's code. */
 function isSafeInVariable(name: string, value: string, command: string): boolean {
-  if (!hasSpecialMarks(value)) return true;
+  if (!hasMarks(value)) return true;
+  if (!hasSpecialMarks(value) && !runsShellCode(command)) return true;
+  // Unlike the command, a variable keeps its line breaks.
+  const standIn = hasSpecialMarks(value) || unmarkText(value).trim().includes('\n') ? markText(';') : value;
   const uses = /\$(?:(\w+)|\{(\w+)\})/g;
-  const expanded = command.replace(uses, (use, bare, braced) => ((bare ?? braced) === name ? markText(';') : use));
+  const expanded = command.replace(uses, (use, bare, braced) => ((bare ?? braced) === name ? standIn : use));
   return isFileTextSafeInShell(expanded, false);
 }
 

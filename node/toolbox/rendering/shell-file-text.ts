@@ -19,10 +19,14 @@ const RUNS_SCRIPT = new RegExp(
 const REDIRECTION = />\s*['"]?([^\s'";&|)<>]+)/g;
 /** A word in the middle or at an end of quoted file text, such as "source" in a column's title. */
 const WORD_OF_FILE = /(?<=[\ufdd0-\ufdef])\w+(?=[\ufdd0-\ufdef'"])|(?<=['"])\w+(?=[\ufdd0-\ufdef])/g;
+/** Programs in whose code words and spaces are enough to start a command. */
+const RUNS_WORDS = /(?:^|\/)(?:sed|perl|ruby|sqlite3)$/;
+/** A program for sed that only substitutes, selects lines and adds text, so that it has no command `e` or `w`. */
+const PLAIN_SED = /^(?:(?:\d*s(.)(?:(?!\1).)*\1(?:(?!\1).)*\1[gIip\d]*|\/[^/]*\/!?[dp])[\s;]*)*(?:[\d$]+\s*[aic].*)?$/s;
 const CODE_OPTION = /^(?:-[a-zA-Z]*[ceEpr]|--eval|-cmd)$/;
 /** Words after which the next one is still a command. */
 const BEFORE_COMMAND =
-  /^(?:\w+\+?=.*|-.*|[!{]|if|then|elif|else|while|until|do|time|exec|command|env|export|declare|nohup|nice)$/s;
+  /^(?:\w+\+?=.*|-.*|[!{]|if|then|elif|else|while|until|do|time|exec|command|env|export|declare|nohup|nice|timeout|stdbuf|taskset|srun|\d[\d.,-]*[smhd]?)$/s;
 /** What the wrapper's own part of a word may contain if the word is a name or a label, and not a program. */
 const PLAIN = /^[\w\s.,:=/@%+'"\u0080-\uffff-]*$/;
 const NEVER_SAFE: Record<string, string> = { "'": "'`$", '"': '"\'`$\\' };
@@ -39,19 +43,20 @@ interface Command {
   isAssigning: boolean;
   /** Whether the program is like awk, which takes code without an option, or like Python, which needs one. */
   takesCode: 'word' | 'option' | undefined;
+  runsWords: boolean;
   /** Whether the word has a marked character that is safe only in a plain word. */
   needsPlain: boolean;
 }
 
 const newCommand = (closer: string): Command => ({
   ...{ closer, quote: '', word: '', previous: '' },
-  ...{ hasProgram: false, isAssigning: false, takesCode: undefined, needsPlain: false },
+  ...{ hasProgram: false, isAssigning: false, takesCode: undefined, runsWords: false, needsPlain: false },
 });
 
 /** `isScript` says that line breaks end commands. A wrapper's command is joined into one line instead. */
 export function isFileTextSafeInShell(code: string, isScript: boolean): boolean {
   if (!hasMarks(code)) return true;
-  const runsShell = RUNS_SHELL.test(code.replace(WORD_OF_FILE, ''));
+  const runsShell = runsShellCode(code);
   // The scanner does not know here-documents, in which quotes protect nothing.
   const isStrict = isScript || runsShell || runsOwnOutput(code);
   const outer: Command[] = [];
@@ -100,6 +105,10 @@ export function isFileTextSafeInShell(code: string, isScript: boolean): boolean 
   return [command, ...outer].every(endWord);
 }
 
+export function runsShellCode(code: string): boolean {
+  return RUNS_SHELL.test(code.replace(WORD_OF_FILE, ''));
+}
+
 /** Whether an interpreter runs what the command has printed, through a pipe or a file. */
 function runsOwnOutput(code: string): boolean {
   const written = new Set(Array.from(code.matchAll(REDIRECTION), ([, path = '']) => basename(path)));
@@ -131,6 +140,9 @@ function endWord(command: Command): boolean {
   const bare = word.replace(/['"]/g, '');
   const isValue = previous === '-v' || /^\w+=/.test(word);
   const isCode = takesCode === 'word' ? !isValue : takesCode === 'option' && CODE_OPTION.test(previous);
+  if (isCode && command.runsWords && hasMarks(word) && !(takesCode === 'word' && PLAIN_SED.test(unmarkText(bare))))
+    return false;
+  command.runsWords ||= RUNS_WORDS.test(bare);
   if (TAKES_PROGRAM.test(bare)) command.takesCode = 'word';
   else if (INTERPRETER.test(bare)) command.takesCode ??= 'option';
   const isRedirection = /^\d*[<>]/.test(word) || /^\d*[<>]+$/.test(previous);

@@ -13,7 +13,7 @@ const inFile = (text: string, command: string, expression = LINE) => ({
   command,
 });
 const inVariable = (command: string) => ({
-  before: `<environment_variables><environment_variable name="X">\${${LINE}}</environment_variable></environment_variables>`,
+  before: `<environment_variables><environment_variable name="X">\${open(str($i)).read().strip()}</environment_variable></environment_variables>`,
   command,
 });
 
@@ -44,6 +44,10 @@ describe('text that would run as a command is rejected', () => {
     ['echo \'title="$x"\' > s.R && Rscript --vanilla ./s.R', 'a";system("touch canary");b="'],
     ["echo 'n = $x' | python3", '1; open("canary", "w")'],
     ["echo 'n = $x' | /usr/bin/python3 - '$i'", '1; open("canary", "w")'],
+    ["sed '/$x/d' '$i'", './e touch canary x'],
+    ["sed -e 's/.*/$x/g' '$i'", 'touch canary/ew /dev'],
+    ["perl -e 'print $x'", 'system touch,canary'],
+    ['timeout $x true', '5 touch canary'],
     ["python3 -c 'print $x'", '(1); open("canary", "w")'],
   ])('in %s, for %s', (command, text) => expect(run(inCommand(command), text)).rejects.toThrow(REJECTED));
 
@@ -79,8 +83,13 @@ describe('text that would run as a command is rejected', () => {
     expect(run(inFile(script, command, 'open(str($i)).read().strip()'), text)).rejects.toThrow('into the file conf'),
   );
 
-  it('in a variable that is expanded inside code', () =>
-    expect(run(inVariable('sh -c "echo \\$X"'), 'a; touch canary')).rejects.toThrow('into the variable X'));
+  it.each([
+    ['sh -c "echo \\$X"', 'a; touch canary'],
+    ['sh -c "echo \\$X"', 'a\ntouch canary'],
+    ['sh -c "NAME=\\$X"', 'a touch canary'],
+  ])('in a variable that %s expands, for %j', (command, text) =>
+    expect(run(inVariable(command), text)).rejects.toThrow('into the variable X'),
+  );
 });
 
 describe('harmless text gives the command that the template describes', () => {
@@ -94,6 +103,9 @@ describe('harmless text gives the command that the template describes', () => {
     ["echo '$x'", LINE, 'Sample source (site)', 'Sample source (site)'],
     ["echo '$x' > title && cat title || python3 plot.py title", LINE, 'Weight (kg)', 'Weight (kg)'],
     ["NAME='$x'; sh -c 'echo $x'", LINE, 'Gene name', 'Gene name'],
+    ["echo a | sed 's/a/$x/g'", LINE, 'Gene name', 'Gene name'],
+    ["echo a | sed '1c $x'", LINE, 'Gene name', 'Gene name'],
+    ['timeout 60 echo $x', LINE, 'Gene name', 'Gene name'],
     ["awk -v name='$x' 'BEGIN { print name }'", LINE, 'a|b', 'a|b'],
     ['echo $x', `${LINE}.split('\\t').index('Gene name')`, TABLE, '1'],
     ['echo $x', `' '.join(["'%s'" % c for c in ${LINE}.split('\\t')])`, TABLE, 'id Gene name Weight (kg)'],
@@ -111,6 +123,7 @@ describe('harmless text gives the command that the template describes', () => {
   it.each([
     ['echo "$x"', "sh '$conf'", 'Gene name', 'Gene name'],
     ['title=$x', "cat '$conf'", 'Gene name\nSample 2', 'title=Gene name\nSample 2'],
+    ['title=$x', "ln -s '$i' . && cat '$conf'", 'Gene name', 'title=Gene name'],
     ['label <- "$x"', "cat '$conf'", 'Weight (kg)', 'label <- "Weight (kg)"'],
     ["${json.dumps({'a': $x})}", "cat '$conf'", '"$;', '{"a": "\\"$;"}'],
   ])('in the file %s', async (script, command, text, printed) => {
