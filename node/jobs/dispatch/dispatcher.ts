@@ -24,7 +24,7 @@ import type { ToolCredentials } from '../../accounts/tool-credentials/tool-crede
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import type { ToolAndDataRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import { usesDataTables } from '../../toolbox/data-tables/used-lines.js';
+import { listUsedTableNames, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import { isOutOfSpaceError } from '../disk-space.js';
@@ -334,7 +334,7 @@ export class JobDispatcher {
     if (isEarly) this.events.moved(item, 'starting', RECORDING);
     try {
       const tool = item.note.fetch === undefined ? findJobTool(this.deps, view, job) : undefined;
-      if (tool && usesDataTables(tool) && (await this.deps.tables.untilCurrent?.()) === false)
+      if (tool && usesDataTables(tool) && (await this.deps.tables.untilCurrent?.(listUsedTableNames(tool))) === false)
         return decideNextDispatchStep(item, { is: 'tables late' });
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
       // Re-check readiness, because the inputs may have changed while large files were being hashed.

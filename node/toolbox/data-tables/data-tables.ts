@@ -30,8 +30,11 @@ export interface DataTables {
    * that is cheap.
    */
   refresh?(isUrgent?: boolean): Promise<void>;
-  /** Waits until the files that are read in the background have just been checked. False if they are too slow. */
-  untilCurrent?(): Promise<boolean>;
+  /**
+   * Waits until the files that are read in the background have just been checked. False if they are too slow. It does not
+   * wait if the tables in `names` have no such file.
+   */
+  untilCurrent?(names?: readonly string[]): Promise<boolean>;
   /** Makes this process's own change of a file visible at once. */
   noteWritten?(path: string): void;
 }

@@ -46,6 +46,8 @@ export class PrefetchedTables implements DataTables, LifecycleService {
   private readonly tables: FileTables;
   /** The files that the tables have asked for and that are not in memory. */
   private readonly wanted = new Set<string>();
+  /** The files that this process has written during the running check, which may have read them before. */
+  private readonly written = new Map<string, PrefetchedFile>();
   private running: Promise<void> | undefined;
   private checkedAt = Number.NEGATIVE_INFINITY;
   private completedAt = Number.NEGATIVE_INFINITY;
@@ -88,8 +90,11 @@ export class PrefetchedTables implements DataTables, LifecycleService {
     if (leftMs > 0) await waitAtMost(clock, leftMs, done);
   }
 
-  async untilCurrent(): Promise<boolean> {
+  async untilCurrent(names?: readonly string[]): Promise<boolean> {
     const { clock } = this.deps;
+    // A share that hangs must not stop the jobs that read nothing from it.
+    if (names && this.areOwnTables(names)) await this.refresh();
+    if (names && this.areOwnTables(names)) return true;
     const since = clock.monotonic() - CHECK_INTERVAL_MS;
     const isCurrent = () => {
       this.tables.examineFiles();
@@ -103,9 +108,24 @@ export class PrefetchedTables implements DataTables, LifecycleService {
   noteWritten = (path: string) => {
     if (!this.files.has(path)) return;
     // The write was synchronous too, so the file system has just responded.
-    this.files.set(path, { stats: DIRECT_TABLE_DISK.stat(path), bytes: DIRECT_TABLE_DISK.read(path) });
+    const file = { stats: DIRECT_TABLE_DISK.stat(path), bytes: DIRECT_TABLE_DISK.read(path) };
+    this.files.set(path, file);
+    this.written.set(path, file);
     this.version++;
   };
+
+  private isOwnFile(path: string): boolean {
+    return path === this.options.folder || path.startsWith(`${this.dataFolder}/`);
+  }
+
+  /** Whether every configuration has been read, and gives these tables no file outside the data folder. */
+  private areOwnTables(names: readonly string[]): boolean {
+    const { configurations = [], adopted = [] } = this.options;
+    return (
+      [...configurations, ...adopted].every((path) => this.isOwnFile(path) || this.files.has(path)) &&
+      names.flatMap((name) => this.tables.definition(name)?.files ?? []).every((path) => this.isOwnFile(path))
+    );
+  }
 
   /** Returns the tables, and starts a check of their files if one is due. */
   private fresh(): FileTables {
@@ -133,6 +153,7 @@ export class PrefetchedTables implements DataTables, LifecycleService {
 
   private async update(): Promise<void> {
     const old = this.files;
+    this.written.clear();
     // At first there are no old rows to keep, so each file is served as soon as it has been read.
     const next = old.size === 0 ? old : new Map<string, PrefetchedFile>();
     await this.fetchAll([...old.keys()], next);
@@ -147,6 +168,7 @@ export class PrefetchedTables implements DataTables, LifecycleService {
         this.diskOf(() => next, missing),
       ).examineFiles();
     } while (missing.size > 0);
+    for (const [path, file] of this.written) next.set(path, file);
     this.files = next;
     this.wanted.clear();
     this.version++;
@@ -179,16 +201,15 @@ export class PrefetchedTables implements DataTables, LifecycleService {
   }
 
   private diskOf(files: () => ReadonlyMap<string, PrefetchedFile>, missing: Set<string>): TableDisk {
-    const isOwn = (path: string) => path === this.options.folder || path.startsWith(`${this.dataFolder}/`);
     const find = (path: string) => {
       const file = files().get(path);
       if (file === undefined) missing.add(path);
       return file ?? NOT_READ;
     };
     return {
-      stat: (path) => (isOwn(path) ? DIRECT_TABLE_DISK.stat(path) : find(path).stats),
+      stat: (path) => (this.isOwnFile(path) ? DIRECT_TABLE_DISK.stat(path) : find(path).stats),
       read: (path) => {
-        if (isOwn(path)) return DIRECT_TABLE_DISK.read(path);
+        if (this.isOwnFile(path)) return DIRECT_TABLE_DISK.read(path);
         const { bytes, error = new Error(`the file is larger than ${LOC_FILE_BYTES_MAX} bytes`) } = find(path);
         if (bytes === undefined) throw error;
         return bytes;

@@ -55,6 +55,12 @@ export function usesDataTables(tool: Tool): boolean {
   return tableUse(tool).selected.size > 0 || hasTemplateTableLookups(tool);
 }
 
+/** Returns the tables that a tool can read, or undefined if a template may compute a table's name. */
+export function listUsedTableNames(tool: Tool): string[] | undefined {
+  const { selected, literals, readsLengths } = tableUse(tool);
+  return literals === undefined ? [...selected, ...(readsLengths ? [BUILDS_TABLE] : [])] : undefined;
+}
+
 /** Whether a template looks up data table rows directly, rather than only through a parameter's `fields`. */
 export function hasTemplateTableLookups(tool: Tool): boolean {
   const { literals, readsLengths } = tableUse(tool);

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -95,6 +95,15 @@ it('is not current for a job until every file has been read', async () => {
   expect([await tables.untilCurrent(), rows('slow')]).toEqual([true, ['old']]);
 });
 
+it('is current for a job whose tables are all in the data folder, while another file does not respond', async () => {
+  const { hold, clock, tables } = openTables();
+  hold('/share/tool-data/slow.loc');
+  const slow = tables.untilCurrent(['slow']);
+  await settle();
+  clock.advance(30_000);
+  expect([await slow, await tables.untilCurrent(['all_fasta'])]).toEqual([false, true]);
+});
+
 it('gives a job the rows that changed while the node was idle', async () => {
   const { texts, clock, tables, rows } = openTables();
   await tables.start();
@@ -120,9 +129,13 @@ it("shows the node's own changes of an outside file at once", async () => {
   const config = join(share, 'tables.xml');
   writeFileSync(config, `<tables>${table('genomes').replace('tool-data', share)}</tables>`);
   const place = { folder: '/nonexistent/tool-data', configurations: [config] };
-  const tables = new PrefetchedTables({ clock: new ManualClock(), logger: silentLogger }, place, '/nonexistent');
+  const files = { stat: async (path: string) => statSync(path), readFile: async (path: string) => readFileSync(path) };
+  const tables = new PrefetchedTables({ clock: new ManualClock(), logger: silentLogger, files }, place, '/nonexistent');
   await tables.start();
+  // This check finds the file missing, and ends after the change.
+  const check = tables.refresh();
   appendMissingTableRows(tables, 'genomes', [['hg38'], ['mm10']]);
+  await check;
   expect(tables.table('genomes')?.rows).toEqual([['hg38'], ['mm10']]);
   removeDataTableRow(tables, 'genomes', ['hg38']);
   expect(tables.table('genomes')?.rows).toEqual([['mm10']]);
