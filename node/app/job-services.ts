@@ -2,6 +2,7 @@
 
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
+import type { LiveJobStates } from '../data/datasets/item-info.js';
 import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import { JOB_HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
@@ -99,7 +100,7 @@ export async function createJobManager(
 interface JobServicesDeps {
   jobs: JobManager;
   bringBlob: FetchAccountBlob;
-  missingFiles: { isLost(blob: string): boolean };
+  missingFiles: Pick<LiveJobStates, 'isLost' | 'lostSuffixes'>;
   /**
    * Returns the service that e-mails users about their jobs. It is built later because it must start after the mail
    * service.

@@ -5,12 +5,16 @@ const BLOB_SUFFIX_LENGTH = 12;
 
 export type BlobSuffixAndSize = readonly [blob: string, size: number];
 
+export function toBlobSuffix(blob: string): string {
+  return blob.slice(-BLOB_SUFFIX_LENGTH);
+}
+
 /** Returns the id suffix and size of each distinct non-empty blob. */
 export function toBlobSuffixesAndSizes(
   files: readonly { blob: string; size?: number | undefined }[],
 ): BlobSuffixAndSize[] {
   const pairs: BlobSuffixAndSize[] = [];
-  for (const { blob, size } of files) if (size) pairs.push([blob.slice(-BLOB_SUFFIX_LENGTH), size]);
+  for (const { blob, size } of files) if (size) pairs.push([toBlobSuffix(blob), size]);
   return pairs.length > 1 ? [...new Map(pairs)] : pairs;
 }
 

@@ -12,7 +12,7 @@ import type { ChecksumAlgorithm } from '../../data/datasets/checksums.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { findDatasetsInUse } from '../../data/datasets/in-use.js';
-import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { DatasetRowReader } from '../../data/datasets/row-reader.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
@@ -157,7 +157,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     }
     const { view, facts: found } = await facts(request);
     if (query.data_type === 'raw_data') return readRawDatasetRows(deps, rows, view, found, request);
-    if (query.data_type === 'state') return sendTextAsQuotedJson(reply, dataState(found.state));
+    if (query.data_type === 'state') return sendTextAsQuotedJson(reply, dataState(getShownState(found)));
     if (query.data_type === 'in_use_state') return findDatasetsInUse(view).has(found.id);
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });

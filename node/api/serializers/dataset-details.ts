@@ -4,7 +4,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import { GALAXY_HASH_ALGORITHM_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
-import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import type { ShownOrigin } from '../../data/sharing/url-secrets.js';
 import type { Datatype } from '../../formats/datatypes/datatypes.js';
 import { findDisplayApplications, formatDisplayPath } from '../../formats/datatypes/display-applications.js';
@@ -29,7 +29,7 @@ export function serializeDatasetStorageDetails(
     ...(linked ? storageOfLink(linked) : { object_store_id: 'blobs', ...copies }),
     ...(['deferred', 'discarded'].includes(facts.state) && { object_store_id: null, name: null, description: null }),
     percent_used: null,
-    dataset_state: facts.state,
+    dataset_state: getShownState(facts),
     hashes: [
       ...serializeDatasetHashes(facts),
       ...(facts.content?.files ?? [])

@@ -4,7 +4,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -43,7 +43,7 @@ export function serializeDatasetSummary(facts: ComputedDatasetState): HDASummary
     type_id: `dataset-${facts.id}`,
     extension: escapeActiveMarkup(facts.extension),
     genome_build: facts.genomeBuild,
-    state: facts.isLost ? 'error' : facts.state,
+    state: getShownState(facts),
     deleted: facts.deleted,
     purged: facts.purged,
     visible: facts.visible,

@@ -8,7 +8,7 @@ import {
   type LibraryFolderRecord,
 } from '../../../protocol/account/records.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
-import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
+import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { listSubfolders } from '../../data/libraries/folder-tree.js';
 import {
   getLibraryFolderPath,
@@ -128,7 +128,7 @@ export function serializeLibraryFileRow(
     ldda_id: id,
     name: escapeActiveMarkup(record.name),
     message: escapeActiveMarkup(record.message || facts.info || null),
-    state: facts.state,
+    state: getShownState(facts),
     file_ext: facts.extension,
     file_size: formatGalaxySize(facts.size),
     raw_size: facts.size,
@@ -151,7 +151,7 @@ function common({ view, library, folder }: LibraryDataset, facts: ComputedDatase
     ...Object.fromEntries(metadata),
     id: facts.id,
     name: escapeActiveMarkup(record.name),
-    state: facts.state,
+    state: getShownState(facts),
     deleted: facts.deleted,
     parent_library_id: library.id,
     folder_id: toApiLibraryFolderId(folder.id),

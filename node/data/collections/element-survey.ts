@@ -5,6 +5,7 @@
 import type { DatasetTraits } from '../../../protocol/account/item-summary.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import type { JobState } from '../datasets/job-state.js';
+import { getShownTraits, type LostSuffixes } from '../datasets/lost-content.js';
 import { findProducingJob } from '../provenance/lineage.js';
 import { COLLECTION_NESTING_MAX } from './traversal.js';
 
@@ -26,7 +27,11 @@ export interface CollectionElementSurvey {
   isComplete: boolean;
 }
 
-export function surveyCollectionElements(view: AccountView, record: CollectionRecord): CollectionElementSurvey {
+export function surveyCollectionElements(
+  view: AccountView,
+  record: CollectionRecord,
+  lost?: LostSuffixes,
+): CollectionElementSurvey {
   const survey: CollectionElementSurvey = {
     traits: new Map(),
     applied: 0,
@@ -41,7 +46,8 @@ export function surveyCollectionElements(view: AccountView, record: CollectionRe
     const summary = view.summaryOf?.('dataset', id);
     const dataset = summary ? undefined : view.get('dataset', id);
     if (summary) {
-      traits.set(summary.traits, (traits.get(summary.traits) ?? 0) + 1);
+      const shown = getShownTraits(summary, lost);
+      traits.set(shown, (traits.get(shown) ?? 0) + 1);
       survey.applied = Math.max(survey.applied, summary.applied);
     } else if (dataset) survey.records.push(dataset);
     else survey.isComplete = false;

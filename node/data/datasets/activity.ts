@@ -24,7 +24,7 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
       jobs: JobStateSource;
       clock: Pick<Clock, 'now'>;
       times?: { readonly ceiling?: number };
-      missingFiles?: { isLost(blob: string): boolean };
+      missingFiles?: Pick<LiveJobStates, 'isLost' | 'lostSuffixes'>;
     },
     /** PeerId of this node. */
     readonly node?: string,
@@ -43,7 +43,11 @@ export class UnloggedJobStateChangeTracker implements LiveJobStates {
   }
 
   isLost(blob: string): boolean {
-    return this.deps.missingFiles?.isLost(blob) ?? false;
+    return this.deps.missingFiles?.isLost?.(blob) ?? false;
+  }
+
+  lostSuffixes(): ReadonlySet<string> | undefined {
+    return this.deps.missingFiles?.lostSuffixes?.();
   }
 
   touchedAt(job: string): number {

@@ -21,6 +21,7 @@ import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState
 import { findProducingJob } from '../provenance/lineage.js';
 import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
+import type { LostSuffixes } from './lost-content.js';
 
 export const DATASET_STATES = [
   'new',
@@ -60,6 +61,8 @@ export interface LiveJobStates {
   touchedAt(job: string): number;
   /** Whether no holder has the file. */
   isLost?(blob: string): boolean;
+  /** Returns the lost files in the form that summaries use. The set is the same object until they change. */
+  lostSuffixes?(): LostSuffixes;
   /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
   follow?(account: string, follower: LiveJobStateListener): void;
 }
@@ -87,7 +90,7 @@ export interface ComputedDatasetState {
   info: string;
   /** Display name of the node that has the dataset's linked file, if that is not this node. */
   staysAt: string | undefined;
-  /** Whether one of the dataset's files is lost. `state` ignores this, because the file can come back. */
+  /** Whether one of the dataset's non-empty files is lost. `state` ignores this, because the file can come back. */
   isLost?: boolean | undefined;
   metadata: JsonObject;
   job: JobRecord | undefined;
@@ -130,6 +133,11 @@ export function getDatasetState(view: AccountView, dataset: DatasetRecord, activ
   const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
   if (job === undefined) return dataset.job === undefined ? 'empty' : 'new';
   return stateWithoutContent(getJobState(job, activity.local(job.id)));
+}
+
+/** Returns the state by which a dataset is shown, counted and filtered. */
+export function getShownState({ state, isLost }: Pick<ComputedDatasetState, 'state' | 'isLost'>): DatasetState {
+  return isLost ? 'error' : state;
 }
 
 /** Returns the state of a summarised dataset, which has content or a finished job. */
@@ -199,7 +207,7 @@ export function getComputedDatasetState(
     size: content?.size ?? 0,
     info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
     staysAt,
-    isLost: !record.purged && content?.files.some(({ blob }) => activity.isLost?.(blob)),
+    isLost: !record.purged && content?.files.some(({ blob, size }) => size > 0 && activity.isLost?.(blob)),
     metadata: getMergedMetadata(content, record),
     job,
     deleted: record.purged || (record.deleted ?? false),
@@ -254,7 +262,7 @@ export function getComputedCollectionState(
   const extensions = new Set<string>();
   const genomeBuilds = new Set<string>();
   let elementsDeleted = 0;
-  const survey = surveyCollectionElements(view, record);
+  const survey = surveyCollectionElements(view, record, activity.lostSuffixes?.());
   let updatedAt = Math.max(record.applied, survey.applied);
   for (const [traits, count] of survey.traits) {
     const state = getSummarisedDatasetState(traits);
@@ -265,7 +273,8 @@ export function getComputedCollectionState(
   }
   for (const dataset of survey.records) {
     const facts = getComputedDatasetState(view, dataset, activity);
-    states[facts.state] = (states[facts.state] ?? 0) + 1;
+    const state = getShownState(facts);
+    states[state] = (states[state] ?? 0) + 1;
     if (!dataset.isWithheld) {
       extensions.add(facts.extension);
       genomeBuilds.add(facts.genomeBuild);

@@ -11,9 +11,12 @@ import {
   type ComputedDatasetState,
   type ComputedHistoryItemState,
   type DatasetState,
+  getShownState,
   getSummarisedDatasetState,
+  type LiveJobStates,
   resolveDatasetExtension,
 } from './item-info.js';
+import { getShownTraits, type LostSuffixes } from './lost-content.js';
 
 interface Row {
   id: string;
@@ -80,7 +83,7 @@ export function toHistoryIndexDatasetRow(facts: ComputedDatasetState): HistoryIn
     tags: record.tags ?? NONE,
     createdAt: record.createdAt,
     updatedAt: facts.updatedAt,
-    state: facts.state,
+    state: getShownState(facts),
     extension: facts.extension,
     genomeBuild: facts.genomeBuild,
     annotation: record.annotation,
@@ -101,9 +104,10 @@ export class SummarisedDatasetRow implements HistoryIndexDatasetRow {
   constructor(
     private readonly summary: HistoryItemSummariesByKind['dataset'],
     private readonly isStrictGalaxy = false,
+    lost?: LostSuffixes,
   ) {
     this.hid = summary.hid;
-    this.traits = summary.traits;
+    this.traits = getShownTraits(summary, lost);
   }
 
   get kind() {
@@ -165,7 +169,7 @@ export class SummarisedDatasetRow implements HistoryIndexDatasetRow {
   }
 }
 
-/** Builds a collection's index row. The callback that computes its state is called lazily, at most once. */
+/** Builds a collection's index row. Its state is computed on first use, and again after the lost files have changed. */
 export function toHistoryIndexCollectionRow(
   record: Pick<
     CollectionRecord,
@@ -173,8 +177,10 @@ export function toHistoryIndexCollectionRow(
   > & { tags?: readonly string[] | undefined },
   updatedAt: number,
   computeInfo: () => ComputedCollectionState,
+  activity?: Pick<LiveJobStates, 'lostSuffixes'>,
 ): HistoryIndexCollectionRow {
   let facts: ComputedCollectionState | undefined;
+  let lostBefore: LostSuffixes;
   return {
     kind: 'collection',
     id: record.id,
@@ -190,7 +196,9 @@ export function toHistoryIndexCollectionRow(
     updatedAt,
     collectionType: record.collectionType,
     facts: () => {
-      facts ??= computeInfo();
+      const lost = activity?.lostSuffixes?.();
+      if (facts === undefined || lost !== lostBefore) facts = computeInfo();
+      lostBefore = lost;
       return facts;
     },
   };

@@ -40,6 +40,7 @@ export class AccountHistoryIndexes implements LiveJobStateListener {
       );
       this.indexes.set(history, index);
     }
+    index.noticeLostFiles();
     return index;
   }
 

@@ -20,6 +20,7 @@ import {
   toHistoryIndexCollectionRow,
   toHistoryIndexDatasetRow,
 } from '../datasets/item-row.js';
+import { hasLostFile, type LostSuffixes } from '../datasets/lost-content.js';
 import { AccountRecordReindexQueue } from './backlog.js';
 import { type HistoryIndexRowChanges, HistoryIndexRowsByHidBlock } from './row-blocks.js';
 
@@ -57,6 +58,11 @@ class ItemRows<Summary> {
     return index === undefined ? this.later.get(id) : this.listed[index];
   }
 
+  *[Symbol.iterator](): Iterator<HistoryIndexRow> {
+    for (const row of this.listed) if (row !== undefined) yield row;
+    yield* this.later.values();
+  }
+
   /** Sets or removes an item's row, and returns its previous one. */
   exchange(id: string, row: HistoryIndexRow | undefined): HistoryIndexRow | undefined {
     const index = this.list?.indexOf(id);
@@ -74,6 +80,7 @@ export class HistoryIndex {
   private readonly blocks = new HistoryIndexRowsByHidBlock();
   private readonly rows: { [K in HistoryIndexRow['kind']]: ItemRows<HistoryItemSummariesByKind[K]> };
   private readonly blobs: BlobSizeTotal;
+  private lost: LostSuffixes;
 
   constructor(
     private readonly deps: HistoryIndexDeps,
@@ -108,6 +115,17 @@ export class HistoryIndex {
     return { totals: this.totals, blocks: this.blocks };
   }
 
+  /** Queues the datasets whose files were lost or have returned. It visits the rows only if the lost files changed. */
+  noticeLostFiles(): void {
+    const lost = this.deps.activity.lostSuffixes?.();
+    if (lost === this.lost) return;
+    this.lost = lost;
+    for (const row of this.rows.dataset) {
+      if (row.kind === 'dataset' && hasLostFile(row.blobs, lost) !== (row.state === 'error'))
+        this.changed.dataset.add(row.id);
+    }
+  }
+
   /** Returns an item's row as of the last call of `now`. */
   rowOf(kind: HistoryIndexRow['kind'], id: string): HistoryIndexRow | undefined {
     return this.rows[kind].get(id);
@@ -133,12 +151,7 @@ export class HistoryIndex {
    * backlog.
    */
   addSummarisedRows(limit: number): number {
-    const { activity } = this.deps;
-    const datasets = this.addFirstRows(
-      'dataset',
-      limit,
-      (one) => new SummarisedDatasetRow(one, activity.isStrictGalaxy),
-    );
+    const datasets = this.addFirstRows('dataset', limit, (one) => this.summarisedDatasetRow(one));
     return datasets + this.addFirstRows('collection', limit - datasets, (one) => this.summarisedCollectionRow(one));
   }
 
@@ -160,6 +173,11 @@ export class HistoryIndex {
     return visited;
   }
 
+  private summarisedDatasetRow(summary: HistoryItemSummariesByKind['dataset']): HistoryIndexRow {
+    const { activity } = this.deps;
+    return new SummarisedDatasetRow(summary, activity.isStrictGalaxy, activity.lostSuffixes?.());
+  }
+
   private summarisedCollectionRow(summary: HistoryItemSummariesByKind['collection']): HistoryIndexRow {
     const { view, activity, touchedAt } = this.deps;
     const { id, history, hid, name, tags, createdAt, applied } = summary;
@@ -168,13 +186,14 @@ export class HistoryIndex {
       { id, history, hid, name, tags, createdAt, deleted, visible, collectionType },
       Math.max(applied, view.collectionChangedAt?.(id) ?? 0, touchedAt(id)),
       () => getComputedCollectionState(view, view.get('collection', id) as CollectionRecord, activity),
+      activity,
     );
   }
 
   private datasetRow(id: string): HistoryIndexRow | undefined {
     const { view, activity } = this.deps;
     const summary = view.summaryOf?.('dataset', id);
-    if (summary?.history === this.history) return new SummarisedDatasetRow(summary, activity.isStrictGalaxy);
+    if (summary?.history === this.history) return this.summarisedDatasetRow(summary);
     const record = view.get('dataset', id);
     return record?.history === this.history
       ? toHistoryIndexDatasetRow(getComputedDatasetState(view, record, activity))
@@ -185,8 +204,11 @@ export class HistoryIndex {
     const { view, activity, touchedAt } = this.deps;
     const record = view.get('collection', id);
     if (record?.history !== this.history || record.parent !== undefined) return undefined;
-    return toHistoryIndexCollectionRow(record, Math.max(record.applied, touchedAt(id)), () =>
-      getComputedCollectionState(view, record, activity),
+    return toHistoryIndexCollectionRow(
+      record,
+      Math.max(record.applied, touchedAt(id)),
+      () => getComputedCollectionState(view, record, activity),
+      activity,
     );
   }
 

@@ -8,6 +8,7 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import type { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getComputedCollectionState, getComputedDatasetState, type LiveJobStates } from '../datasets/item-info.js';
 import { type HistoryIndexRow, toHistoryIndexCollectionRow, toHistoryIndexDatasetRow } from '../datasets/item-row.js';
+import type { LostSuffixes } from '../datasets/lost-content.js';
 import { findContentSources } from '../sharing/content-sources.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { withoutUrlSecrets } from '../sharing/url-secrets.js';
@@ -23,7 +24,7 @@ interface GuardedDatasets {
 }
 
 const guardedCache = new WeakMap<AccountViewChangeFeed, Map<string, GuardedDatasets>>();
-const rowsCache = new WeakMap<AccountView, Map<string, { changedAt: number; rows: Rows }>>();
+const rowsCache = new WeakMap<AccountView, Map<string, { changedAt: number; lost: LostSuffixes; rows: Rows }>>();
 
 /** Loads the records that `getReaderRows` needs, in batches that yield. */
 export async function prepareReaderRows(view: AccountView, history: string, slices: EventLoopYielder): Promise<void> {
@@ -32,7 +33,7 @@ export async function prepareReaderRows(view: AccountView, history: string, slic
   await slices.each([...(guarded?.ids ?? [])], (id) => view.isListed?.('dataset', id));
 }
 
-/** Adapts the owner's up-to-date index of a history to a reader. `changedAt` must differ whenever its rows do. */
+/** Adapts the owner's up-to-date index of a history to a reader. `changedAt` must differ whenever its items do. */
 export function getReaderRows(
   view: AccountView,
   history: string,
@@ -40,7 +41,8 @@ export function getReaderRows(
   activity: LiveJobStates,
 ): Rows {
   const known = rowsCache.get(view)?.get(history);
-  if (known?.changedAt === changedAt) return known.rows;
+  const lost = activity.lostSuffixes?.();
+  if (known?.changedAt === changedAt && known.lost === lost) return known.rows;
   const owner = getOwnerView(view);
   const guarded = findGuardedDatasets(owner, history);
   guarded?.backlog.clear();
@@ -53,7 +55,7 @@ export function getReaderRows(
     }
   }
   const rows = index.withChanges(changes);
-  rowsCache.set(view, (rowsCache.get(view) ?? new Map()).set(history, { changedAt, rows }));
+  rowsCache.set(view, (rowsCache.get(view) ?? new Map()).set(history, { changedAt, lost, rows }));
   return rows;
 }
 

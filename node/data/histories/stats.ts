@@ -4,7 +4,13 @@
  */
 
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { DATASET_STATES, type DatasetState, getHistoryItems, type LiveJobStates } from '../datasets/item-info.js';
+import {
+  DATASET_STATES,
+  type DatasetState,
+  getHistoryItems,
+  getShownState,
+  type LiveJobStates,
+} from '../datasets/item-info.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { getHistoryIndexes, getHistoryRows } from './account-indexes.js';
 import { createEmptyHistoryTotals, type HistoryTotals } from './history-index.js';
@@ -94,10 +100,11 @@ function scanItems(view: AccountView, history: HistoryRecord, activity: LiveJobS
       }
     }
     if (item.deleted) continue;
-    totals.states[item.state] += 1;
-    const list = ids[item.state] ?? [];
+    const state = getShownState(item);
+    totals.states[state] += 1;
+    const list = ids[state] ?? [];
     list.push(item.id);
-    ids[item.state] = list;
+    ids[state] = list;
   }
   return { totals, idRuns: (state) => (ids[state] ? [ids[state]] : []), updatedAt };
 }

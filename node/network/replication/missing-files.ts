@@ -5,6 +5,7 @@
  */
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import { explainFetchFailure, fetchFailureErrors } from '../../../protocol/blobs/fetch-failure.js';
+import { toBlobSuffix } from '../../../protocol/log/blob-size-total.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -50,6 +51,7 @@ export class MissingFileTracker implements LifecycleService {
   /** The lost files that this node's accounts need, with their sizes. */
   private readonly lost = new Map<BlobId, number>();
   private lostBytes = 0;
+  private suffixes: ReadonlySet<string> | undefined;
   private sweptAt = Number.NEGATIVE_INFINITY;
   private readonly releases: (() => void)[] = [];
 
@@ -80,6 +82,12 @@ export class MissingFileTracker implements LifecycleService {
 
   isLost(blob: BlobId): boolean {
     return this.lost.has(blob);
+  }
+
+  /** Returns the id suffixes of the lost files. The set is the same object until they change. */
+  lostSuffixes(): ReadonlySet<string> {
+    this.suffixes ??= new Set(Array.from(this.lost.keys(), toBlobSuffix));
+    return this.suffixes;
   }
 
   countLost(): { objects: number; bytes: number } {
@@ -137,6 +145,7 @@ export class MissingFileTracker implements LifecycleService {
       const isMissing = found.is === 'lost' || (found.is === 'unknown' && this.lost.has(blob));
       const isLost = isMissing && (await isNeeded(blob));
       const verdict: FileWhereabouts = isMissing ? { is: 'lost' } : found;
+      const unchanged = this.lost.has(blob) ? this.suffixes : undefined;
       this.forget(blob);
       results.set(blob, verdict);
       if (blobs.has(blob)) results.delete(blob);
@@ -146,6 +155,7 @@ export class MissingFileTracker implements LifecycleService {
         const size = tracked.get(blob)?.size ?? 0;
         this.lost.set(blob, size);
         this.lostBytes += size;
+        this.suffixes = unchanged;
       }
     }
     if (this.lost.size > before)
@@ -177,7 +187,7 @@ export class MissingFileTracker implements LifecycleService {
 
   private forget(blob: BlobId): void {
     this.lostBytes -= this.lost.get(blob) ?? 0;
-    this.lost.delete(blob);
+    if (this.lost.delete(blob)) this.suffixes = undefined;
     this.verdicts.delete(blob);
   }
 

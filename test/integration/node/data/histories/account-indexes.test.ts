@@ -17,7 +17,7 @@ import {
   getHistoryItems,
   type LiveJobStates,
 } from '../../../../../node/data/datasets/item-info.js';
-import { toHistoryIndexRow } from '../../../../../node/data/datasets/item-row.js';
+import { SummarisedDatasetRow, toHistoryIndexRow } from '../../../../../node/data/datasets/item-row.js';
 import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
 import {
   getJobState,
@@ -37,6 +37,7 @@ import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/d
 import { logEntryToRecordPatches } from '../../../../../protocol/account/entries.js';
 import { type DraftLogEntry, getWriteStamp } from '../../../../../protocol/account/entry.js';
 import type { AccountView, HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';
+import { toBlobSuffix } from '../../../../../protocol/log/blob-size-total.js';
 import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
 import { AccountRecordIndex } from '../../../../../protocol/log/record-index.js';
 import { packRecordIndexPage, unpackRecordIndexPage } from '../../../../../protocol/log/record-index-page.js';
@@ -155,7 +156,7 @@ const filter = fc.oneof(
     fc.constantFrom('update_time-ge', 'update_time-gt'),
     fc.nat(60).map((steps) => new Date(START + UPDATE_TIME_FILTER_MARGIN_MS + steps * STEP_MS).toISOString()),
   ),
-  fc.tuple(fc.constant('state'), fc.constantFrom('ok', 'new', 'paused', 'running')),
+  fc.tuple(fc.constant('state'), fc.constantFrom('ok', 'error', 'new', 'paused', 'running')),
   fc.constantFrom<[string, string]>(['name-contains', 'x'], ['history_content_type', 'dataset']),
 );
 const query: fc.Arbitrary<HistoryContentsQuery> = fc
@@ -176,12 +177,14 @@ const query: fc.Arbitrary<HistoryContentsQuery> = fc
 type Step =
   | { draft: DraftLogEntry; written: number }
   | { job: string; state: InMemoryActiveJobState['state'] | 'forgotten' }
+  | { lost: string[] }
   | { history: string; query: HistoryContentsQuery };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   // An entry's write time is independent of its arrival order, as in a merge.
   { weight: 6, arbitrary: fc.record({ draft, written: fc.nat(100).map((ms) => (ms === 50 ? 3_600_000 : ms)) }) },
   { weight: 2, arbitrary: fc.record({ job, state: fc.constantFrom('waiting', 'running', 'paused', 'forgotten') }) },
+  { weight: 1, arbitrary: fc.record({ lost: fc.subarray(BLOBS) }) },
   { weight: 2, arbitrary: fc.record({ history, query }) },
 );
 
@@ -191,9 +194,14 @@ function createFixture() {
   const locals = new Map<string, InMemoryActiveJobState>();
   const changes = new Listeners<{ account: string; job: string; state: JobState }>();
   const forgotten = new Listeners<{ account: string; job: string }>();
+  let lost = new Set<string>();
+  const lose = (blobs: string[]) => {
+    lost = new Set(blobs.map(toBlobSuffix));
+  };
   const activity = new UnloggedJobStateChangeTracker(
     {
       clock,
+      missingFiles: { isLost: (blob) => lost.has(toBlobSuffix(blob)), lostSuffixes: () => lost },
       jobs: {
         local: (id) => locals.get(id),
         onChange: (listener) => changes.add(listener),
@@ -208,6 +216,8 @@ function createFixture() {
     isStrictGalaxy: true,
     local: (id) => activity.local(id),
     touchedAt: (id) => activity.touchedAt(id),
+    isLost: (blob) => activity.isLost(blob),
+    lostSuffixes: () => activity.lostSuffixes(),
   };
   const apply = ({ type, payload }: DraftLogEntry, written: number) => {
     const stamp = getWriteStamp({ time: formatHybridTime(START + written, 0), writer: toHexEntityId(1) });
@@ -240,7 +250,7 @@ function createFixture() {
     const read = (kind: string, id: string) => view.storedOf(kind, id) ?? expect.unreachable();
     return MaterialisedAccountView.stored(ACCOUNT, { outlines, times, read });
   };
-  return { clock, view, activity, walking: scanning, apply, move, reopen };
+  return { clock, view, activity, walking: scanning, apply, move, lose, reopen };
 }
 
 const withoutSummaries = (view: AccountView): AccountView => Object.create(view, { summaryOf: { value: undefined } });
@@ -312,6 +322,7 @@ it('totals, pages and job lists match a full scan, whenever they are read', () =
         all.clock.ms += STEP_MS;
         if ('draft' in one) all.apply(one.draft, one.written);
         else if ('job' in one) all.move(one.job, one.state);
+        else if ('lost' in one) all.lose(one.lost);
         else expectAgreement(all, one.history, one.query);
       }
       for (const id of HISTORIES) expectAgreement(all, id, {});
@@ -344,6 +355,34 @@ it('rows show the job of a copy’s original, and the times that replace those o
   const view = reopen();
   view.shownTimes.reset(START + 2_000_000);
   expectRowsOfRecords(view, HISTORY, activity);
+});
+
+it('a dataset with a lost file counts as failed until the file returns, also for a reader', () => {
+  const { view, activity, apply, lose } = createFixture();
+  const [kept, lost, list] = [0xc0, 0xc1, 0xd0].map(toHexEntityId) as [string, string, string];
+  for (const [index, id] of [kept, lost].entries())
+    apply(datasetCreated(id, index + 1, { content: singleFileContent(BLOBS[index] as string, 5) }), 1);
+  const elements = [kept, lost].map((id) => ({ identifier: id, kind: 'dataset', id }));
+  const payload = { id: list, history: HISTORY, hid: 3, name: 'list', collectionType: 'list', createdAt: 1, elements };
+  apply({ type: 'collection.created', payload }, 2);
+  const reader: AccountView = Object.create(view, { unfiltered: { value: view } });
+  const read = (by: AccountView) => ({
+    ids: computeHistoryStats(by, view.get('history', HISTORY) as HistoryRecord, activity).ids,
+    ok: listHistoryItems(by, [HISTORY], { q: ['state'], qv: ['ok'] }, activity).items.map(({ id }) => id),
+    list: listHistoryItems(by, [HISTORY], { ids: [list] }, activity).items[0],
+  });
+  const intact = { ids: { ok: [kept, lost] }, ok: [kept, lost, list], list: { states: { ok: 2 } } };
+  const damaged = { ids: { ok: [kept], error: [lost] }, ok: [kept], list: { states: { ok: 1, error: 1 } } };
+  for (const expected of [intact, damaged, intact]) {
+    lose(expected === damaged ? [BLOBS[1] as string] : []);
+    expect([read(view), read(reader)]).toMatchObject([expected, expected]);
+  }
+
+  // Only the first read after a change looks at the rows' files.
+  const blobs = vi.spyOn(SummarisedDatasetRow.prototype, 'blobs', 'get');
+  onTestFinished(() => blobs.mockRestore());
+  read(view);
+  expect(blobs).not.toHaveBeenCalled();
 });
 
 it('history stats do not collect ids until the ids are read', async () => {
