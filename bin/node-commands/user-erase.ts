@@ -36,20 +36,21 @@ export function addUserEraseCommand(
       runCommandAndExit(async () => {
         const { yes, librariesTo } = flags;
         const report = (await ask(flags, { login, yes, librariesTo, wait: yes })) as AccountErasureReport;
-        printResult(flags, report, () => reportText(report));
+        printResult(flags, report, () => formatErasureReport(report));
         return 0;
       }, flags),
     );
 }
 
-function reportText({ id, complete, holders, librariesTransferred }: AccountErasureReport): string[] {
+export function formatErasureReport(report: AccountErasureReport): string[] {
+  const { id, complete, holders, keptFiles, librariesTransferred } = report;
   const lines = [complete ? `The account ${id} is erased.` : `The account ${id} is being erased.`];
   if (librariesTransferred > 0) lines.push(`Transferred ${pluralise(librariesTransferred, 'library', 'libraries')}.`);
   lines.push(
     '',
     ...formatColumns([['HOLDER', 'STATE'], ...holders.map(({ name, state }) => [name, STATE_TEXT[state]])]),
   );
-  lines.push('', 'Not erased:');
+  lines.push('', 'Not erased:', ...formatKeptFiles(keptFiles));
   for (const { name, untouched } of holders) {
     if (untouched?.lastBackupAt) {
       lines.push(
@@ -61,4 +62,17 @@ function reportText({ id, complete, holders, librariesTransferred }: AccountEras
   lines.push("  backups made by other means, the programs' log output, and what other users have copied or written");
   if (!complete) lines.push('', `See who has confirmed: galaxy-node user erase ${id}`);
   return lines;
+}
+
+function formatKeptFiles(kept: AccountErasureReport['keptFiles']): string[] {
+  if (kept === undefined) return [];
+  if (kept === null)
+    return ['  any files kept for imports of local-only accounts (the coordinator did not report them)'];
+  const silent = sanitiseForDisplay(kept.silent.join(', '));
+  const causes: [number, string][] = [
+    [kept.awaited, 'that a local-only account has imported, until its institution has enough copies'],
+    [kept.unchecked, `that a local-only account may need, because a node of ${silent} could not be asked`],
+    [kept.leftOver, 'that the next cleanup after the grace period deletes'],
+  ];
+  return causes.filter(([count]) => count > 0).map(([count, cause]) => `  ${pluralise(count, 'file')} ${cause}`);
 }

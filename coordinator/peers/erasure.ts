@@ -46,6 +46,9 @@ export function createErasureCallHandlers({
     defineRpcHandler(coordinatorAccountErasureCalls.files, async ({ account, after }) => ({
       blobs: await erasures.unsharedFiles(account, after),
     })),
+    defineRpcHandler(coordinatorAccountErasureCalls.keptFiles, ({ account }, { signal }) =>
+      erasures.countKeptFiles(account, signal),
+    ),
     defineRpcHandler(coordinatorAccountErasureCalls.holders, async ({ account, offset }) => ({
       holders: (await erasures.holders(account)).slice(offset, offset + ACCOUNT_ERASURE_HOLDERS_PAGE_MAX),
     })),

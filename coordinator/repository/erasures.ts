@@ -1,11 +1,13 @@
 /** Coordinates account erasure: countersigns orders, collects confirmations and decides when files may be deleted. */
 import { z } from 'zod';
 import {
+  ACCOUNT_ERASURE_HOLDERS_PAGE_MAX,
   accountErasureErrors,
   type BackupsSurvivingErasure,
   backupsSurvivingErasureSchema,
   confirmedErasureStageSchema,
   type coordinatorAccountErasureCalls,
+  type ErasureKeptFiles,
   type HolderAccountErasureStatus,
 } from '../../protocol/calls/erasure.js';
 import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
@@ -57,7 +59,7 @@ export interface CoordinatorAccountErasureDeps {
   directory: Pick<CoordinatorAccountDirectory, 'byId'>;
   members: Pick<NodeMembershipList, 'institutionOf'>;
   registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
-  repository: Pick<CoordinatorDataRepository, 'accounts' | 'newestLease'>;
+  repository: Pick<CoordinatorDataRepository, 'accounts' | 'blobs' | 'newestLease'>;
   reports: Pick<NodeToCoordinatorLogWatermarks, 'list'>;
   /** Programs written against 0.3.0 may omit it. */
   localNeeds: Pick<LocalOnlyNeedSurvey, 'of' | 'listOlderMembers'>;
@@ -168,6 +170,27 @@ export class CoordinatorAccountErasureService {
       if (free.length > 0 || page.length === 0) return free;
       cursor = page.at(-1);
     }
+  }
+
+  /** Counts the files that the erasure keeps, or has kept, for imports of local-only accounts. */
+  async countKeptFiles(account: string, signal: AbortSignal): Promise<ErasureKeptFiles> {
+    const { files, localNeeds, repository } = this.deps;
+    const isSwept = this.requireErasure(account).stage === 'erased';
+    const kept: ErasureKeptFiles = { awaited: 0, unchecked: 0, silent: [], leftOver: 0 };
+    let silent: string[] = [];
+    for (let page = await files.unshared(account); page.length > 0; page = await files.unshared(account, page.at(-1))) {
+      signal.throwIfAborted();
+      // Each further survey would wait for the silent node again.
+      const needs = silent.length > 0 ? undefined : await localNeeds?.of(page);
+      silent = needs?.silent ?? silent;
+      for (const blob of page) {
+        if (needs?.awaited.has(blob)) kept.awaited += 1;
+        else if (isSwept && !repository.blobs.has(blob)) continue;
+        else if (silent.length > 0) kept.unchecked += 1;
+        else if (isSwept) kept.leftOver += 1;
+      }
+    }
+    return kept.unchecked > 0 ? { ...kept, silent: silent.slice(0, ACCOUNT_ERASURE_HOLDERS_PAGE_MAX) } : kept;
   }
 
   /** Returns the erasure status of every member, since any of them may have fetched the log or a file. */

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import type { HolderAccountErasureStatus } from '../../protocol/calls/erasure.js';
+import type { ErasureKeptFiles, HolderAccountErasureStatus } from '../../protocol/calls/erasure.js';
 import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -54,6 +54,8 @@ export interface AccountErasureReport {
   /** Whether every holder has confirmed the erasure. Copies in backups and `upgrade/` folders are not covered. */
   complete: boolean;
   holders: HolderAccountErasureStatus[];
+  /** Absent on a single node, and null if the coordinator did not report them. They do not affect `complete`. */
+  keptFiles?: ErasureKeptFiles | null | undefined;
   /** Number of data libraries that this run of the command transferred to a new owner. */
   librariesTransferred: number;
 }
@@ -89,7 +91,9 @@ export function createUserEraseHandler(deps: UserEraseDeps): ControlCommandHandl
       // Ignore a coordinator outage: the erasure order remains valid, and the account id must still be printed.
       holders = await authority.holders(id).catch(() => holders);
     }
-    return { id, complete: holders.every(({ state }) => state === 'erased'), holders, librariesTransferred };
+    const keptFiles = await authority.countKeptFiles?.(id).catch(() => null);
+    const complete = holders.every(({ state }) => state === 'erased');
+    return { id, complete, holders, keptFiles, librariesTransferred };
   };
 }
 

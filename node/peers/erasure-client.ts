@@ -5,6 +5,7 @@ import {
   accountErasureErrors,
   type BackupsSurvivingErasure,
   coordinatorAccountErasureCalls,
+  type ErasureKeptFiles,
   type HolderAccountErasureStatus,
 } from '../../protocol/calls/erasure.js';
 import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
@@ -139,6 +140,10 @@ export class AccountErasureSyncClient implements AccountErasureAuthority, Lifecy
       if (holders.length === 0) return all;
       all.push(...holders);
     }
+  }
+
+  countKeptFiles(account: string): Promise<ErasureKeptFiles> {
+    return this.callCoordinator(coordinatorAccountErasureCalls.keptFiles, { account });
   }
 
   private wake(): void {

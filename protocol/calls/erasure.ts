@@ -74,6 +74,18 @@ const holderStatus = z.object({
 });
 export type HolderAccountErasureStatus = z.output<typeof holderStatus>;
 
+/** Numbers of an erased account's files that stay although no log in the repository references them. */
+const keptFiles = z.object({
+  /** Files that a local-only account has imported, and of which its institution has too few copies. */
+  awaited: count,
+  /** Files that such an account may need, because a node of the institutions in `silent` could not be asked. */
+  unchecked: count,
+  silent: z.array(shortTextSchema).max(ACCOUNT_ERASURE_HOLDERS_PAGE_MAX),
+  /** Files that the erasure has skipped and that no institution awaits any more. The cleanup deletes them. */
+  leftOver: count,
+});
+export type ErasureKeptFiles = z.output<typeof keptFiles>;
+
 export const coordinatorAccountErasureCalls = {
   /** Dry run: checks that the caller may erase the account, and counts its data in the repository. */
   check: defineCall({
@@ -129,6 +141,12 @@ export const coordinatorAccountErasureCalls = {
     name: 'erasure-files',
     request: z.object({ account: entityId, after: blob.optional() }),
     response: z.object({ blobs: blobs.nullable() }),
+  }),
+  keptFiles: defineCall({
+    protocol,
+    name: 'erasure-kept-files',
+    request: z.object({ account: entityId }),
+    response: keptFiles,
   }),
   holders: defineCall({
     protocol,

@@ -2,7 +2,7 @@
  * This folder is the node's side of erasing an account. This file defines the authority that orders erasures: the
  * coordinator for a member (peers/erasure-client.ts), and otherwise the node itself.
  */
-import type { HolderAccountErasureStatus } from '../../../protocol/calls/erasure.js';
+import type { ErasureKeptFiles, HolderAccountErasureStatus } from '../../../protocol/calls/erasure.js';
 import type { ErasedAccountBlobList } from '../../../protocol/erasure/erased-files.js';
 import type { AccountErasureHooks } from '../../../protocol/erasure/eraser.js';
 import type { AccountTombstoneStore } from '../../../protocol/erasure/tombstones.js';
@@ -17,6 +17,8 @@ export interface AccountErasureAuthority extends Pick<AccountErasureHooks, 'unsh
   /** Orders the account's erasure, and resolves when the tombstone is on this node's disk. */
   order(account: string): Promise<void>;
   holders(account: string): Promise<HolderAccountErasureStatus[]>;
+  /** Absent on a single node, which keeps no file for another institution. */
+  countKeptFiles?(account: string): Promise<ErasureKeptFiles>;
 }
 
 export function createSingleNodeErasureAuthority(deps: {
