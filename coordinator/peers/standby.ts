@@ -5,6 +5,7 @@
 
 import {
   exchangeCoordinatorListCall,
+  recallStandbyFilesCall,
   standbyErrors,
   standbyReplicationCalls,
   takeFirstStandbySyncPage,
@@ -22,6 +23,9 @@ import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { computeAccountLogDigest } from '../standby/repository-copy.js';
 import type { CoordinatorDbRowMergeDeps } from '../standby/rows.js';
 import { iterateReplicatedRows, mergeOtherCoordinatorRows } from '../standby/rows.js';
+
+/** How long a member waits for the standby's files. A transfer that takes longer continues. */
+const RECALL_WAIT_MS = 3000;
 
 export interface StandbyRpcHandlerDeps extends CoordinatorDbRowMergeDeps {
   host: Pick<P2pHost, 'handle'>;
@@ -67,11 +71,20 @@ export async function serveStandbyReplicationRpc(deps: StandbyRpcHandlerDeps): P
     if (request.roster !== undefined) await seat.hear(request.roster);
     return { roster: seat.roster?.token };
   });
+  const recall = defineRpcHandler(recallStandbyFilesCall, async ({ blobs }, { signal }) => {
+    seat.requireActive();
+    // A standby that has never connected has no files.
+    if (seat.partner?.machine === undefined) return { isAnswered: true };
+    if (!feeds.directory.isFollowed) return { isAnswered: false };
+    // The standby accepts no requests, but compares each file in its feed, and sends those that the repository lacks.
+    for (const id of blobs) feeds.repository.add({ kind: 'file', id });
+    return { isAnswered: await feeds.repository.isConfirmedWithin(RECALL_WAIT_MS, signal) };
+  });
   const requireStandby = (peer: string) => {
     seat.requireActive();
     if (peer !== seat.partner?.peerId) throw standbyErrors('not-enrolled');
   };
-  await serveCalls(deps, 'standby', [roster, ...withCallerCheck(following, requireStandby)]);
+  await serveCalls(deps, 'standby', [roster, recall, ...withCallerCheck(following, requireStandby)]);
 }
 
 async function logState(

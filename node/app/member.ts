@@ -39,6 +39,7 @@ import type { AccountRpcEndpoint } from '../peers/account-calls.js';
 import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { BlobFetchCountsByLookupMethod } from '../peers/replication-channels.js';
+import { findStandbyFileSource } from '../peers/standby-files.js';
 import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
 import { createNodePeerNetwork, type JoinedNodeServicesDeps } from './member-peers.js';
 import { MemberNodeServices } from './member-services.js';
@@ -271,7 +272,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     );
 
   get fileHolders(): PossibleFileHolders {
-    const { host, lanes, members, peers, registration } = this.network;
+    const { host, lanes, members, peers, registration, coordinators } = this.network;
     const list = () => {
       const { coordinator } = this.deps.record;
       return [
@@ -285,7 +286,8 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
         ...listPossibleMemberHolders(host.peerId, members, peers),
       ];
     };
-    return { list, have: (...query) => lanes.have(...query) };
+    const standby = () => findStandbyFileSource(host, this.deps.record.coordinator, coordinators.roster);
+    return { list, standby, have: (...query) => lanes.have(...query) };
   }
 
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {

@@ -104,6 +104,17 @@ export const exchangeCoordinatorListCall = defineCall({
 });
 
 /**
+ * A member's request for files that it finds nowhere else. If `isAnswered`, the standby has sent the repository those
+ * that it has.
+ */
+export const recallStandbyFilesCall = defineCall({
+  protocol,
+  name: 'recall-files',
+  request: z.object({ blobs: page(name) }),
+  response: z.object({ isAnswered: z.boolean() }),
+});
+
+/**
  * Calls with which the coordinator stores directory changes on members while the standby is down. The member saves the
  * coordinator list first.
  * @throws `standby/superseded`

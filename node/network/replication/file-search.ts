@@ -1,6 +1,6 @@
 /**
  * Asks the other holders for blobs, and corrects the ledger from their responses. A blob counts as lost only if every
- * member and the repository has responded, because any of them may have cached it.
+ * member, the repository and its standby have responded, because any of them may have cached it.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -19,9 +19,17 @@ export interface PossibleFileHolder {
   isReachable: boolean;
 }
 
+export interface StandbyFileSource {
+  name: string;
+  /** Has the standby send the repository those of the blobs that it has. Returns false unless it has done so. */
+  recall(blobs: readonly BlobId[], signal: AbortSignal): Promise<boolean>;
+}
+
 /** The holders that may have a file: the repository, and every member that has not left. */
 export interface PossibleFileHolders extends Pick<BlobTransferChannel, 'have'> {
   list(): PossibleFileHolder[];
+  /** Returns the coordinator's standby, if there is one. */
+  standby?(): StandbyFileSource | undefined;
 }
 
 /** Lists the other members that may have a file. One whose credential has expired cannot be asked, but keeps its files. */
@@ -80,10 +88,15 @@ export async function searchForFiles(
   };
   // The first round usually finds the blobs, which spares a large network a query to every member.
   await queryAll(true, blobs);
-  await queryAll(
-    false,
-    blobs.filter((blob) => !found.has(blob)),
-  );
+  const listUnfound = () => blobs.filter((blob) => !found.has(blob));
+  await queryAll(false, listUnfound());
+  const [standby, unfound] = [holders.standby?.(), listUnfound()];
+  const repository = all.find(({ isRepository, isReachable }) => isRepository && isReachable);
+  if (standby !== undefined && repository !== undefined && unfound.length > 0) {
+    const recall = runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (deadline) => standby.recall(unfound, deadline));
+    if (!(await recall.catch(() => false))) silent.add(standby.name);
+    await query(repository, unfound);
+  }
   signal.throwIfAborted();
   const missing: FileWhereabouts = silent.size > 0 ? { is: 'unknown', silent: [...silent].sort() } : { is: 'lost' };
   return new Map(

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { assessLostFiles } from '../../../bin/doctor/lost-files.js';
+import { formatErasureReport } from '../../../bin/node-commands/user-erase.js';
 import type { LostFileReport } from '../../../node/commands/lost-files.js';
+import type { AccountErasureReport } from '../../../node/commands/user-erase.js';
 import { computeTextBlobId } from '../../sim/executor.js';
 import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -10,7 +12,9 @@ import {
   listAccountLogHolders,
   listFileHolders,
   runLocalOnlyCommand,
+  storeFile,
 } from '../../support/placement-scene.js';
+import { withStandbyFixture } from '../../support/standby-fixture.js';
 
 const TEXT = 'reads of a colleague\n';
 const file = { blob: computeTextBlobId(TEXT) };
@@ -56,6 +60,17 @@ describe('an import that this node has not fetched', () => {
       });
       await scene.untilSafe(bea, lyon);
       expect(await doctor()).toMatchObject({ level: 'ok' });
+      const { history_id: history } = (await get(`/api/datasets/${copy}`)).body as { history_id: string };
+      const expectListedAs = async (state: string, other: string) => {
+        const list = async (wanted: string) =>
+          (await get(`/api/histories/${history}/contents?v=dev&q=state-eq&qv=${wanted}`)).body;
+        expect([await list(state), await list(other)]).toMatchObject([[{ id: copy, state }], []]);
+        expect((await get(`/api/histories/${history}`)).body).toMatchObject({
+          state,
+          state_ids: { [state]: [copy], [other]: [] },
+        });
+      };
+      await expectListedAs('ok', 'error');
 
       lyon.isFull = true;
       expect(await download()).toMatchObject(refusal(507, "this node's disk has no space"));
@@ -70,7 +85,7 @@ describe('an import that this node has not fetched', () => {
       await world.pass(15_000);
       expect(await download()).toMatchObject(refusal(503, 'no response from Freiburg'));
       expect(await doctor()).toMatchObject({ level: 'warning', found: expect.stringContaining('from Freiburg') });
-      const { job } = await scene.run(bea, 'cat1', copy);
+      const { job, output } = await scene.run(bea, 'cat1', copy);
       await world.pass(10_000);
       expect(lyon.parts.jobs.local(job)?.notice).toContain('no response from Freiburg');
 
@@ -80,6 +95,7 @@ describe('an import that this node has not fetched', () => {
       expect(lyon.parts.jobs.local(job)?.notice).toMatch(/^[^;]*; the file is lost[^;]*$/);
       expect(await download()).toMatchObject(refusal(404, 'is lost'));
       expect((await get(`/api/datasets/${copy}`)).body).toMatchObject({ state: 'error', misc_blurb: 'lost' });
+      await expectListedAs('error', 'ok');
       expect((await get(`/api/node/datasets/${copy}`)).body).toMatchObject({ state: 'lost', holders: [] });
       expect(await world.until(lyon.command('overview'))).toMatchObject({
         health: {
@@ -95,6 +111,9 @@ describe('an import that this node has not fetched', () => {
       await world.pass(10_000);
       expect(await download()).toMatchObject({ status: 200, body: TEXT });
       expect(await status()).not.toContain('Lost');
+      await expectListedAs('ok', 'error');
+      expect(lyon.parts.jobs.local(job)?.notice).toBeUndefined();
+      expect((await scene.result(bea, output)).state).toBe('ok');
       expect(lyon.parts.jobs.local(job)).toBeUndefined();
     }));
 
@@ -160,7 +179,62 @@ describe('an import that this node has not fetched', () => {
       expect(listFileHolders(scene, file)).toEqual(['Lyon']);
       expect(lyon.parts.replication.status().safe.blobs).toBe(0);
     }));
+
+  it('is reported by an erasure for as long as it keeps a file', () =>
+    play(async (scene) => {
+      const { world, uppsala, lyon, anna, bea } = await prepareImport(scene);
+      const setMinFree = (value: number) =>
+        world.until(lyon.command('option', { name: 'storage.minFreeBytes', value }));
+      await runLocalOnlyCommand(scene, lyon, bea, true);
+      bea.isLocalOnly = true;
+      await setMinFree(Number.MAX_SAFE_INTEGER);
+      const [copy = ''] = await scene.importHistory(anna, bea);
+      const expectKept = async (kept: object, text: RegExp) => {
+        const report = (await world.until(
+          uppsala.command('user-erase', { login: anna.account }),
+        )) as AccountErasureReport;
+        expect(report.complete).toBe(true);
+        expect(report.keptFiles).toEqual({ awaited: 0, unchecked: 0, silent: [], leftOver: 0, ...kept });
+        expect(formatErasureReport(report).join('\n')).toMatch(text);
+      };
+      await scene.erase(anna, uppsala);
+      await expectKept({ awaited: 1 }, /1 file that a local-only account has imported/);
+      await setMinFree(0);
+      await scene.result(bea, copy);
+      await expectKept({ leftOver: 1 }, /1 file that the next cleanup/);
+      lyon.kill();
+      await world.pass(15_000);
+      await expectKept({ unchecked: 1, silent: ['Lyon'] }, /1 file that .* Lyon/);
+      await scene.restart(lyon);
+    }));
 });
+
+it(
+  'a file that only the standby has is not lost, and returns to the repository',
+  withStandbyFixture(async ({ world, scene, pair, first, nodes: [uppsala] }) => {
+    const ada = await scene.user('ada', uppsala);
+    const second = await pair.enrol();
+    const { dataset, blob } = await storeFile(scene, ada, TEXT);
+    await pair.untilFollowing();
+    const search = async () => (await world.until(uppsala.command('lost-files'))) as LostFileReport;
+    const removeCopies = async (id: string) => {
+      for (const blobs of [...world.nodes.map(({ parts }) => parts.blobs), first.parts.repository.blobs])
+        await world.until(blobs.remove(id, async () => true));
+    };
+    await removeCopies(blob);
+    expect(await search()).toMatchObject({ lostFiles: 0, unfoundFiles: 0 });
+    expect((await scene.result(ada, dataset)).text).toBe(TEXT);
+
+    second.kill();
+    await world.pass(10_000);
+    await removeCopies((await storeFile(scene, ada, 'not on the standby\n')).blob);
+    expect(await search()).toMatchObject({ lostFiles: 0, unfoundFiles: 1, silent: ['the standby at Basel'] });
+    await scene.restart(second);
+    await pair.untilFollowing();
+    expect(await search()).toMatchObject({ lostFiles: 1, unfoundFiles: 0 });
+    await scene.dataset(ada, 'not on the standby\n');
+  }),
+);
 
 it("a purged file that another owner's rules withhold does not keep a local-only account's log outside", () =>
   runSimScenario({
