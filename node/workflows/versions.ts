@@ -16,6 +16,7 @@ import { workflowErrors } from './errors.js';
 import { migrateLegacyParamAndOutputNames } from './former-steps.js';
 import { parseGaWorkflow, serializeGaWorkflow } from './ga.js';
 import { listStepsAllowingSubstituteTools, markStepsAllowingSubstituteTools } from './substitute-tools.js';
+import { withholdWorkflowLinks } from './withheld-links.js';
 
 /** Maximum size of a workflow as JSON. A typical step takes about 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
@@ -24,12 +25,21 @@ export const WORKFLOW_UUID_PATTERN = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}
 const BY_WORKFLOW: RecordGrouping<'workflowVersion'> = { kind: 'workflowVersion', keyOf: ({ workflow }) => workflow };
 
 const definitionCache = new WeakMap<object, WorkflowDefinition>();
+const readerCache = new WeakMap<WorkflowDefinition, WorkflowDefinition>();
 
 /**
- * Decompresses and parses a stored workflow version, caching the result.
+ * Decompresses and parses a stored workflow version, caching the result. A reader's view gives no link with a credential.
  * @throws `workflows/not-found`
  */
 export function loadWorkflowDefinition(view: AccountView, version: string): WorkflowDefinition {
+  const stored = loadStoredDefinition(view, version);
+  if (view.unfiltered === undefined) return stored;
+  const shown = readerCache.get(stored) ?? withholdWorkflowLinks(stored);
+  readerCache.set(stored, shown);
+  return shown;
+}
+
+function loadStoredDefinition(view: AccountView, version: string): WorkflowDefinition {
   const record = view.get('workflowVersion', version);
   const parts = record?.definition;
   if (record === undefined || !hasAllDefinitionParts(record) || parts === undefined) {

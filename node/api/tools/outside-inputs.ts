@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { selectCollectionElements } from '../../data/collections/traversal.js';
 import { getCandidateLibraryIdsForItem } from '../../data/libraries/library-finder.js';
 import { isObject, parseDataReferences, serializeDataReference } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, type ParameterFinder } from '../../toolbox/parameters/finder.js';
@@ -42,11 +43,24 @@ export async function copyOutsideInputs(
   parameters: readonly ToolParameter[] = [],
 ): Promise<InputsWithCopies> {
   const references: JsonObject[] = [];
+  const elements: JsonObject[] = [];
   const changed = collectReferences(inputs, '', {
     view: caller.view,
     finder: createParameterFinder(parameters),
     references,
+    elements,
   });
+  const shared = await findOutsideElements(
+    deps,
+    caller,
+    elements.map(({ id }) => String(id)),
+  );
+  for (const reference of elements) {
+    const { identifier = '', dataset, collection } = shared.get(String(reference.id)) ?? {};
+    if (dataset) Object.assign(reference, { element_identifier: identifier, ...reference, src: 'hda', id: dataset.id });
+    else if (collection) Object.assign(reference, { src: 'hdca', id: collection.id });
+    if (dataset ?? collection) references.push(reference);
+  }
   const copies: Copy[] = [];
   const discardCopies = async () => {
     for (const { src, id } of copies) {
@@ -80,6 +94,19 @@ export async function copyOutsideInputs(
   return { inputs: changed as JsonObject, discardCopies };
 }
 
+/** Finds those of the collection elements that belong to other users, and that the caller may read. */
+export async function findOutsideElements({ histories }: Pick<Deps, 'histories'>, caller: Caller, ids: string[]) {
+  const outside = new Set(ids.filter((id) => entityId.safeParse(id).success));
+  await new EventLoopYielder('finding collection elements').each(
+    outside.size > 0 ? caller.view.list('collection') : [],
+    (record) => {
+      for (const { id } of outside.size > 0 ? selectCollectionElements(caller.view, record, outside) : [])
+        outside.delete(id);
+    },
+  );
+  return histories.items.sharedElements(caller, outside);
+}
+
 async function planCopy(
   { libraries, histories, datasets, collections }: Deps,
   caller: Caller,
@@ -108,11 +135,14 @@ function isLibraryReference({ src }: JsonObject): boolean {
   return src === 'ldda' || src === 'ld';
 }
 
-/** Returns a copy of a value, and adds the objects in it that refer to outside data to `references`. */
+/**
+ * Returns a copy of a value, and adds the objects in it that refer to outside data to `references`, and those that
+ * name any collection element to `elements`.
+ */
 function collectReferences(
   value: JsonValue,
   path: string,
-  found: { view: AccountView; finder: ParameterFinder; references: JsonObject[] },
+  found: { view: AccountView; finder: ParameterFinder; references: JsonObject[]; elements: JsonObject[] },
 ): JsonValue {
   const { view, finder, references } = found;
   const isOutside = ({ src = 'hda', id }: JsonObject) => {
@@ -128,7 +158,7 @@ function collectReferences(
     const read = parseDataReferences(value);
     const plain = 'references' in read && !/batch/i.test(value) && !read.references.some(({ mapOver }) => mapOver);
     const objects = plain ? read.references.map(serializeDataReference) : [];
-    return objects.some(isOutside) ? collectReferences(objects, path, found) : value;
+    return objects.some((one) => one.src === 'dce' || isOutside(one)) ? collectReferences(objects, path, found) : value;
   }
   if (Array.isArray(value)) {
     const isList = isData();
@@ -138,6 +168,7 @@ function collectReferences(
   if (isLibraryReference(value) || ('id' in value && ('src' in value || isData()))) {
     const reference = { ...value };
     if (isLibraryReference(value) || isOutside(value)) references.push(reference);
+    else if (value.src === 'dce') found.elements.push(reference);
     return reference;
   }
   const inner = (name: string) => (name === 'values' && isData() ? path : path === '' ? name : `${path}|${name}`);

@@ -3,9 +3,15 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { formatFileSourceUri, isFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import type { Toolbox } from '../../toolbox/tool.js';
 import { type AuthoredWorkflow, findOwnSelectors, listSelectors } from '../../workflows/authorship.js';
+import { flattenWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
+import { rejectWithheldLink } from '../../workflows/invocations/chosen-data.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
+import { findStepTool } from '../../workflows/invocations/step-run.js';
+import { getStepStatesBeforeRun } from '../../workflows/invocations/validate-steps.js';
+import { findWithheldLink } from '../../workflows/withheld-links.js';
 import { type FileSourceAccessDeps, getCallerFileSources } from '../uploads/allowed-sources.js';
 
 /**
@@ -42,5 +48,33 @@ export async function rejectForeignDefaults(
     own ??= workflow.isShared ? new Set() : await findOwnSelectors(view, workflow);
     if (!selectors.every((one) => own?.has(one)))
       throw invocationErrors('foreign-data', { place: `the default data of step ${Number(step) + 1}` });
+  }
+}
+
+const linkCache = new WeakMap<WorkflowDefinition, boolean>();
+
+/**
+ * Rejects a run, with its default data, that needs a link which the workflow's author withheld. The scheduler checks
+ * the steps that may be skipped.
+ * @throws `invocations/withheld-link`
+ */
+export function rejectWithheldLinks(
+  { toolbox }: { toolbox: Toolbox },
+  view: AccountView,
+  definition: WorkflowDefinition,
+  run: NormalizedInvocationRequest,
+): void {
+  for (const [step, value] of [run.inputs, run.parameters].flatMap(Object.entries))
+    rejectWithheldLink(value, `step ${Number(step) + 1}`);
+  const hasLink =
+    linkCache.get(definition) ??
+    findWithheldLink(flattenWorkflowSteps(definition).map(({ state }) => state)) !== undefined;
+  linkCache.set(definition, hasLink);
+  if (!hasLink) return;
+  const inputs = Object.entries(run.inputs).map(([index, value]) => [index, { kind: 'value', value }]);
+  for (const { step, stateFor } of getStepStatesBeforeRun(definition, { ...run, inputs: Object.fromEntries(inputs) })) {
+    const isCertain = step.when === undefined && definition.steps.includes(step);
+    const tool = isCertain && step.tool && findStepTool(toolbox, view, step.tool);
+    if (tool) rejectWithheldLink(stateFor(tool), tool.name);
   }
 }

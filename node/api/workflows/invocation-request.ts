@@ -18,7 +18,7 @@ import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { rejectBlankedStepData } from '../../workflows/invocations/chosen-data.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
-import { resolveElementInputs } from '../../workflows/invocations/element-inputs.js';
+import { listElementInputs, resolveElementInputs } from '../../workflows/invocations/element-inputs.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/import.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
@@ -33,11 +33,11 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
-import { copyOutsideInputs } from '../tools/outside-inputs.js';
+import { copyOutsideInputs, findOutsideElements } from '../tools/outside-inputs.js';
 import { planFetchTargets } from '../uploads/fetch-request.js';
 import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
-import { rejectForeignDefaults } from './foreign-defaults.js';
+import { rejectForeignDefaults, rejectWithheldLinks } from './foreign-defaults.js';
 
 const object = acceptJsonString(z.record(z.string(), z.json()).nullable());
 
@@ -92,7 +92,10 @@ export async function prepareInvocations(
     payload,
   );
   await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
-  const runs = runsIn(payload, definition).map((run) => resolveElementInputs(caller.view, run));
+  const requested = runsIn(payload, definition);
+  const elements = requested.flatMap(listElementInputs).map((one) => one.id);
+  const shared = await findOutsideElements(deps, caller, elements);
+  const runs = requested.map((run) => resolveElementInputs(caller.view, run, shared));
   if (runs.length === 0 && deps.options['api.strictGalaxy']) {
     throw invocationErrors('cannot-run', { reason: 'a batch input has no values' });
   }
@@ -130,6 +133,7 @@ export async function prepareInvocations(
     complete.push(applyDefaultInputData(definition, run));
     if (slices.isDue(definition.steps.length)) await slices.pause();
   }
+  await slices.each(complete, (run) => rejectWithheldLinks(deps, caller.view, definition, run));
   await rejectForeignDefaults(deps, caller.view, { ...authored, isShared }, runs, complete);
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];

@@ -99,6 +99,17 @@ export function findCollectionElementById(
   return undefined;
 }
 
+/** Returns the elements of one collection that have one of the given ids. */
+export function selectCollectionElements(
+  view: AccountView,
+  record: CollectionRecord,
+  ids: ReadonlySet<string>,
+): CollectionElementAtPosition[] {
+  return idsOf(record).flatMap((id, at) =>
+    ids.has(id) ? [...iterateCollectionElementRange(view, record, at, at + 1)] : [],
+  );
+}
+
 function outermost(view: AccountView, record: CollectionRecord): CollectionRecord {
   let outer = record;
   for (let depth = 0; depth < COLLECTION_NESTING_MAX && outer.parent !== undefined; depth += 1) {

@@ -18,8 +18,9 @@ import {
 } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
 import { getOwnerView } from './owner-view.js';
-import { auditNonOwnerRead, type SharedItemOwnerLookup } from './owners.js';
+import { auditNonOwnerRead } from './owners.js';
 import { getReaderView } from './reader-view.js';
+import { type ElementOwnerLookup, findSharedElements } from './shared-elements.js';
 
 /**
  * Access-checked item lookup. Each `…Holder` method returns what the reader sees of the item's account, or undefined if
@@ -27,7 +28,7 @@ import { getReaderView } from './reader-view.js';
  */
 export class AccessCheckedItemLookup {
   constructor(
-    private readonly owners: Pick<SharedItemOwnerLookup, 'viewWith'>,
+    private readonly owners: ElementOwnerLookup,
     private readonly policy: UserDataAccessSettings,
   ) {}
 
@@ -67,6 +68,11 @@ export class AccessCheckedItemLookup {
     id: string,
   ): Promise<AccountView | undefined> {
     return this.findOwnerView(reader, kind, id);
+  }
+
+  /** Finds those elements of other users' collections that the reader may read. */
+  sharedElements(reader: UserRequestingDataAccess, ids: Iterable<string>): ReturnType<typeof findSharedElements> {
+    return findSharedElements(this.owners, this.policy, reader, ids);
   }
 
   /** Returns what the reader sees of an account; see `getReaderView`. */

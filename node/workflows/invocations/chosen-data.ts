@@ -2,7 +2,7 @@
  * Ensures that a step reads only data that the user chose: what is connected to it, what the request names, and the
  * fixed ids that the user wrote. The planned jobs are checked, because a workflow can also compute an id while it runs.
  */
-import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { findCollectionElementById, iterateNestedCollections } from '../../data/collections/traversal.js';
@@ -15,6 +15,7 @@ import type { ExpandedJobParameters, Tool, Toolbox, ToolParameterDataLookup } fr
 import { findOwnSelectors } from '../authorship.js';
 import type { WorkflowStep } from '../definition.js';
 import { loadWorkflowDefinition } from '../versions.js';
+import { findWithheldLink } from '../withheld-links.js';
 import { invocationErrors } from './errors.js';
 import type { StepInputsForCollectionElement } from './mapping.js';
 import type { ResolvedWorkflowInvocation } from './progress.js';
@@ -112,4 +113,10 @@ export function rejectBlankedStepData(
         throw invocationErrors('foreign-data', { place: `"${path}" of ${tool.name}` });
     }
   }
+}
+
+/** @throws `invocations/withheld-link` if the value has a link that its author's workflow withheld */
+export function rejectWithheldLink(value: JsonValue | undefined, place: string): void {
+  const link = findWithheldLink(value);
+  if (link !== undefined) throw invocationErrors('withheld-link', { place, link });
 }

@@ -14,6 +14,11 @@ export const invocationErrors = defineErrors('invocations', {
     say: 'The workflow cannot be run: {place} names data that you did not choose, and you did not write that part of the workflow.',
     mend: 'Choose the data yourself, in the expanded run form or in the inputs or parameters of the request.',
   },
+  'withheld-link': {
+    kind: 'bad-request',
+    say: 'The workflow cannot be run: {place} needs a link to {link}, whose password or token stays with the author.',
+    mend: 'Supply the file or your own link, in the expanded run form, the request or your copy of the workflow.',
+  },
   'tools-missing': {
     isList: true,
     kind: 'bad-request',

@@ -25,7 +25,7 @@ import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
 import { isConditionOrOrderingInput } from '../step-parameters.js';
-import { ChosenStepData } from './chosen-data.js';
+import { ChosenStepData, rejectWithheldLink } from './chosen-data.js';
 import { invocationErrors } from './errors.js';
 import { type MappedJobInput, mapStepOverCollections, type StepInputsForCollectionElement } from './mapping.js';
 import { type ResolvedWorkflowInvocation, resolveInputStepValue } from './progress.js';
@@ -191,6 +191,7 @@ export class WorkflowStepJobPlanner {
       );
       isSkipped = !(await evaluateStepCondition(isolate, step.when, given, this.index));
     }
+    if (!isSkipped) rejectWithheldLink(job.state, tool.name);
     const isValid = Object.keys(errors).length === 0;
     if (!isValid && !isSkipped) {
       this.deps.onInvalid?.(state, errors);

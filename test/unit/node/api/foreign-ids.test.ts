@@ -185,6 +185,58 @@ it('a job from an archive selects no data of the user in a rerun or an extracted
   expect(form.text + JSON.stringify(extracted)).not.toContain(secret);
 });
 
+describe('a link in a shared workflow', () => {
+  const FILE = 'https://data.example/reads.txt';
+  const withFile = (file: object) => ({
+    class: 'GalaxyWorkflow',
+    inputs: { left: { type: 'data', default: { class: 'File', ...file } } },
+    steps: { double: { tool_id: 'double', in: { one: 'left' } } },
+  });
+  const WITHHELD = { read: [], problem: expect.stringContaining('a link to data.example/reads.txt, whose password') };
+
+  it.each([
+    { location: `${FILE}?X-Amz-Signature=TOPSECRET` },
+    { location: `${FILE}?a=1&t=TOPSECRET0123456789abcdef0123` },
+    { location: FILE.replace('//', '//ben:TOPSECRET@') },
+    { url: FILE, headers: { Authorization: 'TOPSECRET' } },
+  ])('stays with its author if it is %j, and a run asks for the file', async (file) => {
+    const shared = await create(ben, withFile(file));
+    expect((await ben.get(`/api/workflows/${shared}/download`)).text).toContain('TOPSECRET');
+    for (const id of [shared, await copy(shared)]) {
+      for (const path of ['', '/download', '/download?style=editor', '/download?style=format2', '/download?style=run'])
+        expect((await ada.get(`/api/workflows/${id}${path}`)).text).not.toContain('TOPSECRET');
+      expect(await run(id, { inputs: {} })).toMatchObject(WITHHELD);
+      const { id: invocation, read } = await run(id);
+      expect(read).toEqual([harmless]);
+      const stored = loadWorkflowDefinition(view, view.get('invocation', invocation)?.version ?? '');
+      expect(JSON.stringify(stored)).not.toContain('TOPSECRET');
+    }
+  });
+
+  it.each([
+    `${FILE}?download=1`,
+    `${FILE}?db=hg38&dbkey=hg38&query_key=1&hgta_doTopSubmit=get+output&fields=run_accession,sample_accession`,
+    `${FILE}?export=download&id=1BxiMVs0XRA5nFMdKvBdBZjgmUUqptlbs`,
+    'ftp://anonymous:guest@data.example/reads.txt',
+  ])('is shared if it is public, like %s', async (location) => {
+    expect(JSON.stringify(await download(await create(ben, withFile({ location }))))).toContain(location);
+  });
+
+  it.each([false, true])('is never given to a tool without its token (in a subworkflow: %s)', async (isNested) => {
+    const flow = joining({ right: null });
+    const steps = {
+      join: { tool_id: 'double', in: { one: 'left' }, tool_state: { label: `${FILE}?token=TOPSECRET` } },
+    };
+    const inner = { ...flow, outputs: {}, steps };
+    const shared = await create(
+      ben,
+      isNested ? { ...inner, steps: { inner: { run: inner, in: { left: 'left' } } } } : inner,
+    );
+    expect(JSON.stringify(await download(shared))).not.toContain('TOPSECRET');
+    expect(await run(shared)).toMatchObject(WITHHELD);
+  });
+});
+
 describe('data that another user shares', () => {
   async function share() {
     const source = (await ben.post('/api/histories', { name: 'Shared' })).body.id;
@@ -226,6 +278,48 @@ describe('data that another user shares', () => {
     const { read, output } = await run(await create(ada, joining({})), request);
     expect(read.map((id) => view.get('dataset', id)?.copiedFrom)).toEqual([dataset, dataset]);
     expect(view.get('dataset', output)?.access).toEqual(access);
+  });
+
+  it('is an input as a single element of its collection, while the user may read it', async () => {
+    const { dataset, access, collection, runTool } = await share();
+    const element = {
+      src: 'dce',
+      id: (await ada.get(`/api/dataset_collections/${collection.id}`)).body.elements[0].id,
+    };
+    for (const one of [element, { values: [element] }, JSON.stringify(element)]) {
+      const { body, text } = await runTool('double', { one });
+      expect(view.get('dataset', body.outputs?.[0].id)?.access, text).toEqual(access);
+      expect(view.get('job', body.jobs[0].id)?.params.one).toMatchObject({ element_identifier: 'a' });
+    }
+    const request = { inputs: { left: element }, parameters: { 1: { right: element } } };
+    const { read } = await run(await create(ada, joining({})), request);
+    expect(read.map((id) => view.get('dataset', id)?.copiedFrom)).toEqual([dataset, dataset]);
+    await ben.put(`/api/datasets/${dataset}/permissions`, { action: 'make_private' });
+    const { status, text } = await runTool('double', { one: element });
+    expect([status, text.includes(element.id), text.includes(dataset)]).toEqual([400, true, false]);
+  });
+
+  it('is an input as a nested collection of a published history', async () => {
+    const { target, runTool } = await share();
+    const source = (await ben.post('/api/histories', { name: 'Published' })).body.id;
+    const dataset = (await ben.paste(source, 'inner\n', { file_type: 'txt' })).body.outputs[0].id;
+    const inner = {
+      src: 'new_collection',
+      collection_type: 'list',
+      element_identifiers: [{ name: 'a', ...hda(dataset) }],
+    };
+    const outer = {
+      history_id: source,
+      collection_type: 'list:list',
+      element_identifiers: [{ name: 'sample', ...inner }],
+    };
+    const { elements } = (await ben.post('/api/dataset_collections', outer)).body;
+    const inputs = { parts: { src: 'dce', id: elements[0].id } };
+    expect((await runTool('gather', inputs)).status).toBe(400);
+    await ben.put(`/api/histories/${source}/publish`);
+    const { status, text } = await runTool('gather', inputs);
+    expect(status, text).toBe(200);
+    expect(view.items(target).collections).toMatchObject([{ name: 'sample', elements: [{ identifier: 'a' }] }]);
   });
 
   it('is not found if it is restricted, and a rejected request leaves no copy', async () => {

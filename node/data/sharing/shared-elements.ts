@@ -1,0 +1,64 @@
+/**
+ * Finds elements of other users' collections. An element's id is a hash that names no owner, so the accounts that share
+ * something with the reader are searched.
+ */
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
+import { type AccountView, isAccountPurged } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { type CollectionElementAtPosition, selectCollectionElements } from '../collections/traversal.js';
+import { getSignedInAccount, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
+import type { SharedItemOwnerLookup } from './owners.js';
+import { getReaderView } from './reader-view.js';
+
+export type ElementOwnerLookup = Pick<SharedItemOwnerLookup, 'viewWith' | 'listed'>;
+
+/** Returns those of the elements whose content the reader may read, by id. */
+export async function findSharedElements(
+  owners: ElementOwnerLookup,
+  policy: UserDataAccessSettings,
+  reader: UserRequestingDataAccess,
+  ids: Iterable<string>,
+): Promise<Map<string, CollectionElementAtPosition>> {
+  const found = new Map<string, CollectionElementAtPosition>();
+  const wanted = new Set(ids);
+  const slices = new EventLoopYielder('finding the elements of shared collections');
+  for await (const owner of wanted.size > 0 ? iterateSharingAccounts(owners, reader) : []) {
+    const view = getReaderView(reader, owner, policy);
+    await slices.each(owner.list('collection'), (stored) => {
+      if (
+        selectCollectionElements(owner, stored, wanted).length === 0 ||
+        view.isListed?.('collection', stored.id) === false
+      )
+        return;
+      const record = view.get('collection', stored.id);
+      for (const place of record ? selectCollectionElements(view, record, wanted) : []) {
+        wanted.delete(place.id);
+        if (place.collection ?? (place.dataset && !place.dataset.isWithheld)) found.set(place.id, place);
+      }
+    });
+    if (wanted.size === 0) break;
+  }
+  return found;
+}
+
+async function* iterateSharingAccounts(
+  owners: ElementOwnerLookup,
+  reader: UserRequestingDataAccess,
+): AsyncIterable<AccountView> {
+  const seen = new Set([reader.view?.account]);
+  const open = async (item: string) => {
+    // An owner who is unreachable must not hide the elements of the others.
+    const view = await owners.viewWith(item).catch((error: unknown) => {
+      if (!isDomainError(error)) throw error;
+    });
+    const isNew = view && !seen.has(view.account) && !isAccountPurged(view);
+    if (view) seen.add(view.account);
+    return isNew ? [view] : [];
+  };
+  // The key of a sharing link begins with its item's id.
+  for (const key of reader.links ?? []) yield* await open(key.slice(0, 16));
+  for (const audience of [getSignedInAccount(reader) ?? [], PUBLISHED_RECORDS_INDEX_KEY].flat())
+    for (const { id, account } of await owners.listed('history', audience, { isPart: true }))
+      if (!seen.has(account)) yield* await open(id);
+}
