@@ -80,6 +80,7 @@ export const NETWORK_E2E_FILES = [
   'upgrade-large-account',
   'upgrade-rights',
   'upgrade',
+  'url-secrets-moves',
   'url-secrets',
   'usage',
 ];
