@@ -10,6 +10,7 @@ import { UserDataPlacementService } from '../commands/user-placement.js';
 import { CustomGenomeBuilds } from '../data/datasets/genome-builds.js';
 import { DataLibraryService } from '../data/libraries/libraries.js';
 import { GalaxyPageService } from '../data/pages/pages.js';
+import { MissedRoleRepair } from '../data/sharing/role-repair.js';
 import { Tours } from '../data/tours/tours.js';
 import { SavedVisualizations } from '../data/visualizations/saved.js';
 import { getVisualizationFolders, VisualizationPlugins } from '../data/visualizations/visualizations.js';
@@ -72,6 +73,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
+  lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases: core.leases, logger: core.runtime.logger }));
   const site = await createSiteServices(core);
   registerOptionChangeHandlers(core, { jobs, mail, openId, tables, toolbox, tours: site.tours });
 

@@ -5,9 +5,10 @@
  */
 
 import { z } from 'zod';
+import type { DatasetContent } from '../account/entries.js';
 import { isInvocationInProgress } from '../account/kinds/invocation.js';
 import type { StampedAccountRecord } from '../account/patch.js';
-import type { InvocationRecord } from '../account/records.js';
+import type { InvocationRecord, JobRecord } from '../account/records.js';
 import { toPlainRecord } from './merge.js';
 import { listClearSecrets } from './secret-sealer.js';
 
@@ -27,6 +28,8 @@ export const accountTotalsSchema = z.object({
   bytes: count.optional(),
   /** The number of records in which the secret of a URL is not sealed. Absent if there is none. */
   clearSecrets: count.optional(),
+  /** The number of records through which a dataset of an older version may have missed roles. Absent if there is none. */
+  roleSources: count.optional(),
 });
 export type AccountTotals = z.output<typeof accountTotalsSchema>;
 
@@ -41,6 +44,7 @@ export function createEmptyAccountTotals(): AccountTotals {
 export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRecord | undefined, by: 1 | -1): void {
   if (record?.created === undefined) return;
   if (listClearSecrets(record).length > 0) tally.clearSecrets = (tally.clearSecrets ?? 0) + by || undefined;
+  if (isRoleSource(record)) tally.roleSources = (tally.roleSources ?? 0) + by || undefined;
   if (record.kind === 'dataset') tally.datasets += by;
   else if (record.kind === 'job') {
     tally.jobs += by;
@@ -51,6 +55,17 @@ export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRe
     tally.invocations += by;
     if (isInvocationInProgress(toPlainRecord(record) as unknown as InvocationRecord)) tally.openInvocations += by;
   }
+}
+
+/** Whether a record is a library, a copy out of one, an output that was rerun in place, or has deferred content. */
+function isRoleSource({ kind, created, last, best }: StampedAccountRecord): boolean {
+  if (kind === 'library') return true;
+  const isDeferred = (content: unknown) => (content as DatasetContent | undefined)?.deferred !== undefined;
+  if (kind === 'job')
+    return Object.values((best.outcome?.value as JobRecord['outcome'])?.outputs ?? {}).some(isDeferred);
+  if (kind !== 'dataset') return false;
+  if (isDeferred(last.content?.[1] ?? best.content?.value)) return true;
+  return (last.isFromLibrary !== undefined && last.grants === undefined) || (last.job?.[0] ?? created) !== created;
 }
 
 /** Updates the totals for a batch that was applied to `view`. `isOwn` is true if this process wrote the entries. */

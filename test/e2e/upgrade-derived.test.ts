@@ -5,9 +5,9 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { GalaxyApiRequestError } from '../../bin/node-commands/api-client.js';
-import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { eventually } from '../support/stand-alone.js';
-import { hasRelease } from '../support/upgrade/built-release.js';
+import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
+import { eventually, getTestPassword } from '../support/stand-alone.js';
+import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 import { createMixedVersionNetwork } from '../support/upgrade/mixed-network.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
@@ -31,6 +31,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
     let [ada, ben] = [] as unknown as [UpgradeTestUser, UpgradeTestUser];
     let [work, harmless, secret, imported, own] = ['', '', '', '', ''];
     let leaked: string[] = [];
+    let unrestricted: string[] = [];
 
     const readableByBen = (ids: string[]) =>
       Promise.all(
@@ -71,6 +72,32 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       return items.filter(({ visible }) => !visible).map(({ id }) => id);
     }
 
+    /** Returns a materialised dataset, a copy from a restricted library and its result, all in a published history. */
+    async function makeUnrestrictedDatasets(): Promise<string[]> {
+      const { id: history } = await post(ada, '/api/histories', { name: 'Open' });
+      await put(ada, `/api/histories/${history}/publish`);
+      const elements = [{ src: 'url', url: `base64://${btoa('deferred')}`, ext: 'txt', deferred: true }];
+      const request = { history_id: work, targets: [{ destination: { type: 'hdas' }, elements }] };
+      const content = (await post<{ outputs: Item[] }>(ada, '/api/tools/fetch', request)).outputs[0]?.id ?? '';
+      await put(ada, `/api/datasets/${content}/permissions`, { action: 'make_private' });
+      await eventually('it is deferred', () =>
+        post(ada, `/api/histories/${history}/materialize`, { source: 'hda', content }),
+      );
+      const materialised = (await ada.script.contents(history))[0]?.id ?? '';
+      await ada.script.waitForDataset(materialised);
+      const root = await UpgradeTestUser.signUp('root', network.node('uppsala').ready.url);
+      const admin = ['user', 'create', '--admin', '--email', 'root@example.org', '--password-stdin'];
+      const options = { packageFolder: ensureReleaseBuilt('0.3.0'), input: `${getTestPassword('root')}\n` };
+      await runProgramToExit('galaxy-node', [...admin, '--data', network.folderOf('uppsala')], options);
+      const library = await post<Item & { root_folder_id: string }>(root, '/api/libraries', { name: 'Cohort' });
+      const from_hda_id = await paste(root, (await post(root, '/api/histories', {})).id, 'cohort\n');
+      const { id } = await post(root, `/api/folders/${library.root_folder_id}/contents`, { from_hda_id });
+      const roles = { action: 'set_permissions', 'access_ids[]': [(await ada.script.whoAmI()).id] };
+      await post(root, `/api/libraries/${library.id}/permissions`, roles);
+      const copy = (await post(ada, `/api/histories/${history}/contents`, { source: 'hda', content: id })).id;
+      return [materialised, copy, await concatenate(ada, history, hda(copy))];
+    }
+
     const invoke = (workflow: string) =>
       post(ada, `/api/workflows/${workflow}/invocations`, { history_id: work, inputs: { 0: hda(harmless) } });
 
@@ -103,7 +130,11 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       ];
       for (const page of pages) await put(ada, `/api/pages/${(await post(ada, '/api/pages', page)).id}/publish`);
       leaked = [secret, ...(await makeHiddenDatasets('old'))];
-      await eventually('0.3.0 shows the leaks', async () => String(await readableByBen(leaked)) === 'true,true,true');
+      unrestricted = await makeUnrestrictedDatasets();
+      await eventually(
+        '0.3.0 shows the leaks',
+        async () => String(await readableByBen([...leaked, ...unrestricted])) === 'true,true,true,true,true,true',
+      );
       for (const id of ['coordinator', 'uppsala', 'freiburg'] as const) {
         await stop(id);
         await start(id, 'new');
@@ -112,6 +143,13 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
 
     it('no longer shows what its pages, downloads and conversions leaked', async () => {
       expect(await eventually('Ben is served', () => readableByBen(leaked))).toEqual([false, false, false]);
+    });
+
+    it('restricts what it materialised or took from a restricted library', async () => {
+      await eventually(
+        'the roles have reached Ben’s node',
+        async () => !(await readableByBen(unrestricted)).includes(true),
+      );
     });
 
     it('restricts new downloads and conversions', async () => {

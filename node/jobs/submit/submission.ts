@@ -284,6 +284,9 @@ export function planUploadJob(
     params: { upload_node: node, file_count: fetch.items.length, files: fetch.items.slice(0, 20).map(describeItem) },
     inputs: {},
     ...(fetch.library && { library: fetch.library as JsonObject }),
+    ...(fetch.items.length === 1 &&
+      fetch.items[0]?.source.kind === 'url' &&
+      !fetch.deferredSource && { isDirect: true }),
   };
   const ids = new Map(collections.map(({ name }) => [name, identity.output(`collection/${name}`)]));
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);

@@ -86,6 +86,8 @@ const submitted = z.object({
   /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),
   library: libraryUpload.optional(),
+  /** Marks an upload of one URL that materialises no deferred dataset. Absent up to 0.3.0. */
+  isDirect: z.literal(true).optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 

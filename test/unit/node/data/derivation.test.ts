@@ -1,12 +1,16 @@
 /** Tests the roles that new datasets inherit, with the entries that the node plans and those that 0.3.0 stored. */
 import { afterAll, describe, expect, it } from 'vitest';
+import { createShareableItemDeps } from '../../../../node/app/data-services.js';
+import { MissedRoleRepair } from '../../../../node/data/sharing/role-repair.js';
 import { buildOutcomeEntries } from '../../../../node/jobs/handover/outbox.js';
-import type { JobSubmission } from '../../../../node/jobs/job.js';
+import type { JobSubmission, UploadJobSubmission } from '../../../../node/jobs/job.js';
 import { getRequiredConversions, planConversion } from '../../../../node/jobs/submit/conversions.js';
 import { addInheritedDatasetPermissions } from '../../../../node/jobs/submit/new-access.js';
 import { planFailedJobReplacement } from '../../../../node/jobs/submit/replacement.js';
+import { planUploadJob } from '../../../../node/jobs/submit/submission.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../../protocol/account/records.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { deriveEntityId } from '../../../../protocol/wire/ids.js';
 import { closeTestApis, fakeToolbox, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
@@ -147,5 +151,89 @@ describe('an output', () => {
     await permit(first.outputs.out as string, 'make_private');
     const [cached, fresh] = [await submit({ ...job, copiedFrom: first.job }), await submit(job)];
     expect([await status(cached.outputs.out), await status(fresh.outputs.out)]).toEqual([403, 200]);
+  });
+});
+
+describe('the roles that 0.3.0 did not pass on', () => {
+  const repair = () =>
+    new MissedRoleRepair({
+      ...createShareableItemDeps(api.core),
+      leases: api.core.leases,
+      logger: silentLogger,
+    }).search(new AbortController().signal);
+  const newIdentity = () => {
+    const job = api.core.ids.next();
+    return { job, output: (name: string) => deriveEntityId(job, name) };
+  };
+
+  it('reach a materialised dataset and its results, but no upload of the same URL', async () => {
+    const { history, deferred, permit, publish, write, status, view, submit, submission } = await setUp();
+    const url = `https://data.example/${history}.txt`;
+    const fetch = async (target: string, { isOld = true, name = view.get('dataset', deferred)?.name ?? '' } = {}) => {
+      const options = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
+      const item = { name, extension: 'txt', genomeBuild: '?', source: { kind: 'url', url }, ...options } as const;
+      const upload: UploadJobSubmission = { history: target, tool: '__DATA_FETCH__', items: [{ ...item, tags: [] }] };
+      const { drafts, submitted } = planUploadJob(upload, newIdentity(), view.nextHid(target), Date.now(), 'node');
+      if (isOld) for (const { payload } of drafts) delete payload.isDirect;
+      await write(drafts);
+      await api.jobs.finish(ada.account, submitted.job, { output0: 'A' }, undefined, {
+        output0: { origin: { uri: url } },
+      });
+      return submitted.outputs.output0 as string;
+    };
+    await permit(deferred, 'make_private');
+    const [here, elsewhere, chosen] = [await fetch(history), await fetch(await publish()), await fetch(history)];
+    const result = (await submit(submission(elsewhere))).outputs.out;
+    const uploads = [await fetch(history, { isOld: false }), await fetch(history, { name: 'mine' })];
+    await permit(chosen, 'remove_restrictions');
+    expect(await Promise.all([here, elsewhere, result].map(status))).toEqual([403, 200, 200]);
+    await repair();
+    expect(await Promise.all([here, elsewhere, result].map(status))).toEqual([403, 403, 403]);
+    expect(await Promise.all([chosen, ...uploads].map(status))).toEqual([200, 200, 200]);
+  });
+
+  it('reach what was taken from another user’s library while it was restricted, unless its owner opened it', async () => {
+    const { history, publish, permit, write, status, view, submit, submission } = await setUp();
+    const library = (await root.post('/api/libraries', { name: 'old' })).body;
+    const from_hda_id = (await root.paste(await publish(root), 'secret\n')).body.outputs[0].id;
+    const copiedFrom = (await root.post(`/api/folders/${library.root_folder_id}/contents`, { from_hda_id })).body.id;
+    const take = async (target = history) => {
+      const [id, hid] = [api.core.ids.next(), view.nextHid(target)];
+      const copy = { id, history: target, hid, uuid: id, createdAt: Date.now(), name: 'copy', extension: 'txt' };
+      await write([{ type: 'dataset.created', payload: { ...copy, copiedFrom, isFromLibrary: true } }]);
+      return id;
+    };
+    const early = await take();
+    const roles = { action: 'set_permissions', 'access_ids[]': [ada.account, root.account] };
+    await root.post(`/api/libraries/${library.id}/permissions`, roles);
+    const later = (await ada.post('/api/histories', { name: 'Published later' })).body.id;
+    const [leaked, chosen, published] = [await take(), await take(), await take(later)];
+    await permit(chosen, 'remove_restrictions');
+    await ada.put(`/api/histories/${later}/publish`);
+    const result = (await submit(submission(leaked))).outputs.out;
+    const all = () => Promise.all([leaked, result, early, chosen, published].map(status));
+    expect(await all()).toEqual([200, 200, 200, 200, 200]);
+    await repair();
+    expect(await all()).toEqual([403, 403, 200, 200, 200]);
+    await permit(leaked, 'remove_restrictions');
+    await repair();
+    expect(await all()).toEqual([200, 403, 200, 200, 200]);
+  });
+
+  it('reach an output that was rerun in place, if its input was restricted by then', async () => {
+    const { view, paste, permit, submission, submit, write, status } = await setUp();
+    const rerun = async (input: string) => {
+      const failed = await submit(submission(await paste()));
+      await api.jobs.finish(ada.account, failed.job, { out: '' }, { message: 'It failed.' });
+      await write(planFailedJobReplacement(view, failed.job, submission(input), newIdentity(), 9, Date.now()).drafts);
+      return failed.outputs.out;
+    };
+    const secret = await paste();
+    const early = await rerun(secret);
+    await permit(secret, 'make_private');
+    const leaked = await rerun(secret);
+    expect(await status(leaked)).toBe(200);
+    await repair();
+    expect([await status(early), await status(leaked)]).toEqual([200, 403]);
   });
 });
