@@ -13,13 +13,16 @@ import { connect } from 'node:tls';
 import { expect, onTestFinished } from 'vitest';
 import { renderCaddySite } from '../../bin/install/https-settings.js';
 import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
+import { PROXY_SECRET_HEADER } from '../../protocol/runtime/http/proxy-secret.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { takeOwnPort } from '../support/own-port.js';
 import { scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually } from '../support/stand-alone.js';
 
 const NAME = 'galaxy.test';
+const SECRET = '5e'.repeat(32);
 const CERTIFICATE = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${NAME} -addext subjectAltName=DNS:${NAME} -keyout galaxy.key -out galaxy.pem`;
 
 const next = (from: NodeJS.EventEmitter, event: string) =>
@@ -32,6 +35,7 @@ async function listen(server: Server): Promise<number> {
 
 const PROXIES = {
   caddy: {
+    secret: `header_up ${PROXY_SECRET_HEADER} ${SECRET}\n`,
     args: 'run --adapter caddyfile --config proxy.conf',
     config(kind: DataFolderKind, port: number, upstream: string): string {
       const domain = `${NAME}:${port}`;
@@ -40,16 +44,17 @@ const PROXIES = {
         key: 'galaxy.key',
         domains: [domain],
       });
-      return `{\nadmin off\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n${site}`;
+      return `{\nadmin off\nhttp_port ${takeOwnPort()}\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n${site}`;
     },
   },
   nginx: {
+    secret: `proxy_set_header ${PROXY_SECRET_HEADER} ${SECRET};\n`,
     args: '-p . -c proxy.conf -e stderr',
     config(kind: DataFolderKind, port: number, upstream: string): string {
       const site = readFileSync(`${packageRoot()}/docs/nginx/${kind}.conf`, 'utf8')
         .replace(/127\.0\.0\.1:\d+/, upstream)
         .replace('listen 443', `listen 127.0.0.1:${port}`)
-        .replaceAll('/etc/ssl/', '');
+        .replaceAll(/\/etc\/(?:ssl|nginx)\//g, '');
       const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`);
       return `daemon off; master_process off; pid pid; events {} http { access_log off; ${paths.join(' ')}\n${site}}`;
     },
@@ -63,6 +68,7 @@ async function startProxy(proxy: keyof typeof PROXIES, kind: DataFolderKind, ups
   const probe = createServer();
   const port = await listen(probe);
   await next(probe.close(), 'close');
+  writeFileSync(`${cwd}/galaxy-${kind}.secret`, PROXIES[proxy].secret);
   writeFileSync(`${cwd}/proxy.conf`, PROXIES[proxy].config(kind, port, upstream));
   const child = spawn(proxy, PROXIES[proxy].args.split(' '), {
     cwd,
@@ -103,6 +109,7 @@ itWithPrograms('caddy', 'nginx', 'openssl').each([
     'x-forwarded-host': domain,
     'x-forwarded-for': '127.0.0.99',
     'x-forwarded-proto': 'https',
+    [PROXY_SECRET_HEADER.toLowerCase()]: SECRET,
     ...(proxy === 'nginx' && { 'x-request-id': expect.stringMatching(/^\w{32}$/) }),
   });
   expect(received.headers.connection).toBeUndefined();
