@@ -74,6 +74,7 @@ describe('text that would run as a command is rejected', () => {
     ['echo "$x"', "sh '$conf'", HOSTILE],
     ['echo $x', "cp '$conf' run && bash run", 'a\ntouch canary'],
     ['echo a # $x', ". '$conf'", 'a\ntouch canary'],
+    ['title=$x', "if . '$conf'; then true; fi", 'a\ntouch canary'],
     ['NAME=$x', "cat '$conf' | sh", 'a touch canary'],
     ['print("$x")', "python3 '$conf'", '", open("canary", "w"), "'],
     ['n <- $x', "Rscript '$conf'", 'quit()'],
