@@ -238,7 +238,8 @@ export async function prepareJobRun(
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const environment = destination?.env ?? {};
   const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment, setUp };
-  const isolation = place === undefined && run.batch === undefined ? await deps.isolation?.of(needs) : undefined;
+  const isLocal = place === undefined && run.batch === undefined;
+  const isolation = isLocal ? await deps.isolation?.of({ ...needs, destinationSetUp: destination?.setUp }) : undefined;
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
   const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
   const credentials = tool.credentials && deps.toolCredentials?.buildEnvironment(view, tool, job.credentials ?? []);

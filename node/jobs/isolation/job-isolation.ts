@@ -60,8 +60,10 @@ export interface JobSandboxAccessNeeds {
   tables: readonly DataTableRowList[];
   /** The variables that the administrator's rules give the job. */
   environment: Readonly<Record<string, string>>;
-  /** The administrator's shell code that runs before the command. */
+  /** The shell code that runs before the command: the administrator's, and the activation of the tool's programs. */
   setUp?: string;
+  /** The administrator's part of `setUp`. */
+  destinationSetUp?: string | undefined;
 }
 
 export const ISOLATION_DISABLED_REASON: JobIsolationProblem = {
@@ -121,11 +123,10 @@ export class JobIsolation implements LifecycleService {
     const indexFiles = (await Promise.all(references.map(listReferenceFileWithIndexes))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
-    const settings = [job.setUp ?? '', ...Object.entries(job.environment).map(([name, value]) => `${name}=${value}`)];
+    const variables = Object.entries(job.environment).map(([name, value]) => `${name}=${value}`);
     // If several rules have the same path, the last one wins.
     const rules = [
-      rulesFor('write', await findConfiguredFolders(settings)),
-      // These readable paths are only guessed from names. They come early, so that the rule hiding a file source wins
+      // These readable paths are only guessed from names. They come first, so that the rule hiding a file source wins
       // if it has the same path.
       rulesFor('read', indexFiles, libraryFolders),
       rulesFor('hidden', fileSources),
@@ -136,10 +137,19 @@ export class JobIsolation implements LifecycleService {
       rulesFor('write', added.write),
       rulesFor('hidden', added.hidden, [dataFolder]),
     ].flat();
+    const isProtected = (folder: string) =>
+      rules.some(({ path, access }) => access !== 'write' && `${folder}/`.startsWith(`${path}/`));
+    const named = await findConfiguredFolders([job.destinationSetUp ?? '', ...variables]);
+    rules.unshift(
+      ...rulesFor(
+        'write',
+        named.filter((folder) => !isProtected(folder)),
+      ),
+    );
     const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
     const overridden = rulesFor('read', added.read, added.write, added.hidden).map(({ path }) => path);
     const privateFolders = PRIVATE_FOLDERS.filter((folder) => !overridden.includes(folder));
-    const configured = findConfiguredEntries(settings);
+    const configured = findConfiguredEntries([job.setUp ?? '', ...variables]);
     for (const folder of privateFolders) {
       if (rules.some(({ path, access }) => path === folder && access === 'read'))
         configured.push(...(await findMentionedEntries(folder, job.command)));

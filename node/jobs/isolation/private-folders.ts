@@ -18,7 +18,9 @@ export interface PrivateFolder {
 
 const PRIVATE_ENTRY = new RegExp(`(?<![\\w/.])(?:${PRIVATE_FOLDERS.join('|')})/[^\\s/'",;:]+`, 'g');
 const PRIVATE_PATH = new RegExp(`${PRIVATE_ENTRY.source}[^\\s'",;:)]*`, 'g');
-const SEARCH_PATH_ASSIGNMENT = /\w*PATH=\S*/g;
+/** A variable or command that says where programs are. If a job could write there, it could change other users' jobs. */
+const PROGRAM_LOCATION =
+  /(?:(?:PATH|LIBS?\w*|PREFIX|ROOT|(?<!CACHE_|\b)HOME)=|(?:(?<!\S)\.|\bsource|\bactivate|\buse)[ \t]+(?!activate))\S*/g;
 
 /**
  * Creates a folder for each of `targets`. Every start gets new ones, because the tool may have replaced earlier ones
@@ -35,10 +37,10 @@ export function findConfiguredEntries(texts: readonly string[]): string[] {
 
 /**
  * Returns the folders below the machine's temporary folders that the administrator's shell code or variables name, such
- * as `/tmp/galaxy` for `TMPDIR=/tmp/galaxy/$USER`. Jobs may write there. Search paths and files are only read.
+ * as `/tmp/galaxy` for `TMPDIR=/tmp/galaxy/$USER`. Jobs may write there. Programs and files are only read.
  */
 export async function findConfiguredFolders(texts: readonly string[]): Promise<string[]> {
-  const paths = new Set(texts.join('\n').replace(SEARCH_PATH_ASSIGNMENT, '').match(PRIVATE_PATH));
+  const paths = new Set(texts.join('\n').replace(PROGRAM_LOCATION, '').match(PRIVATE_PATH));
   return (await Promise.all(Array.from(paths, findExistingFolder))).flatMap((folder) => folder ?? []);
 }
 

@@ -86,7 +86,8 @@ it("keeps the temporary folders private unless an option names one, and lists th
 it('lets jobs write to the temporary folders that the administrator names, but not to programs or through links', async () => {
   const site = mkdtempSync('/var/tmp/job-isolation-');
   onTestFinished(() => rmSync(site, { recursive: true }));
-  for (const name of ['users', 'java', 'work', 'bin', 'lib', 'modules', 'kept']) mkdirSync(join(site, name));
+  for (const name of ['users', 'java', 'work', 'bin', 'lib', 'modules', 'kept/env', 'conda'])
+    mkdirSync(join(site, name), { recursive: true });
   writeFileSync(join(site, 'modules/init.sh'), '');
   symlinkSync(scratch.path, join(site, 'link'));
   const isolation = await isolateJob(
@@ -98,9 +99,11 @@ it('lets jobs write to the temporary folders that the administrator names, but n
         TMPDIR: `${site}/users/$USER`,
         _JAVA_OPTIONS: `-Djava.io.tmpdir=${site}/java`,
         LD_LIBRARY_PATH: `${site}/lib`,
-        OTHERS: `${site}/kept:${site}/link/node:/var/tmp/../lib`,
+        JAVA_HOME: `${site}/lib`,
+        OTHERS: `${site}/kept/env:${site}/link/node:/var/tmp/../lib`,
       },
-      setUp: `. ${site}/modules/init.sh\nexport PATH="${site}/bin:$PATH"\nmkdir -p "${site}/work/new/deep"`,
+      setUp: `export ENVIRONMENT=${site}/conda`,
+      destinationSetUp: `. ${site}/modules/$VERSION/init.sh\nINIT=${site}/modules/init.sh\nexport PATH="${site}/bin:$PATH"\nmkdir -p "${site}/work/new/deep"`,
     },
   );
   const access = new Map(isolation?.rules.map(({ path, access }) => [path, access]));
