@@ -11,6 +11,9 @@ import { getSignedInAccount, type UserDataAccessSettings, type UserRequestingDat
 import type { SharedItemOwnerLookup } from './owners.js';
 import { getReaderView } from './reader-view.js';
 
+/** Limits what one unknown id costs. The accounts that share with the reader are searched before those that publish. */
+const OWNERS_MAX = 100;
+
 export type ElementOwnerLookup = Pick<SharedItemOwnerLookup, 'viewWith' | 'listed'>;
 
 /** Returns those of the elements whose content the reader may read, by id. */
@@ -26,11 +29,8 @@ export async function findSharedElements(
   for await (const owner of wanted.size > 0 ? iterateSharingAccounts(owners, reader) : []) {
     const view = getReaderView(reader, owner, policy);
     await slices.each(owner.list('collection'), (stored) => {
-      if (
-        selectCollectionElements(owner, stored, wanted).length === 0 ||
-        view.isListed?.('collection', stored.id) === false
-      )
-        return;
+      if (view.isListed?.('collection', stored.id) === false) return;
+      if (selectCollectionElements(owner, stored, wanted).length === 0) return;
       const record = view.get('collection', stored.id);
       for (const place of record ? selectCollectionElements(view, record, wanted) : []) {
         wanted.delete(place.id);
@@ -59,6 +59,9 @@ async function* iterateSharingAccounts(
   // The key of a sharing link begins with its item's id.
   for (const key of reader.links ?? []) yield* await open(key.slice(0, 16));
   for (const audience of [getSignedInAccount(reader) ?? [], PUBLISHED_RECORDS_INDEX_KEY].flat())
-    for (const { id, account } of await owners.listed('history', audience, { isPart: true }))
+    for (const { id, account } of await owners.listed('history', audience, { isPart: true })) {
+      if (seen.size > OWNERS_MAX) return;
       if (!seen.has(account)) yield* await open(id);
+      seen.add(account);
+    }
 }
