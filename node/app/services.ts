@@ -73,7 +73,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
-  lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases: core.leases, logger: core.runtime.logger }));
+  const { leases, store, runtime } = core;
+  lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases, store, logger: runtime.logger }));
   const site = await createSiteServices(core);
   registerOptionChangeHandlers(core, { jobs, mail, openId, tables, toolbox, tours: site.tours });
 

@@ -1,6 +1,7 @@
 /**
  * Writes the roles that `generateMissedRoles` finds. Unlike other corrections, this cannot be done on reading, because a
- * library is in another account's log. It runs once per start for each account that may need it, and is idempotent.
+ * library is in another account's log. It runs once for each account that may need it, and again after the account has had
+ * another home, which may run an older version.
  */
 import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
@@ -9,7 +10,9 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { DataLibraryFinder } from '../libraries/library-finder.js';
 import type { MultiLogDataLibraryView } from '../libraries/library-view.js';
 import { generateMissedRoles } from './missed-roles.js';
@@ -19,6 +22,7 @@ import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js
 export interface MissedRoleRepairDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'otherHomes'> {
   log: Pick<AccountLog, 'append' | 'census' | 'listedFor' | 'view'>;
   leases: AccountLogWriteLeaseSource & { onChange(listener: (account: string) => void): () => void };
+  store: Pick<KeyValueStore, 'get' | 'commit'>;
   clock: Clock;
   logger: Logger;
 }
@@ -26,10 +30,12 @@ export interface MissedRoleRepairDeps extends Pick<SharedItemOwnerLookupDeps, 'l
 /** Interval between searches, which find the accounts and libraries that have arrived from other nodes. */
 const SEARCH_MS = 600_000;
 const DATASETS_PER_APPEND = 500;
+const REPAIRED = NODE_DATABASE_NAMESPACES.repairedRoles;
 
 export class MissedRoleRepair implements LifecycleService {
   private readonly background: BackgroundTasks;
-  private readonly repaired = new Set<string>();
+  /** How many searches have seen each account whose library is missing. */
+  private readonly searches = new Map<string, number>();
   /** Accounts that may need a repair if this node becomes their home. */
   private readonly elsewhere = new Set<string>();
 
@@ -54,21 +60,24 @@ export class MissedRoleRepair implements LifecycleService {
   }
 
   async search(signal: AbortSignal): Promise<void> {
-    const { log, leases, logger, otherHomes } = this.deps;
+    const { log, leases, logger, otherHomes, store } = this.deps;
     let libraries: MultiLogDataLibraryView[] | undefined;
     let lacksLibrary = false;
     for await (const account of log.census.where(({ roleSources = 0 }) => roleSources > 0)) {
       if (signal.aborted) return;
+      const isRepaired = (await store.get(REPAIRED, account)) !== undefined;
       if (leases.current(account) === undefined) {
         this.elsewhere.add(account);
-        this.repaired.delete(account);
+        if (isRepaired) await store.commit([{ ns: REPAIRED, key: account, delete: true }]);
         continue;
       }
-      if (this.repaired.has(account) || isRoleGroupQuotaLogId(account)) continue;
+      if (isRepaired || isRoleGroupQuotaLogId(account) || !this.isDue(account)) continue;
       try {
         libraries ??= await new DataLibraryFinder(this.deps).allHeld();
-        if (await this.repair(account, libraries)) this.repaired.add(account);
-        else lacksLibrary = true;
+        if (await this.repair(account, libraries)) {
+          await store.commit([{ ns: REPAIRED, key: account, value: '' }]);
+          this.searches.delete(account);
+        } else lacksLibrary = true;
       } catch (err) {
         // An account that is damaged or has just moved must not keep the others open.
         if (!isDomainError(err) || !err.code.startsWith('log/')) throw err;
@@ -76,6 +85,13 @@ export class MissedRoleRepair implements LifecycleService {
       }
     }
     if (lacksLibrary && !signal.aborted) await otherHomes?.().refreshPublished();
+  }
+
+  /** Doubles the interval for an account whose library is missing, because that library may have been erased. */
+  private isDue(account: string): boolean {
+    const count = (this.searches.get(account) ?? 0) + 1;
+    this.searches.set(account, count);
+    return Number.isInteger(Math.log2(count));
   }
 
   /** Returns whether the account needs no further search. */

@@ -1,5 +1,5 @@
 /** Tests the roles that new datasets inherit, with the entries that the node plans and those that 0.3.0 stored. */
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createShareableItemDeps } from '../../../../node/app/data-services.js';
 import { MissedRoleRepair } from '../../../../node/data/sharing/role-repair.js';
 import { buildOutcomeEntries } from '../../../../node/jobs/handover/outbox.js';
@@ -13,6 +13,7 @@ import type { JobRecord } from '../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { deriveEntityId } from '../../../../protocol/wire/ids.js';
 import { closeTestApis, fakeToolbox, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { MemoryStore } from '../../../support/memory-store.js';
 
 const api = await openTestApi();
 const [ada, root] = [await api.user('ada'), await api.user('root', { admin: true })];
@@ -155,10 +156,11 @@ describe('an output', () => {
 });
 
 describe('the roles that 0.3.0 did not pass on', () => {
-  const repair = () =>
+  const repair = (store = new MemoryStore()) =>
     new MissedRoleRepair({
       ...createShareableItemDeps(api.core),
       leases: api.core.leases,
+      store,
       logger: silentLogger,
     }).search(new AbortController().signal);
   const newIdentity = () => {
@@ -233,7 +235,13 @@ describe('the roles that 0.3.0 did not pass on', () => {
     await permit(secret, 'make_private');
     const leaked = await rerun(secret);
     expect(await status(leaked)).toBe(200);
-    await repair();
+    const store = new MemoryStore();
+    await repair(store);
     expect([await status(early), await status(leaked)]).toEqual([200, 403]);
+    // After a restart, a repaired account is not loaded again.
+    const load = vi.spyOn(api.core.log, 'view');
+    onTestFinished(() => load.mockRestore());
+    await repair(store);
+    expect(load).not.toHaveBeenCalled();
   });
 });
