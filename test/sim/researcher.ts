@@ -17,7 +17,7 @@ const SECOND_HOLDER = 'an acknowledged write has a second holder';
 
 export class SimResearcher extends SimUser {
   isAdmin = false;
-  /** Blobs that no other user has. */
+  /** Blobs that another user can get only by importing them. */
   readonly ownBlobs = new Set<string>();
   private key: string | undefined;
 

@@ -2,10 +2,13 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
+import { PlacementRuleChecker } from '../../sim/activities/placement.js';
 import { computeTextBlobId } from '../../sim/executor.js';
 import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import { SimRandom } from '../../sim/random.js';
+import { SimResearcher } from '../../sim/researcher.js';
+import type { SimHttpServers } from '../../sim/web.js';
 
 /** Partitions Anna's node, uploads a file that no other node gets, and then injects a fault. */
 function afterUnreplicatedUpload(
@@ -68,3 +71,48 @@ describe('the invariant monitor', () => {
     await expect(afterUnreplicatedUpload(injectFault)).rejects.toMatchObject({ promise });
   });
 });
+
+it('an imported job output may be wherever its owner or its importer is allowed, and nowhere else', () =>
+  runSimScenario({
+    nodes: 3,
+    hasWeb: true,
+    // Uppsala's data must avoid Lyon, but Freiburg needs every holder for its copies.
+    setups: {
+      Uppsala: { tools: [{ id: 'caller' }], options: { 'replication.maySendTo': ['Freiburg'] } },
+      Freiburg: { options: { 'replication.copies': 3 } },
+    },
+    async play(scene) {
+      const { world } = scene;
+      const [anna, ben] = ['anna', 'ben'].map(
+        (name) => new SimResearcher(name, world, scene.web as SimHttpServers, new SimRandom(name)),
+      ) as [SimResearcher, SimResearcher];
+      const findMisplaced = (keptFromLyon: string[]) => {
+        const allows = (from: string, to: string) => to !== 'Lyon' || !keptFromLyon.includes(from);
+        new PlacementRuleChecker(world, [anna, ben], { hasRules: true, allows }).check();
+        const { broken } = world.watch;
+        world.watch.broken = undefined;
+        return broken?.what;
+      };
+      const lyon = scene.node('Lyon');
+      await world.pass(5000);
+      await world.until(anna.getReady(scene.node('Uppsala')));
+      await world.until(ben.getReady(scene.node('Freiburg')));
+      const { output } = await scene.run(anna, 'caller', await scene.dataset(anna, 'reads\n'));
+      const blob = computeTextBlobId((await scene.result(anna, output)).text);
+      anna.ownBlobs.add(blob);
+      await world.pass(2000);
+      expect(lyon.hasBlob(blob)).toBe(false);
+
+      await scene.importHistory(anna, ben);
+      await world.pass(5000);
+      expect(lyon.hasBlob(blob)).toBe(true);
+      expect(findMisplaced(['Uppsala'])).toBeUndefined();
+      expect(findMisplaced(['Uppsala', 'Freiburg'])).toBe(`Lyon has ${blob} of anna of Uppsala`);
+
+      // Carl is unknown to the search, so his upload stands for a leak of a file that Ben has not imported.
+      await scene.dataset(anna, 'private\n');
+      anna.ownBlobs.add(computeTextBlobId('private\n'));
+      await scene.dataset(await scene.user('carl', lyon), 'private\n');
+      expect(findMisplaced(['Uppsala'])).toBe(`Lyon has ${computeTextBlobId('private\n')} of anna of Uppsala`);
+    },
+  }));

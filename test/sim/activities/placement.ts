@@ -9,10 +9,13 @@ import type { SimResearcher } from '../researcher.js';
 import type { SimCluster } from '../world.js';
 
 export class PlacementRuleChecker {
+  /** The imports found so far, as `blob/account`. Copies outlive an import that is purged. */
+  private readonly imports = new Set<string>();
+
   constructor(
     private readonly world: SimCluster,
     private readonly users: readonly SimResearcher[],
-    private readonly institutions: RandomInstitutions,
+    private readonly institutions: Pick<RandomInstitutions, 'hasRules' | 'allows'>,
   ) {}
 
   /** Makes some accounts local-only. Their institutions have three nodes, or their data could never be safe. */
@@ -43,7 +46,8 @@ export class PlacementRuleChecker {
     for (const user of this.users) {
       for (const machine of machines.filter((one) => this.allows(user, one) === false)) {
         const hasLog = machine.hasRowsBelow(ACCOUNT_LOG_DB_NAMESPACES.entry, user.account as string);
-        const found = hasLog ? 'the log' : [...user.ownBlobs].find((blob) => machine.hasBlob(blob));
+        const isMisplaced = (blob: string) => machine.hasBlob(blob) && !this.isAllowedAsImport(user, blob, machine);
+        const found = hasLog ? 'the log' : [...user.ownBlobs].find(isMisplaced);
         if (found === undefined) continue;
         const owner = `${user.name} of ${user.institution}${user.isLocalOnly ? ', who is local-only' : ''}`;
         watch.report(
@@ -53,5 +57,20 @@ export class PlacementRuleChecker {
         );
       }
     }
+  }
+
+  /**
+   * Whether another user has imported the blob and is allowed on the machine. The disks decide, because the response to
+   * an import may be lost. Only a local-only colleague can import from a local-only owner, which allows no new place.
+   */
+  private isAllowedAsImport(owner: SimResearcher, blob: string, machine: SimMachine): boolean {
+    if (owner.isLocalOnly) return false;
+    return this.users.some((user) => {
+      if (user.account === undefined || this.allows(user, machine) === false) return false;
+      const reference = `${blob}/${user.account}`;
+      if (this.world.machines.some((one) => one.hasRowsBelow(ACCOUNT_LOG_DB_NAMESPACES.blob, reference)))
+        this.imports.add(reference);
+      return this.imports.has(reference);
+    });
   }
 }

@@ -5,7 +5,6 @@
  */
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../protocol/log/namespaces.js';
 import { InvariantViolation } from '../checks.js';
-import { computeTextBlobId } from '../executor.js';
 import { SimUnavailableError } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
 import type { SimRandom } from '../random.js';
@@ -49,9 +48,6 @@ export class SharingActivity implements SimUserActivity {
   private async importHistory(share: Share): Promise<void> {
     const { owner, reader, history } = share;
     share.isImported = true;
-    // An import follows the rules of the reader's institution, even if its response is lost.
-    for (const upload of owner.memory.uploads.values())
-      if (upload.history === history) owner.ownBlobs.delete(computeTextBlobId(upload.text));
     const texts = owner.listTexts();
     const { id } = requireSuccessBody(await reader.call('POST', '/api/histories', { history_id: history }));
     await reader.noteCopies(id, texts);
