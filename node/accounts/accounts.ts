@@ -356,7 +356,7 @@ export class Accounts implements LifecycleService {
 
   /** Merges values into the user's preferences. A null value removes that preference. */
   async setPreferences(account: string, preferences: JsonObject): Promise<void> {
-    await this.append(account, 'account.updated', { id: account, preferences });
+    await this.updatePreferences(account, () => preferences);
   }
 
   /** Sets the default access roles for datasets in the user's future histories. */
@@ -367,11 +367,20 @@ export class Accounts implements LifecycleService {
   /** Atomically reads, modifies and writes one preference. */
   async changePreference<T extends JsonValue>(account: string, key: string, change: (old: JsonValue) => T): Promise<T> {
     let value: T | undefined;
-    await this.deps.accountLog.append(account, (view) => {
-      value = change(view.get('account', account)?.preferences[key] ?? null);
-      return [createDraftEntry('account.updated', { id: account, preferences: { [key]: value } })];
+    await this.updatePreferences(account, ({ preferences }) => {
+      value = change(preferences[key] ?? null);
+      return { [key]: value };
     });
     return value as T;
+  }
+
+  private async updatePreferences(account: string, change: (record: AccountRecord) => JsonObject): Promise<void> {
+    await this.deps.accountLog.append(account, (view) => {
+      // A standalone node has a lease for every id, so the log would accept entries for a user who does not exist.
+      const record = view.get('account', account);
+      if (record === undefined) throw accountErrors('not-found', { id: account });
+      return [createDraftEntry('account.updated', { id: account, preferences: change(record) })];
+    });
   }
 
   async setCurrentHistory(account: string, history: string | null): Promise<void> {

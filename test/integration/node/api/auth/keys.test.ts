@@ -230,6 +230,25 @@ describe('user preferences', () => {
     expect((await get('/api/users/current/favorites', headers)).json().tools.sort()).toEqual(tools);
   });
 
+  it('are not stored for an unknown id, whose entries a network would never accept from this node', async () => {
+    const user = '/api/users/0558e796b1800080';
+    for (const [method, path, payload] of [
+      ['PUT', '/theme/dark', undefined],
+      ['PUT', '/favorites/tools', { object_id: 'cat1' }],
+      ['DELETE', '/favorites/tools/cat1', undefined],
+      ['PUT', '/password/inputs', { password: 'new secret' }],
+      ['DELETE', '', undefined],
+    ] as const) {
+      const response = await fixture.inject({
+        method,
+        url: user + path,
+        headers: asMaster,
+        ...(payload && { payload }),
+      });
+      expect.soft(response.statusCode, `${method} ${path}`).toBe(404);
+    }
+  });
+
   it('updates the theme, public name and e-mail address', async () => {
     expect((await put(`/api/users/${adaId}/theme/dark`)).json()).toBe('dark');
     expect((await put(`/api/users/${adaId}/theme/%3Cscript%3E`)).statusCode).toBe(400);
