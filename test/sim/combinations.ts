@@ -292,7 +292,7 @@ class CombinationRun {
   }
 
   private homeOf({ account = '' }: SimResearcher): NodeMachine | undefined {
-    return this.world.nodes.find((node) => node.isServing && node.parts.homes.status(account).at === 'here');
+    return this.world.nodes.find((node) => node.isHomeOf(account));
   }
 
   private pick<T>(all: readonly T[]): T {

@@ -307,5 +307,5 @@ export class FaultInjector {
 }
 
 function isHomeOf(node: NodeMachine, { account }: SimResearcher): boolean {
-  return account !== undefined && node.isServing && node.parts.homes.status(account).at === 'here';
+  return account !== undefined && node.isHomeOf(account);
 }

@@ -128,6 +128,11 @@ export class NodeMachine extends SimMachine {
     return this.built;
   }
 
+  /** Whether the node is a member that serves the account. A standalone node reports every id as served here. */
+  isHomeOf(account: string): boolean {
+    return this.isServing && !this.parts.neighbours.isAlone && this.parts.homes.status(account).at === 'here';
+  }
+
   /** Whether the node reports no blobs or log entries at risk. */
   get isAllSafe(): boolean {
     const { atRisk, logAtRisk } = this.parts.replication.status();

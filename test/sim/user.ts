@@ -353,6 +353,9 @@ export class SimUser {
       const node = at ?? (await this.home(account, end));
       try {
         const result = await node.ask(async (parts) => {
+          // Direct calls skip the API's authentication, which alone keeps a standalone node from serving any id.
+          if (parts.neighbours.isAlone && (await parts.log.view(account)).get('account', account) === undefined)
+            throw new SimUnavailableError(`${node.name} does not know ${this.name}`);
           const end = parts.neighbours.now.asks(account, true);
           try {
             await parts.homes.whenHere(account);

@@ -35,3 +35,21 @@ it('a node that crashes before storing its credential can join with the same inv
       expect(node.parts.neighbours.isAlone).toBe(false);
     },
   }));
+
+it('a node that has not joined yet serves no user of the network', () =>
+  runSimScenario({
+    nodes: 1,
+    async play(scene) {
+      const { world } = scene;
+      const anna = await scene.user('anna', scene.node('Uppsala'));
+      const account = anna.account as string;
+      const node = world.addNode();
+      await world.until(node.start());
+
+      const creating = anna.ask('creates a history', ({ histories }) => histories.create(account, { name: 'x' }), node);
+      await expect(world.until(creating)).rejects.toThrow('Freiburg does not know anna');
+      expect(await world.until(node.ask(({ log }) => log.vector(account)))).toEqual({});
+      expect(world.nodes.filter((one) => one.isHomeOf(account)).map(({ name }) => name)).toEqual(['Uppsala']);
+      await world.until(world.join(node));
+    },
+  }));

@@ -106,7 +106,7 @@ export class SharingActivity implements SimUserActivity {
   /** Whether the writer has no change at risk, and every node that serves the owner has the entry. */
   private isReplicated({ account = '' }: SimResearcher, writer: NodeMachine, row: string): boolean {
     if (!writer.isServing || writer.parts.replication.status().logAtRisk > 0) return false;
-    const homes = this.world.nodes.filter((node) => node.isServing && node.parts.homes.status(account).at === 'here');
+    const homes = this.world.nodes.filter((node) => node.isHomeOf(account));
     return homes.length > 0 && homes.every((node) => node.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, row));
   }
 
