@@ -9,6 +9,7 @@ import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { standbyErrors } from '../protocol/calls/standby.js';
 import { createBackupHandlers } from '../protocol/ops/backup/service.js';
 import type { HealthAndMetricsService } from '../protocol/ops/monitor/monitor.js';
+import type { DuckDbRunner } from '../protocol/ops/usage/engine.js';
 import type { UsageStatisticsService } from '../protocol/ops/usage/usage.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config/config.js';
@@ -69,6 +70,8 @@ export interface CoordinatorDeps {
   openBlobs?: typeof openBlobStore;
   /** Whether to keep the usage tables up to date from startup, instead of from the first query. */
   followsUsage?: boolean;
+  /** Executes DuckDB requests for the usage tables. Defaults to child processes. */
+  runDuckDb?: DuckDbRunner;
   /** Creates the HTTP server for users. */
   createDoor?: CreateCoordinatorHttpServer;
   /** Provides the default location database. Without it, only `locations` and `geo.database` are used. */

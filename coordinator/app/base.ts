@@ -5,6 +5,7 @@
 
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
+import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
@@ -46,6 +47,7 @@ export interface CoordinatorCoreDeps {
   /** The lifecycle to which the services are added. */
   lifecycle: ServiceLifecycleManager;
   followsUsage?: boolean;
+  runDuckDb?: DuckDbRunner;
   geoSource?: GeoIpDatabaseFileProvider;
   /**
    * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and

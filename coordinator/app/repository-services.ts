@@ -125,6 +125,7 @@ export function createCoordinatorUsageStatistics(
         clock,
         random,
         logger: log,
+        runner: base.runDuckDb,
         self: undefined,
         store: { ...lineage.uncounted, iterate: store.iterate },
         log: () => repository.accounts,

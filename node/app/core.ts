@@ -13,6 +13,7 @@ import { bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
+import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
 import { EvictedLocalOnlyAccountLogs } from '../../protocol/placement/eviction.js';
 import { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import { SignedDataPlacementRules } from '../../protocol/placement/rules.js';
@@ -88,6 +89,8 @@ export interface NodeSystemInterfaces {
   visualizations?: boolean;
   /** Whether the usage tables are updated from the account log from startup, instead of from the first query. */
   followsUsage?: boolean;
+  /** Executes DuckDB requests for the usage tables. Defaults to child processes. */
+  runDuckDb?: DuckDbRunner;
   /** Opens the event loop monitor. If absent, the event loop is not monitored. */
   eventLoop?: EventLoopCpuTimeProbeFactory | undefined;
   /** Hashes and verifies passwords. */
@@ -114,8 +117,8 @@ export interface NodeCore {
   /** The current option values. Live options are updated in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
-  runtime: Omit<Required<NodeSystemInterfaces>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
-    Pick<NodeSystemInterfaces, 'hasher' | 'referenceDisk' | 'fetch'>;
+  runtime: Omit<Required<NodeSystemInterfaces>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch' | 'runDuckDb'> &
+    Pick<NodeSystemInterfaces, 'hasher' | 'referenceDisk' | 'fetch' | 'runDuckDb'>;
   folder: DataFolder;
   info: DataFolderIdentity;
   key: NodeKey;

@@ -22,6 +22,7 @@ export function createNodeUsageStatisticsService({
   return new UsageStatisticsService(
     {
       folder,
+      runner: runtime.runDuckDb,
       clock: runtime.clock,
       random: runtime.random,
       logger: runtime.logger,

@@ -23,6 +23,7 @@ import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../protocol/blobs/disk.js';
 import { keyRangeUnder } from '../../protocol/log/namespaces.js';
+import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type Logger, withTaskMonitor } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
@@ -257,6 +258,7 @@ export abstract class SimMachine {
     stores: KeyValueStoreFactory;
     openBlobs: typeof openBlobStore;
     hasher: PasswordHasher;
+    runDuckDb: DuckDbRunner;
   } {
     const { network, trace } = this.world;
     return {
@@ -269,6 +271,11 @@ export abstract class SimMachine {
       hasher: {
         hash: async (password, cost) => hashSync(password, { ...cost, salt: this.chance.bytes(16) }),
         verify: async (passwordHash, password) => verifySync(passwordHash, password),
+      },
+      // Virtual time would not wait for a real process. No simulation reads the usage tables, so a merge keeps no rows.
+      runDuckDb: async (request) => {
+        if ('merge' in request) return { result: [] };
+        throw new Error('usage queries are not available in the simulator');
       },
     };
   }

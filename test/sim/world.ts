@@ -11,6 +11,7 @@ import type { NodeOptions } from '../../node/options.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { CoordinatorMachine } from './coordinator-machine.js';
 import { installSynchronousFileIo } from './immediate-files.js';
+import { installSynchronousZlib } from './immediate-zlib.js';
 import { InvariantMonitor } from './invariant-monitor.js';
 import type { SimMachine } from './machine.js';
 import { SimNetwork } from './network.js';
@@ -88,7 +89,12 @@ export class SimCluster {
       { monotonic: () => this.time.now, after: (...given) => this.time.after(...given) },
       new SimRandom(`${seed} network`),
     );
-    const restorers = [this.time.takeOver(), installSynchronousFileIo(), installFakeSignatures()];
+    const restorers = [
+      this.time.takeOver(),
+      installSynchronousFileIo(),
+      installSynchronousZlib(),
+      installFakeSignatures(),
+    ];
     this.release = () => {
       for (const restore of restorers.reverse()) restore();
     };
