@@ -7,7 +7,12 @@ import {
   getHistoryItemNumber,
   type JobRecord,
 } from '../../../protocol/account/records.js';
-import { checkCollectionsPopulated, type InputReadiness, listJobInputDatasets } from '../rules/job-inputs.js';
+import {
+  checkCollectionsPopulated,
+  type InputReadiness,
+  listJobInputDatasets,
+  pauseForUnknownInput,
+} from '../rules/job-inputs.js';
 import { type CollectionOperation, getOperationInputFiles } from './operations.js';
 import { getDatatypeOverrides } from './step-effects.js';
 
@@ -35,7 +40,7 @@ export function checkCollectionOpReadiness(
   const unknown = found.find(({ dataset }) => dataset === undefined);
   const unfilled = checkCollectionsPopulated(view, job);
   if (unfilled) return unfilled;
-  if (unknown) return { is: 'failed', reason: `An input of this job (${unknown.id}) does not exist.` };
+  if (unknown) return pauseForUnknownInput(unknown.id);
   const datasets = found.flatMap(({ dataset }) => dataset ?? []);
   const purged = datasets.find((dataset) => dataset.purged);
   if (purged) return { is: 'failed', reason: `Dataset ${getHistoryItemNumber(purged)} (${purged.name}) was purged.` };

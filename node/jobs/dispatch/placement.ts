@@ -28,7 +28,7 @@ export type JobSchedulingDecision =
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
-      /** Ids of the deleted inputs. The job is re-evaluated when one of them changes. */
+      /** Ids of the deleted or unknown inputs. The job is re-evaluated when one of them changes. */
       deleted?: string[] | undefined;
       reason: string;
       jobs: string[];

@@ -6,7 +6,12 @@ import { getDatasetContent, getHistoryItemNumber } from '../../../protocol/accou
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
-import { checkCollectionsPopulated, type InputReadiness, listJobInputDatasets } from '../rules/job-inputs.js';
+import {
+  checkCollectionsPopulated,
+  type InputReadiness,
+  listJobInputDatasets,
+  pauseForUnknownInput,
+} from '../rules/job-inputs.js';
 import {
   conversionFailedError,
   createConvertedInputLookup,
@@ -43,7 +48,7 @@ export function checkInputReadiness(
   const deleted: DatasetRecord[] = [];
   const unfilled = checkCollectionsPopulated(view, job);
   for (const { id, dataset } of listJobInputDatasets(view, job)) {
-    if (dataset === undefined) return { is: 'failed', reason: `An input of this job (${id}) does not exist.` };
+    if (dataset === undefined) return pauseForUnknownInput(id);
     if (dataset.purged) {
       return { is: 'failed', reason: `${named(dataset)} was deleted before the job started.` };
     }

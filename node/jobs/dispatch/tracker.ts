@@ -379,7 +379,7 @@ export class JobTracker {
   private onApplied({ account, entries, own }: AccountLogEntriesAppliedEvent): void {
     const woken = new Set<string>();
     for (const { type, payload } of entries) {
-      if (type === 'dataset.updated' || type === 'dataset.purged') {
+      if (type.startsWith('dataset.') || type === 'collection.created') {
         for (const waiter of this.waiters.of('dataset', String(payload.id))) woken.add(waiter);
       }
       const job = payload.id;

@@ -13,10 +13,19 @@ export type InputReadiness =
   | { is: 'waiting'; reason: string; jobs: string[] }
   /** The inputs have finished, but their content must be fetched from other nodes. */
   | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
-  /** An input failed, was deleted, or depends on another paused job. */
+  /** An input failed, was deleted, has not arrived, or depends on another paused job. */
   | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
   /** The job can never run. */
   | { is: 'failed'; reason: string };
+
+/**
+ * Returns the state of a job whose input has no record. Each writer's entries are replicated separately, so a job can
+ * arrive before the entry that created its input.
+ */
+export function pauseForUnknownInput(id: string): InputReadiness {
+  const reason = `the input ${id} was created at another node, and the job resumes when that change arrives`;
+  return { is: 'paused', reason, jobs: [], deleted: [id] };
+}
 
 /** Returns a waiting or paused state if an input collection is not populated yet or failed to populate. */
 export function checkCollectionsPopulated(

@@ -13,6 +13,7 @@ import {
   type JobRunSpec,
 } from '../../../../node/jobs/run-spec.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { blobErrors } from '../../../../protocol/blobs/errors.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
@@ -405,6 +406,25 @@ describe('waiting for inputs', () => {
     ]);
     await fixture.fake.until(2);
     expect(fixture.fake.given[1]?.job).toBe(second);
+  });
+
+  it('pauses a job that has arrived before the entry that created its input, and resumes it with that entry', async () => {
+    const { output } = await fixture.submit('first');
+    await fixture.fake.until(1);
+    const view = await fixture.view();
+    const { history = '', job: first = '' } = view.get('dataset', output) ?? {};
+    const [input, job] = ['00000000000000a1', '00000000000000a2'];
+    const { tool, toolVersion, params } = view.get('job', first) ?? {};
+    const submitted = { id: job, history, tool, toolVersion, params, createdAt: 1, outputs: {} };
+    const inputs = { input: [{ kind: 'dataset', id: input }] };
+    const write = (type: string, payload: object) =>
+      fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type, payload } as DraftLogEntry]);
+    await write('job.submitted', { ...submitted, inputs });
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
+    await fixture.until(() => fixture.jobs.local(job)?.reason?.includes('created at another node') || undefined);
+    const created = { history, hid: 2, uuid: input, createdAt: 1, name: 'late', extension: 'txt' };
+    await write('dataset.created', { ...created, id: input, job: first, output: 'out' });
+    await fixture.until(() => fixture.jobs.local(job)?.reason === 'waiting for dataset 2' || undefined);
   });
 
   it('fails a paused job when its deleted input is purged', async () => {
