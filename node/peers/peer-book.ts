@@ -236,6 +236,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
       serving: status?.state === 'serving',
       connected: host.isConnected(peer),
       reachable: this.contacts.canReach(peer),
+      boot: status?.boot,
     };
   }
 

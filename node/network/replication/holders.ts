@@ -25,6 +25,8 @@ export interface ReplicaHolder {
   connected: boolean;
   /** Whether the holder is connected or can be dialled. Defaults to `connected`. */
   reachable?: boolean;
+  /** The holder's boot number, which increases with each start. */
+  boot?: number | undefined;
   /** The kind of the holder's absence, if it is offline (see holder-watch.ts). */
   absence?: HolderAbsence | undefined;
 }

@@ -2,11 +2,12 @@
  * Audits each holder's confirmed blobs once a day, because a disk can lose files without losing its store. Missing
  * blobs lose their confirmation in the ledger, and the replicator repairs them. Unresponsive holders are left to
  * holder-watch.ts.
+ * A holder whose boot number goes back is audited at once: a copy of its folder may have answered in its place.
  * Each holder has its own time of day, and one is audited at a time. Progress is saved after each query, so the audit
  * also completes on a node that restarts often.
  * A positive response renews the blob's grace period at the holder. That does not block deletion, because only blobs in
  * the ledger are queried, and unneeded ones are released first (docs/design/decisions/024-deleting-bytes.md).
- * Stored in `ledger.compared`: peer → JSON: since, endedAt, after.
+ * Stored in `ledger.compared`: peer → JSON: since, endedAt, after, boot.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -40,6 +41,8 @@ const progressShape = z.object({
   endedAt: z.number().optional(),
   /** The ledger index cursor at which the audit in progress resumes. */
   after: z.string().optional(),
+  /** The holder's boot number when it was last seen. */
+  boot: z.number().optional(),
 });
 type Progress = z.output<typeof progressShape>;
 
@@ -83,12 +86,13 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { store, clock } = this.deps;
+    const { store, clock, holders } = this.deps;
     for await (const [peer, bytes] of store.iterate(NS))
       this.progress.set(peer, progressShape.parse(parseStoredJson(bytes)));
     this.background.repeat('audit holders', {
       clock,
       retryMs: this.pollMs,
+      wakeOn: [(wake) => holders.onChange(() => this.findProgressChanges().size > 0 && wake())],
       failureMessage: "failed to audit the holders' copies; will retry",
       pass: async (signal) => Math.max(this.pauseMs, Math.min(this.pollMs, await this.compareDue(signal))),
     });
@@ -107,7 +111,8 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   /** Audits the holders that are due, and returns the delay in ms until the next audit. */
   private async compareDue(signal: AbortSignal): Promise<number> {
     const { clock, logger } = this.deps;
-    await this.syncHolders();
+    const changes = this.findProgressChanges();
+    if (changes.size > 0) await this.save(changes);
     const errors: unknown[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const [peer, progress] of [...this.progress]) {
@@ -127,19 +132,29 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   }
 
   /**
-   * Syncs the audit schedule with the ledger's holders. A holder's interval starts when it is first seen, or when the
+   * Compares the audit schedule with the ledger's holders. A holder's interval starts when it is first seen, or when the
    * clock is set back.
    */
-  private async syncHolders(): Promise<void> {
+  private findProgressChanges(): Map<string, Progress | undefined> {
     const now = this.deps.clock.now();
     const peers = this.deps.ledger.blobHolders();
     const changes = new Map<string, Progress | undefined>();
     for (const peer of this.progress.keys()) if (!peers.has(peer)) changes.set(peer, undefined);
     for (const peer of peers) {
       const known = this.progress.get(peer);
-      if (known === undefined || known.since > now) changes.set(peer, { ...known, since: now });
+      const next = this.noteBoot(peer, known === undefined || known.since > now ? { ...known, since: now } : known);
+      if (next !== known) changes.set(peer, next);
     }
-    if (changes.size > 0) await this.save(changes);
+    return changes;
+  }
+
+  /** Returns the progress with the holder's current boot number, and overdue if that number has gone back. */
+  private noteBoot(peer: string, known: Progress): Progress {
+    const boot = findHolder(this.deps.holders, peer)?.boot;
+    if (boot === undefined || boot === known.boot) return known;
+    if (known.boot === undefined || boot > known.boot) return { ...known, boot };
+    // Keeping the higher number until the holder responds makes its return wake the audit.
+    return this.canQuery(peer) ? { since: -this.options.intervalMs, endedAt: known.endedAt, boot } : known;
   }
 
   private canQuery(peer: string): boolean {
@@ -165,7 +180,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
       await sleep(clock, this.pauseMs, signal);
     }
     const now = clock.now();
-    await this.save(new Map([[peer, { since: now, endedAt: now }]]));
+    await this.save(new Map([[peer, { since: now, endedAt: now, boot: progress.boot }]]));
   }
 
   private async save(changes: ReadonlyMap<string, Progress | undefined>): Promise<void> {

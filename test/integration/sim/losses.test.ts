@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest';
+import { computeTextBlobId } from '../../sim/executor.js';
 import { DataLossInjector } from '../../sim/losses.js';
 import { runSimScenario } from '../../sim/mutations/scenario.js';
 import { SimOperator } from '../../sim/operator.js';
@@ -26,6 +27,35 @@ it.each([
     },
   }),
 );
+
+it('a file that a copy of a node accepted is sent to the original when that returns', () =>
+  runSimScenario({
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      const [home, original] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', home);
+      await scene.dataset(anna);
+      await scene.untilSafe(anna, home);
+      await world.pass(300_000);
+      anna.staysAt = home;
+      world.coordinator.kill();
+      const reconnect = scene.cutOff(original);
+      await world.pass(30_000);
+      const copy = world.copyOf(original);
+      await world.until(copy.start());
+      await world.pass(10_000);
+      const blob = computeTextBlobId('reads\n');
+      await scene.dataset(anna, 'reads\n');
+      await scene.until('the copy has the file', () => copy.hasBlob(blob));
+      await world.pass(1000);
+      copy.kill();
+      reconnect();
+      await scene.restart(world.coordinator);
+      await world.pass(60_000);
+      expect(original.hasBlob(blob)).toBe(true);
+    },
+  }));
 
 it('an already aborted dial to a dead node causes no unhandled rejection', () =>
   runSimScenario({

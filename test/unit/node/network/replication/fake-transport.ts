@@ -18,6 +18,7 @@ export class FakeHolder {
   serving = true;
   connected = true;
   freeBytes = 1e12;
+  boot = 1;
   /** Whether every call to this holder fails. */
   failing = false;
   /** If set, calls to this holder block until the promise resolves. */
@@ -34,8 +35,8 @@ export class FakeHolder {
   }
 
   get holder(): ReplicaHolder {
-    const { peer, domain, kind, freeBytes, serving, connected } = this;
-    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected };
+    const { peer, domain, kind, freeBytes, serving, connected, boot } = this;
+    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected, boot };
   }
 }
 

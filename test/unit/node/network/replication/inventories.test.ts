@@ -83,10 +83,32 @@ describe('holder audits', () => {
     expect(deps.lane.sent.flatMap(({ blobs }) => blobs)).toEqual(['x']);
   });
 
+  it('run at once when a boot number goes back, as after a copy of the folder has stopped', async () => {
+    const { start, pass, askedOf, copies, holders } = await createFixture({ ab: ['x'] });
+    const announce = async (change: Partial<FakeHolder>) => {
+      Object.assign(holders.of('b'), change);
+      holders.changed();
+      await pass(1);
+    };
+    const first = await start();
+    await announce({ boot: 2 });
+    await first.stop();
+    expect(askedOf('b')).toEqual([]);
+    await start();
+    holders.of('b').blobs.delete('x');
+    await announce({ boot: 1, connected: false });
+    expect(await copies('x')).toBe('ab');
+    await announce({ connected: true });
+    expect(await copies('x')).toBe('a');
+    await announce({});
+    expect([askedOf('a'), askedOf('b')]).toEqual([[], ['x']]);
+  });
+
   it('resume where they stopped after a restart', async () => {
     const blobs = Array.from({ length: 1500 }, (_, n) => `blob ${n}`);
     const { start, until, askedOf, lane, clock } = await createFixture({ a: blobs });
     const first = await start();
+    await advanceClockUntil(clock, () => clock.timersLeft > 0, 0);
     clock.advance(DAY_MS);
     await advanceClockUntil(clock, () => lane.asked.length > 0, 1);
     await first.stop();
