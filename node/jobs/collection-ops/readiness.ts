@@ -11,7 +11,7 @@ import {
   checkCollectionsPopulated,
   type InputReadiness,
   listJobInputDatasets,
-  pauseForUnknownInput,
+  waitForUnknownInput,
 } from '../rules/job-inputs.js';
 import { type CollectionOperation, getOperationInputFiles } from './operations.js';
 import { getDatatypeOverrides } from './step-effects.js';
@@ -40,7 +40,7 @@ export function checkCollectionOpReadiness(
   const unknown = found.find(({ dataset }) => dataset === undefined);
   const unfilled = checkCollectionsPopulated(view, job);
   if (unfilled) return unfilled;
-  if (unknown) return pauseForUnknownInput(unknown.id);
+  if (unknown) return waitForUnknownInput(unknown.id);
   const datasets = found.flatMap(({ dataset }) => dataset ?? []);
   const purged = datasets.find((dataset) => dataset.purged);
   if (purged) return { is: 'failed', reason: `Dataset ${getHistoryItemNumber(purged)} (${purged.name}) was purged.` };

@@ -29,7 +29,7 @@ export type JobSchedulingDecision =
   | {
       in: 'waiting' | 'paused';
       /** Ids of the deleted or unknown inputs. The job is re-evaluated when one of them changes. */
-      deleted?: string[] | undefined;
+      missingInputs?: string[] | undefined;
       reason: string;
       jobs: string[];
       blobs: string[];
@@ -110,9 +110,10 @@ export function decideJobScheduling(
         reason: ready.reason,
         jobs: ready.jobs,
         blobs: [],
+        missingInputs: ready.missingInputs,
         ...(ready.convert?.length ? { convert: ready.convert } : {}),
       };
     default:
-      return { in: ready.is, reason: ready.reason, jobs: ready.jobs, blobs: [], deleted: ready.deleted };
+      return { in: ready.is, reason: ready.reason, jobs: ready.jobs, blobs: [], missingInputs: ready.missingInputs };
   }
 }

@@ -10,7 +10,7 @@ import {
   checkCollectionsPopulated,
   type InputReadiness,
   listJobInputDatasets,
-  pauseForUnknownInput,
+  waitForUnknownInput,
 } from '../rules/job-inputs.js';
 import {
   conversionFailedError,
@@ -48,7 +48,7 @@ export function checkInputReadiness(
   const deleted: DatasetRecord[] = [];
   const unfilled = checkCollectionsPopulated(view, job);
   for (const { id, dataset } of listJobInputDatasets(view, job)) {
-    if (dataset === undefined) return pauseForUnknownInput(id);
+    if (dataset === undefined) return waitForUnknownInput(id);
     if (dataset.purged) {
       return { is: 'failed', reason: `${named(dataset)} was deleted before the job started.` };
     }
@@ -68,7 +68,7 @@ export function checkInputReadiness(
       is: 'paused',
       reason: `${subject} was deleted before the job started; undelete ${pronoun} to resume the job`,
       jobs: jobsOf(deleted),
-      deleted: deleted.map(({ id }) => id),
+      missingInputs: deleted.map(({ id }) => id),
     };
   }
   if (unfilled) return unfilled;

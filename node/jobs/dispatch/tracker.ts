@@ -254,7 +254,7 @@ export class JobTracker {
       if (decision.convert) this.conversions.submitFor(item);
       this.waiters.wait(item.job, 'job', decision.jobs);
       this.waiters.wait(item.job, 'blob', decision.blobs);
-      this.waiters.wait(item.job, 'dataset', decision.deleted ?? []);
+      this.waiters.wait(item.job, 'dataset', decision.missingInputs ?? []);
       this.move(item, decision.in, decision.reason);
       for (const blob of new Set(decision.blobs))
         this.fetchBlob(item.account, blob, item.note.loan?.home, decision.sizes?.get(blob));

@@ -9,22 +9,22 @@ import { getPopulatedState, iterateNestedCollections } from '../../data/collecti
 
 export type InputReadiness =
   | { is: 'ready' }
-  /** The job waits for the outcomes of `jobs`. */
-  | { is: 'waiting'; reason: string; jobs: string[] }
+  /** The job waits for the outcomes of `jobs`, or for the records of `missingInputs`. */
+  | { is: 'waiting'; reason: string; jobs: string[]; missingInputs?: string[] }
   /** The inputs have finished, but their content must be fetched from other nodes. */
   | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
-  /** An input failed, was deleted, has not arrived, or depends on another paused job. */
-  | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
+  /** An input failed, was deleted, or depends on another paused job. */
+  | { is: 'paused'; reason: string; jobs: string[]; missingInputs?: string[] }
   /** The job can never run. */
   | { is: 'failed'; reason: string };
 
 /**
  * Returns the state of a job whose input has no record. Each writer's entries are replicated separately, so a job can
- * arrive before the entry that created its input.
+ * arrive before the entry that created its input. It is not paused, because filters drop a paused job's element.
  */
-export function pauseForUnknownInput(id: string): InputReadiness {
-  const reason = `the input ${id} was created at another node, and the job resumes when that change arrives`;
-  return { is: 'paused', reason, jobs: [], deleted: [id] };
+export function waitForUnknownInput(id: string): InputReadiness {
+  const reason = `waiting for the input ${id}, which was created at another node and has not arrived`;
+  return { is: 'waiting', reason, jobs: [], missingInputs: [id] };
 }
 
 /** Returns a waiting or paused state if an input collection is not populated yet or failed to populate. */

@@ -408,7 +408,7 @@ describe('waiting for inputs', () => {
     expect(fixture.fake.given[1]?.job).toBe(second);
   });
 
-  it('pauses a job that has arrived before the entry that created its input, and resumes it with that entry', async () => {
+  it('lets a job that has arrived before the entry that created its input wait for that entry', async () => {
     const { output } = await fixture.submit('first');
     await fixture.fake.until(1);
     const view = await fixture.view();
@@ -422,6 +422,8 @@ describe('waiting for inputs', () => {
     await write('job.submitted', { ...submitted, inputs });
     await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
     await fixture.until(() => fixture.jobs.local(job)?.reason?.includes('created at another node') || undefined);
+    // "Keep success" would drop the element of a paused job.
+    expect(fixture.jobs.local(job)?.state).toBe('waiting');
     const created = { history, hid: 2, uuid: input, createdAt: 1, name: 'late', extension: 'txt' };
     await write('dataset.created', { ...created, id: input, job: first, output: 'out' });
     await fixture.until(() => fixture.jobs.local(job)?.reason === 'waiting for dataset 2' || undefined);
