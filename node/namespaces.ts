@@ -38,6 +38,6 @@ export const NODE_DATABASE_NAMESPACES = {
   jobNotices: 'job-notices',
   /** Batches of bulk changes that have not been written to the account log yet. */
   changes: 'changes',
-  /** Accounts whose datasets have been given the roles that older versions did not pass on. */
+  /** Accounts whose datasets have been given the roles that older versions did not pass on, each with the number of earlier homes' entries that this covered. */
   repairedRoles: 'repaired-roles',
 } as const;

@@ -100,6 +100,7 @@ async function eraseLocalState(
   await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.jobNotices, {}, (_notice, owner) => owner === account);
+  await store.commit([{ ns: NODE_DATABASE_NAMESPACES.repairedRoles, key: account, delete: true }]);
   await removeErasedAccountFromShares({ log, leases: core.leases }, account);
   for await (const page of files.pages(account)) await domain.judges.release(page);
 }

@@ -3,26 +3,20 @@
 import type { StampedAccountRecord } from '../../../protocol/account/patch.js';
 import { SEALED_RECORD_FIELDS } from '../../../protocol/account/url-secrets.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { HostedAccountSweep, type HostedAccountSweepDeps } from '../../../protocol/log/hosted-sweep.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, keyRangeUnder } from '../../../protocol/log/namespaces.js';
 import { listClearSecrets } from '../../../protocol/log/secret-sealer.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { type KeyValueStore, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import type { HeldAccountLeases } from '../held-leases.js';
 import type { Notifications } from '../notifications/notifications.js';
 
-export interface ClearSecretNotifierDeps {
+export interface ClearSecretNotifierDeps extends HostedAccountSweepDeps {
   log: Pick<AccountLog, 'census' | 'view'>;
   store: Pick<KeyValueStore, 'iterate'>;
-  leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   notifications: Pick<Notifications, 'send'>;
-  clock: Clock;
-  logger: Logger;
 }
 
 /** Interval between searches, which find the accounts that have arrived from an older node. */
@@ -38,52 +32,35 @@ const PLACES: Readonly<Record<string, string>> = {
 };
 
 export class ClearSecretNotifier implements LifecycleService {
-  private readonly background: BackgroundTasks;
+  private readonly sweep: HostedAccountSweep;
   /** Accounts that need no further notice, so that a search does not load them again. */
   private readonly told = new Set<string>();
-  /** Accounts that may need a notice if this node becomes their home. */
-  private readonly elsewhere = new Set<string>();
 
   constructor(private readonly deps: ClearSecretNotifierDeps) {
-    this.background = new BackgroundTasks({ log: deps.logger });
+    this.sweep = new HostedAccountSweep(deps);
   }
 
   async start(): Promise<void> {
-    const { clock, leases } = this.deps;
-    this.background.repeat('reporting secrets that are stored in clear', {
-      clock,
-      wakeOn: [(wake) => leases.onChange((account) => this.elsewhere.delete(account) && wake())],
-      pass: async (signal) => {
-        await this.search(signal);
-        return SEARCH_MS;
-      },
-    });
+    this.sweep.repeat('reporting secrets that are stored in clear', SEARCH_MS, (signal) => this.search(signal));
   }
 
   stop(): Promise<void> {
-    return this.background.stop();
+    return this.sweep.stop();
   }
 
-  async search(signal: AbortSignal): Promise<void> {
-    const { log, leases, logger } = this.deps;
-    for await (const account of log.census.where(({ clearSecrets = 0 }) => clearSecrets > 0)) {
-      if (signal.aborted) return;
-      if (this.told.has(account)) continue;
-      if (leases.current(account) === undefined) {
-        this.elsewhere.add(account);
-        continue;
-      }
-      try {
-        await this.tell(account);
-      } catch (err) {
-        // An account that is damaged or has just moved must not keep the others from being told.
-        if (!isDomainError(err) || !err.code.startsWith('log/')) throw err;
-        logger.warn({ account, err }, 'failed to report the secrets that are stored in clear');
-      }
-    }
+  search(signal: AbortSignal): Promise<void> {
+    return this.sweep.visit(
+      {
+        isNeeded: ({ clearSecrets = 0 }) => clearSecrets > 0,
+        correct: (account) => this.tell(account),
+        failureMessage: 'failed to report the secrets that are stored in clear',
+      },
+      signal,
+    );
   }
 
   private async tell(account: string): Promise<void> {
+    if (this.told.has(account)) return;
     const { log, notifications } = this.deps;
     const id = deriveEntityId(account, 'clear-secrets');
     const view = await log.view(account, { inPassing: true });

@@ -1,15 +1,14 @@
 /**
  * Writes the roles that `generateMissedRoles` finds. Unlike other corrections, this cannot be done on reading, because a
- * library is in another account's log. It runs once for each account that may need it, and again after the account has had
- * another home, which may run an older version.
+ * library is in another account's log. It runs once for each account that may need it, and again when the log has gained
+ * entries of another home, which may run an older version.
  */
 import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
-import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { HostedAccountSweep, type HostedAccountSweepDeps } from '../../../protocol/log/hosted-sweep.js';
+import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
@@ -19,12 +18,11 @@ import { generateMissedRoles } from './missed-roles.js';
 import type { SharedItemOwnerLookupDeps } from './owners.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 
-export interface MissedRoleRepairDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'otherHomes'> {
-  log: Pick<AccountLog, 'append' | 'census' | 'listedFor' | 'view'>;
-  leases: AccountLogWriteLeaseSource & { onChange(listener: (account: string) => void): () => void };
+export interface MissedRoleRepairDeps
+  extends HostedAccountSweepDeps,
+    Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'otherHomes'> {
+  log: Pick<AccountLog, 'append' | 'census' | 'listedFor' | 'vector' | 'view'>;
   store: Pick<KeyValueStore, 'get' | 'commit'>;
-  clock: Clock;
-  logger: Logger;
 }
 
 /** Interval between searches, which find the accounts and libraries that have arrived from other nodes. */
@@ -33,65 +31,63 @@ const DATASETS_PER_APPEND = 500;
 const REPAIRED = NODE_DATABASE_NAMESPACES.repairedRoles;
 
 export class MissedRoleRepair implements LifecycleService {
-  private readonly background: BackgroundTasks;
-  /** How many searches have seen each account whose library is missing. */
-  private readonly searches = new Map<string, number>();
-  /** Accounts that may need a repair if this node becomes their home. */
-  private readonly elsewhere = new Set<string>();
+  private readonly sweep: HostedAccountSweep;
+  /** When each account whose library is missing was first and last searched, on the monotonic clock. */
+  private readonly searches = new Map<string, { firstAt: number; lastAt: number }>();
 
   constructor(private readonly deps: MissedRoleRepairDeps) {
-    this.background = new BackgroundTasks({ log: deps.logger });
+    this.sweep = new HostedAccountSweep(deps);
   }
 
   async start(): Promise<void> {
-    const { clock, leases } = this.deps;
-    this.background.repeat('restricting datasets of older versions', {
-      clock,
-      wakeOn: [(wake) => leases.onChange((account) => this.elsewhere.delete(account) && wake())],
-      pass: async (signal) => {
-        await this.search(signal);
-        return SEARCH_MS;
-      },
-    });
+    this.sweep.repeat('restricting datasets of older versions', SEARCH_MS, (signal) => this.search(signal));
   }
 
   stop(): Promise<void> {
-    return this.background.stop();
+    return this.sweep.stop();
   }
 
   async search(signal: AbortSignal): Promise<void> {
-    const { log, leases, logger, otherHomes, store } = this.deps;
+    const { otherHomes, store } = this.deps;
     let libraries: MultiLogDataLibraryView[] | undefined;
     let lacksLibrary = false;
-    for await (const account of log.census.where(({ roleSources = 0 }) => roleSources > 0)) {
-      if (signal.aborted) return;
-      const isRepaired = (await store.get(REPAIRED, account)) !== undefined;
-      if (leases.current(account) === undefined) {
-        this.elsewhere.add(account);
-        if (isRepaired) await store.commit([{ ns: REPAIRED, key: account, delete: true }]);
-        continue;
-      }
-      if (isRepaired || isRoleGroupQuotaLogId(account) || !this.isDue(account)) continue;
-      try {
-        libraries ??= await new DataLibraryFinder(this.deps).allHeld();
-        if (await this.repair(account, libraries)) {
-          await store.commit([{ ns: REPAIRED, key: account, value: '' }]);
-          this.searches.delete(account);
-        } else lacksLibrary = true;
-      } catch (err) {
-        // An account that is damaged or has just moved must not keep the others open.
-        if (!isDomainError(err) || !err.code.startsWith('log/')) throw err;
-        logger.warn({ account, err }, 'failed to restrict the datasets of an older version');
-      }
-    }
+    await this.sweep.visit(
+      {
+        isNeeded: ({ roleSources = 0 }) => roleSources > 0,
+        correct: async (account) => {
+          if (isRoleGroupQuotaLogId(account)) return;
+          const mark = await this.getRepairMark(account);
+          const stored = await store.get(REPAIRED, account);
+          if ((stored && Buffer.from(stored).toString()) === mark || !this.isDue(account)) return;
+          libraries ??= await new DataLibraryFinder(this.deps).allHeld();
+          if (await this.repair(account, libraries)) {
+            await store.commit([{ ns: REPAIRED, key: account, value: mark }]);
+            this.searches.delete(account);
+          } else lacksLibrary = true;
+        },
+        failureMessage: 'failed to restrict the datasets of an older version',
+      },
+      signal,
+    );
     if (lacksLibrary && !signal.aborted) await otherHomes?.().refreshPublished();
+  }
+
+  /** Counts the entries that were not written under the current lease. This node's own writes do not change it. */
+  private async getRepairMark(account: string): Promise<string> {
+    const epoch = this.deps.leases.current(account)?.epoch;
+    const earlier = Object.entries(await this.deps.log.vector(account)).filter(
+      ([key]) => parseSegmentKey(key)?.epoch !== epoch,
+    );
+    return String(earlier.reduce((sum, [, { seq }]) => sum + seq, 0));
   }
 
   /** Doubles the interval for an account whose library is missing, because that library may have been erased. */
   private isDue(account: string): boolean {
-    const count = (this.searches.get(account) ?? 0) + 1;
-    this.searches.set(account, count);
-    return Number.isInteger(Math.log2(count));
+    const now = this.deps.clock.monotonic();
+    const { firstAt, lastAt } = this.searches.get(account) ?? { firstAt: now, lastAt: now };
+    if (now - lastAt < lastAt - firstAt) return false;
+    this.searches.set(account, { firstAt, lastAt: now });
+    return true;
   }
 
   /** Returns whether the account needs no further search. */

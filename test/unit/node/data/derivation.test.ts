@@ -8,7 +8,7 @@ import { getRequiredConversions, planConversion } from '../../../../node/jobs/su
 import { addInheritedDatasetPermissions } from '../../../../node/jobs/submit/new-access.js';
 import { planFailedJobReplacement } from '../../../../node/jobs/submit/replacement.js';
 import { planUploadJob } from '../../../../node/jobs/submit/submission.js';
-import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import { type DraftLogEntry, formatSegmentKey } from '../../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { deriveEntityId } from '../../../../protocol/wire/ids.js';
@@ -241,7 +241,16 @@ describe('the roles that 0.3.0 did not pass on', () => {
     // After a restart, a repaired account is not loaded again.
     const load = vi.spyOn(api.core.log, 'view');
     onTestFinished(() => load.mockRestore());
+    await paste();
+    load.mockClear();
     await repair(store);
     expect(load).not.toHaveBeenCalled();
+    // An earlier home's entries can arrive late.
+    const late = await rerun(secret);
+    const segment = formatSegmentKey({ account: ada.account, epoch: 7, writer: '00000000000000aa' });
+    const vector = vi.spyOn(api.core.log, 'vector').mockResolvedValue({ [segment]: { seq: 1, hash: '' } });
+    onTestFinished(() => vector.mockRestore());
+    await repair(store);
+    expect(await status(late)).toBe(403);
   });
 });
