@@ -20,7 +20,7 @@ const PRIVATE_ENTRY = new RegExp(`(?<![\\w/.])(?:${PRIVATE_FOLDERS.join('|')})/[
 const PRIVATE_PATH = new RegExp(`${PRIVATE_ENTRY.source}[^\\s'",;:)]*`, 'g');
 /** A variable or command that says where programs are. If a job could write there, it could change other users' jobs. */
 const PROGRAM_LOCATION =
-  /(?:(?:PATH|LIBS?\w*|PREFIX|ROOT|(?<!CACHE_|\b)HOME)=|(?:(?<!\S)\.|\bsource|\bactivate|\buse)[ \t]+(?!activate))\S*/g;
+  /(?:(?:PATH|LIBS?(?:_\w+|DIR)?|PREFIX|ROOT|(?<!CACHE_|\b)HOME)=|(?:(?<!\S)\.|\bsource|\bactivate|\buse)[ \t]+(?:-\S+[ \t]+)*(?!activate))\S*/g;
 
 /**
  * Creates a folder for each of `targets`. Every start gets new ones, because the tool may have replaced earlier ones

@@ -16,10 +16,10 @@ export interface RenderedTexts {
 
 /**
  * A program that runs a file in which words and line breaks are enough for a command, and the first operand. A dot
- * before an option or at a command's end is the current folder.
+ * is that program only where a command starts.
  */
 const RUNS_FILE =
-  /(?:(?<![\w.-])(?:(?:ba|da|z|k|a)?sh|source|eval|chmod|xargs|parallel|perl|ruby|make)(?![\w./-])|(?<![^\s;&|(])\.(?=\s+(?![\s;&|)]|--?\w|$)))(?:\s+-\w+)*\s*['"]?([^\s'"]*)/g;
+  /(?:(?<![\w.-])(?:(?:ba|da|z|k|a)?sh|source|eval|chmod|xargs|parallel|perl|ruby|make)(?![\w./-])|\.(?=\s)(?<=(?:^|[\n;&|(){!`]|(?<![\w-])(?:if|then|elif|else|while|until|do|time|command|builtin|\w+=\S*)\s)\s*\.)(?=\s+(?![\s;&|)]|--?\w|$)))(?:\s+-\w+)*\s*['"]?([^\s'"]*)/g;
 /** Signs that a script passes strings on to a shell or an interpreter. */
 const RUNS_STRINGS = /system|exec|eval|popen|subprocess|shell|pipe|parse\s*\(|`/i;
 const QUOTED_LABEL = /(?<=^|[\s=(,:[])(["'])[\w .,:=/@%+\u0080-\uffff-]*\1/g;

@@ -86,7 +86,7 @@ it("keeps the temporary folders private unless an option names one, and lists th
 it('lets jobs write to the temporary folders that the administrator names, but not to programs or through links', async () => {
   const site = mkdtempSync('/var/tmp/job-isolation-');
   onTestFinished(() => rmSync(site, { recursive: true }));
-  for (const name of ['users', 'java', 'work', 'bin', 'lib', 'modules', 'kept/env', 'conda'])
+  for (const name of ['users', 'java', 'runs', 'work', 'bin', 'lib', 'modules', 'kept/env', 'conda'])
     mkdirSync(join(site, name), { recursive: true });
   writeFileSync(join(site, 'modules/init.sh'), '');
   symlinkSync(scratch.path, join(site, 'link'));
@@ -98,16 +98,17 @@ it('lets jobs write to the temporary folders that the administrator names, but n
       environment: {
         TMPDIR: `${site}/users/$USER`,
         _JAVA_OPTIONS: `-Djava.io.tmpdir=${site}/java`,
+        CALIBRATION_DIR: `${site}/runs`,
         LD_LIBRARY_PATH: `${site}/lib`,
         JAVA_HOME: `${site}/lib`,
         OTHERS: `${site}/kept/env:${site}/link/node:/var/tmp/../lib`,
       },
       setUp: `export ENVIRONMENT=${site}/conda`,
-      destinationSetUp: `. ${site}/modules/$VERSION/init.sh\nINIT=${site}/modules/init.sh\nexport PATH="${site}/bin:$PATH"\nmkdir -p "${site}/work/new/deep"`,
+      destinationSetUp: `. ${site}/modules/$VERSION/init.sh\nmodule use -a ${site}/modules\nINIT=${site}/modules/init.sh\nexport PATH="${site}/bin:$PATH"\nmkdir -p "${site}/work/new/deep"`,
     },
   );
   const access = new Map(isolation?.rules.map(({ path, access }) => [path, access]));
   expect([...access.keys()].filter((path) => path.startsWith('/var/') && access.get(path) === 'write')).toEqual(
-    ['work', 'users', 'java', 'users/$USER'].map((name) => join(site, name)),
+    ['work', 'users', 'java', 'runs', 'users/$USER'].map((name) => join(site, name)),
   );
 });

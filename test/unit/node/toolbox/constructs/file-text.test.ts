@@ -125,6 +125,12 @@ describe('harmless text gives the command that the template describes', () => {
     ['echo "$x"', "sh '$conf'", 'Gene name', 'Gene name'],
     ['title=$x', "cat '$conf'", 'Gene name\nSample 2', 'title=Gene name\nSample 2'],
     ['title=$x', "ln -s '$i' . && cat '$conf'", 'Gene name', 'title=Gene name'],
+    [
+      'label <- "$x"',
+      "ls -d . > folder && grep . folder > /dev/null && cat '$conf'",
+      'Weight (kg)',
+      'label <- "Weight (kg)"',
+    ],
     ['label <- "$x"', "cat '$conf'", 'Weight (kg)', 'label <- "Weight (kg)"'],
     ["${json.dumps({'a': $x})}", "cat '$conf'", '"$;', '{"a": "\\"$;"}'],
   ])('in the file %s', async (script, command, text, printed) => {
