@@ -105,7 +105,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   },
   {
     name: 'folder-fsync',
-    breaks: SERVED,
+    breaks: 'every ok dataset can be read',
     edits: [['protocol/blobs/blob-committer.ts', 'this.deps.disk.syncFolder(folder)', 'Promise.resolve()']],
   },
   {
