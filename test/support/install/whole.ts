@@ -1,7 +1,8 @@
 /**
  * `npm run test:install` tests the slow installation methods that need a registry, using the last commit. Run it as
  * root on Debian; it changes only a temporary folder and npm's cache. Arguments (`README`, `tarball`, `git`, `deb`)
- * select the checks whose name contains one. The checks use the Node.js and npm on `PATH`.
+ * select the checks whose name contains one. The checks use the Node.js and npm on `PATH`. With npm 10, the one over an
+ * existing installation fails inside npm, before any script of the package runs (docs/start/install.md).
  */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
