@@ -4,13 +4,11 @@
  * labels.
  */
 
-import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { attributeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { isTruthy, PyCallable, PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
+import { isTruthy, PyCallable, type PyValue, TemplateHostObject } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import {
   passThroughParameterSanitizer,
@@ -18,6 +16,9 @@ import {
   type ToolParameterSanitizer,
 } from '../parameters/sanitizer.js';
 import type { ToolInputDataset } from '../tool.js';
+import { createInputMetadata, TemplateMetadata } from './template-metadata.js';
+
+export { jsonToPyValue } from './template-metadata.js';
 
 /** Whether a dataset of `extension` is one of `formats`. */
 export type DatatypeMatcher = (formats: readonly string[], extension: string) => boolean;
@@ -29,62 +30,6 @@ export interface TemplateDatasetDetailLookups {
   /** Returns a dataset's `history` or `creating_job` attribute. */
   origin?(dataset: ToolInputDataset, name: 'history' | 'creating_job'): PyValue;
   edamFormat?: ((extension: string) => string | undefined) | undefined;
-}
-
-export function jsonToPyValue(value: JsonValue): PyValue {
-  if (value === null || typeof value === 'boolean' || typeof value === 'string') return value;
-  if (typeof value === 'number') return Number.isSafeInteger(value) ? value : new PyFloat(value);
-  if (Array.isArray(value)) return value.map(jsonToPyValue);
-  return new PyDict(Object.entries(value).map(([key, item]): [PyValue, PyValue] => [key, jsonToPyValue(item)]));
-}
-
-/** Names of the metadata that are files, which tools need as local paths. */
-const METADATA_FILES: ReadonlySet<string> = new Set([
-  'bam_index',
-  'bam_csi_index',
-  'bcf_index',
-  'cram_index',
-  'tabix_index',
-  'bai',
-]);
-
-class Metadata extends TemplateHostObject {
-  readonly typeName = 'MetadataCollection';
-  constructor(
-    private readonly values: JsonObject,
-    private readonly clean: ToolParameterSanitizer,
-    private readonly file: (name: string) => string | undefined = () => undefined,
-  ) {
-    super();
-  }
-  text(): string {
-    return '';
-  }
-  attribute(name: string): PyValue {
-    const path = this.file(name);
-    if (path !== undefined) return path;
-    if (name === 'element_is_set') {
-      return new PyCallable('element_is_set', ({ positional: [one] }) => {
-        const key = one === undefined ? '' : str(one);
-        return Object.hasOwn(this.values, key) || this.file(key) !== undefined;
-      });
-    }
-    if (name === 'items') {
-      return defineBuiltin(name, '', () =>
-        Object.keys(this.values).map((key) => new PyTuple([this.clean(key), this.attribute(key)])),
-      );
-    }
-    // A metadata file without a local path is None, even if the record has a value for it.
-    if (METADATA_FILES.has(name) || !Object.hasOwn(this.values, name)) return null;
-    const value = this.values[name] ?? null;
-    // Lists print as Galaxy prints them: joined by commas.
-    if (Array.isArray(value)) return this.clean(value.map((item) => String(item ?? '')).join(','));
-    if (typeof value === 'string') return this.clean(value);
-    // As in Galaxy, commands get numeric metadata as strings; filters and labels get the number.
-    return typeof value === 'number' && this.clean !== passThroughParameterSanitizer
-      ? String(value)
-      : jsonToPyValue(value);
-  }
 }
 
 export class TemplateInputDataset extends TemplateHostObject {
@@ -179,11 +124,7 @@ export class TemplateInputDataset extends TemplateHostObject {
       case 'extra_files_path':
         return `${this.path}_files`;
       case 'metadata':
-        return new Metadata(
-          { ...getMergedMetadata(content, record), dbkey: getEffectiveGenomeBuild(this.dataset) },
-          this.clean,
-          (file) => this.files.metadataPath?.(record.id, file),
-        );
+        return createInputMetadata(this.dataset, this.clean, (file) => this.files.metadataPath?.(record.id, file));
       case 'get_metadata':
         return defineBuiltin(name, '', () => this.attribute('metadata') ?? null);
       case 'history_id':
@@ -321,7 +262,7 @@ export class TemplateUnsetDataset extends TemplateHostObject {
       case 'dbkey':
         return '?';
       case 'metadata':
-        return new Metadata({}, sanitizeDatasetName);
+        return new TemplateMetadata({}, sanitizeDatasetName);
       case 'dataset':
         return this;
       case 'is_collection':
@@ -372,7 +313,7 @@ export class TemplateOutputDataset extends TemplateHostObject {
       case 'dataset':
         return this;
       case 'metadata':
-        return new Metadata({ dbkey: '?' }, sanitizeDatasetName);
+        return new TemplateMetadata({ dbkey: '?' }, sanitizeDatasetName);
       case 'is_of_type':
         return isOfType(this.output.extension, this.accepts);
       default:
