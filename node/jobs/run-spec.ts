@@ -120,6 +120,8 @@ export type JobRunWorkload =
       sharedHome?: string;
       /** The administrator's shell code to run before the command. The job fails if this code fails. */
       setUp?: string;
+      /** Whether the job gets the locale and the Python settings that wrappers expect. Bundled tools do not. */
+      hasWrapperEnvironment?: boolean;
       /** Environment variables set by the administrator. The tool's own variables override them. */
       environment?: Record<string, string>;
       /** Environment variables with the user's tool credentials. They are omitted from the saved run. */
@@ -431,6 +433,8 @@ export function getJobRunFolderPaths(folder: string) {
     temporary: `${folder}/tmp`,
     home: `${folder}/home`,
     inputs: `${folder}/inputs`,
+    /** Folder with a `python` command, which is added to PATH if that has only `python3`. */
+    commands: `${folder}/commands`,
     script: `${folder}/tool_script.sh`,
     /** Entry script that the sandbox or container starts. It sets the environment and runs the tool script. */
     entry: `${folder}/entry.sh`,

@@ -255,6 +255,7 @@ export async function prepareJobRun(
     ...(isolation ? { isolation } : {}),
     ...(credentials ? { credentials } : {}),
     ...(setUp ? { setUp } : {}),
+    ...(tool.bundled ? {} : { hasWrapperEnvironment: true }),
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
   return {

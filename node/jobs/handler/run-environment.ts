@@ -10,6 +10,7 @@ import {
   type JobRunSpec,
 } from '../run-spec.js';
 import type { ToolCommandWorkload } from '../runners/start.js';
+import { PYTHON_COMMAND_SCRIPT, WRAPPER_JOB_VARIABLES } from '../runners/wrapper-environment.js';
 
 /** Builds a tool's environment. Only PATH is taken from the node's environment, which may contain secrets. */
 export function buildToolEnvVarsWithSearchPath(
@@ -21,7 +22,7 @@ export function buildToolEnvVarsWithSearchPath(
   const { home, temporary } = getJobRunFolderPaths(folder);
   return {
     PATH: path,
-    LC_ALL: 'C',
+    ...(work.kind === 'command' && work.hasWrapperEnvironment ? WRAPPER_JOB_VARIABLES : { LC_ALL: 'C' }),
     HOME: sharedHomeOf(spec) ?? home,
     _GALAXY_JOB_HOME_DIR: home,
     _GALAXY_JOB_TMP_DIR: temporary,
@@ -56,7 +57,8 @@ export function isJobRunFolderMissing({ folder }: JobRunSpec): boolean {
 }
 
 /** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
-export function createToolRunFolder(spec: JobRunSpec, { command, outputs, links = [] }: ToolCommandWorkload): void {
+export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload): void {
+  const { command, outputs, links = [] } = work;
   const { folder } = spec;
   const paths = getJobRunFolderPaths(folder);
   createJobRunFolder(spec);
@@ -65,6 +67,10 @@ export function createToolRunFolder(spec: JobRunSpec, { command, outputs, links 
   for (const { file, precreateFolder } of outputs)
     if (precreateFolder) mkdirSync(extraFilesFolder(file), { mode: 0o700 });
   writeFileSync(paths.script, command.script, { mode: 0o600 });
+  if (work.hasWrapperEnvironment) {
+    mkdirSync(paths.commands, { mode: 0o700 });
+    writeFileSync(join(paths.commands, 'python'), PYTHON_COMMAND_SCRIPT, { mode: 0o700 });
+  }
   for (const file of command.configFiles) {
     writeFileSync(insideFolder(folder, resolve(paths.working, file.path)), file.text, { mode: 0o600 });
   }

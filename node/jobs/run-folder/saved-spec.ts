@@ -171,6 +171,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     sharedHome: z.string().optional(),
     validates: z.boolean().optional(),
     setUp: z.string().optional(),
+    hasWrapperEnvironment: z.boolean().optional(),
     environment: textsByName.optional(),
     place: place.optional(),
     isolation: isolation.optional(),

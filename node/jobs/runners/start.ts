@@ -20,6 +20,7 @@ import { buildIsolatedCommand } from './isolated-start.js';
 import { buildContainerOomCheck } from './resource-limits.js';
 import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
+import { buildWrapperPrelude } from './wrapper-environment.js';
 
 export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
 
@@ -48,7 +49,7 @@ export function prepareLaunchCommand(
   const paths = getJobRunFolderPaths(spec.folder);
   const { place } = work;
   const { environment, cwd, purpose } = start;
-  const script = work.setUp === undefined ? start.script : writeSetUp(spec, work.setUp, start.script);
+  const script = writeSetUp(spec, work, start);
   if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
@@ -131,25 +132,21 @@ export function isVanishedMountError(reason: string): boolean {
 }
 
 /**
- * Writes a script that sources the administrator's set-up code and then runs `script`. Uses bash if available, like
- * tools.
+ * Returns the script to start: one that prepares the environment and then runs `script`, or else `script` itself. The
+ * administrator's set-up code is sourced by bash if available, like tools.
  */
-function writeSetUp(spec: JobRunSpec, text: string, script: string): string {
+function writeSetUp(spec: JobRunSpec, work: ToolCommandWorkload, { script, purpose }: JobScriptLaunchRequest): string {
   const paths = getJobRunFolderPaths(spec.folder);
+  const lines: string[] = [];
+  if (work.setUp !== undefined) {
+    writeFileWithoutFollowingLink(paths.setUp, work.setUp);
+    const failed = quoteForShell(paths.setUpFailed);
+    lines.push(BASH, `trap ': >${failed}' EXIT`, `. ${quoteForShell(paths.setUp)} || exit 1`, 'trap - EXIT');
+  }
+  if (work.hasWrapperEnvironment && purpose !== 'index') lines.push(buildWrapperPrelude(paths.commands));
+  if (lines.length === 0) return script;
   const first = `${paths.setUp}.first`;
-  writeFileWithoutFollowingLink(paths.setUp, text);
-  const failed = quoteForShell(paths.setUpFailed);
-  writeFileWithoutFollowingLink(
-    first,
-    [
-      BASH,
-      `trap ': >${failed}' EXIT`,
-      `. ${quoteForShell(paths.setUp)} || exit 1`,
-      'trap - EXIT',
-      `exec /bin/sh ${quoteForShell(script)}`,
-      '',
-    ].join('\n'),
-  );
+  writeFileWithoutFollowingLink(first, [...lines, `exec /bin/sh ${quoteForShell(script)}`, ''].join('\n'));
   return first;
 }
 

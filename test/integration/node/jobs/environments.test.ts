@@ -51,6 +51,7 @@ interface Wrapper {
   command: string;
   requirements?: string;
   confined?: boolean;
+  bundled?: boolean;
   more?: string;
 }
 
@@ -76,6 +77,7 @@ async function open(wrapper: Wrapper, options: Partial<ToolDependencyResolverOpt
   );
   const tool = toolbox.tool('it');
   if (tool === undefined) throw new Error(JSON.stringify(toolbox.problems()));
+  if (wrapper.bundled) tool.bundled = true;
   if (confined) tool.confine = 'sandbox';
   fixture.deps = { ...fixture.deps, toolbox, programs };
   await fixture.open();
@@ -163,6 +165,31 @@ describe('a tool whose programs are missing', () => {
       state: 'error',
       message: expect.stringContaining('galaxy-test-aligner 1.2 is not installed'),
     });
+  });
+});
+
+describe("a wrapper's environment", () => {
+  const command = String.raw`{ printf 'ü' | wc -m; printf 'a\nB\n' | sort | head -n 1; echo "[\$PYTHONWARNINGS]"; } | xargs > '$out'`;
+  const more = `<environment_variables><environment_variable name="LANG">C</environment_variable>
+    <environment_variable name="PYTHONWARNINGS">error</environment_variable></environment_variables>`;
+
+  it.each([
+    ['has UTF-8, the order of bytes and no Python warnings', {}, '1 B [ignore]\n'],
+    ["keeps the wrapper's own variables", { more }, '2 B [error]\n'],
+    ['has the C locale if the tool is bundled', { bundled: true }, '2 B []\n'],
+  ])('%s', async (_, wrapper, text) => {
+    await open({ command, ...wrapper });
+    expect(await run()).toMatchObject({ outcome: { stderr: '' }, text });
+  });
+
+  it('has a python command where the set-up code leaves only python3, and keeps its locale', async () => {
+    const bin = join(fixture.folder, 'bin');
+    writeScript(join(bin, 'python3'), 'echo "three $1 $LC_ALL$LANG"');
+    await open(
+      { command: "/usr/bin/env python 'a b' > '$out'", requirements: PACKAGE },
+      { environment: `export PATH=${bin} LC_ALL=POSIX` },
+    );
+    expect(await run()).toMatchObject({ outcome: { stderr: '' }, text: 'three a b POSIX\n' });
   });
 });
 

@@ -91,7 +91,7 @@ describe('a job', () => {
     for (const line of [
       `HOME=${folder}/home`,
       `TMPDIR=${folder}/tmp`,
-      'LC_ALL=C',
+      'LC_COLLATE=C',
       'GALAXY_SLOTS=1',
       `${folder}/working`,
     ]) {

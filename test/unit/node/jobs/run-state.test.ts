@@ -27,6 +27,7 @@ const rule: Required<DatasetDiscoveryRule> = {
 };
 const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credentials'>> = {
   validates: true,
+  hasWrapperEnvironment: true,
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
   isolation: {
     bubblewrap: { program: '/usr/bin/bwrap', ignoresSignals: true, disablesUserNamespaces: false },

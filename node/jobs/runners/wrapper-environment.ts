@@ -1,0 +1,37 @@
+/**
+ * What wrappers expect of Galaxy's jobs: a UTF-8 locale, no Python warnings, and a `python` command. The locale and the
+ * command are chosen by shell code, because a container or a cluster's machine has others than the node.
+ */
+import { quoteForShell } from './enclosed.js';
+
+/** The empty values replace those of an image or a cluster, and leave the choice to `buildWrapperPrelude`. */
+export const WRAPPER_JOB_VARIABLES = { LC_ALL: '', LANG: '', PYTHONWARNINGS: 'ignore' };
+
+/** A script, because Python would not find its virtual environment through a link. */
+export const PYTHON_COMMAND_SCRIPT = '#!/bin/sh\nexec python3 "$@"\n';
+
+/**
+ * Never names a missing locale, of which Perl and R warn on standard error. LC_ALL stays unset, so that a command's own
+ * LANG or LC_CTYPE has an effect. A language's locale only gives the encoding, as it may have a decimal comma.
+ */
+const CHOOSE_LOCALE = `galaxy_is_utf8() {
+  if command -v bash; then LC_ALL=$1 bash --norc -c '[ "\${#0}" = 1 ]' é
+  else [ "$(printf é | LC_ALL=$1 wc -m)" -eq 1 ]; fi
+} >/dev/null 2>&1
+[ -n "\${LC_ALL:-}" ] || unset LC_ALL
+[ -n "\${LANG:-}" ] || unset LANG
+if [ -z "\${LC_ALL:-}\${LANG:-}" ]; then
+  export LC_COLLATE="\${LC_COLLATE:-C}"
+  if galaxy_is_utf8 C.UTF-8; then export LANG=C.UTF-8
+  elif [ -z "\${LC_CTYPE:-}" ]; then
+    for galaxy_locale in en_US.UTF-8 $(locale -a 2>/dev/null | grep -i 'utf-*8' 2>/dev/null); do
+      if galaxy_is_utf8 "$galaxy_locale"; then export LC_CTYPE="$galaxy_locale"; break; fi
+    done
+  fi
+fi`;
+
+/** Builds the shell code that runs after all set-up code, and supplies only what is still missing. */
+export function buildWrapperPrelude(pythonFolder: string): string {
+  return `${CHOOSE_LOCALE}
+if ! command -v python && command -v python3; then export PATH="$PATH":${quoteForShell(pythonFolder)}; fi >/dev/null 2>&1`;
+}
