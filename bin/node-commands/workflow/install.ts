@@ -12,6 +12,7 @@ import {
 import { openToolbox } from '../../../node/commands/tool-admin/toolbox-offline.js';
 import {
   findMissingWorkflowDependencies,
+  formatMissingDependencies,
   formatWorkflowReadiness,
   getInstalledWorkflowTools,
   installWorkflowTools,
@@ -81,7 +82,9 @@ export async function runWorkflowToolsInstallCommand(
   const lines = [
     ...formatShedInstallReport({ outcomes, tools: [], lacking: [] }),
     ...formatCondaOutcomes(environments),
-    ...formatWorkflowReadiness(readiness, isExact),
+    ...(environments.some(({ hasFailedScript }) => hasFailedScript)
+      ? [...formatMissingDependencies(readiness), 'The workflow cannot run until all its environments are complete.']
+      : formatWorkflowReadiness(readiness, isExact)),
   ];
   printResult(flags, { ready, outcomes, environments, ...readiness }, () => lines.map(sanitiseListForDisplay));
   return isInstalled ? 0 : 1;

@@ -8,6 +8,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -32,9 +33,16 @@ import {
   findExactCondaEnvironment,
   getCondaEnvironmentName,
   INCOMPLETE_CONDA_MARKER_SUFFIX,
-  lowerCasePackageNames,
+  toCondaPackages,
 } from './conda.js';
 import type { RequiredToolPackage } from './image-names.js';
+import {
+  buildPostLinkCommand,
+  listDoubtfulScripts,
+  POST_LINK_RECORDER_SCRIPT,
+  PostLinkError,
+  recordPostLinkSuccess,
+} from './post-link.js';
 import { getRequiredPackages, isLanguageLibrary, type ToolDependencyResolver } from './requirements.js';
 
 export interface CondaSettings {
@@ -52,6 +60,8 @@ export interface CondaEnvironmentResult {
   packages: string[];
   state: 'created' | 'present' | 'failed';
   error?: string;
+  /** Whether a package's post-link script failed, so that other versions of the programs are no substitute. */
+  hasFailedScript?: true;
 }
 
 interface Progress {
@@ -63,6 +73,8 @@ const PROGRAMS = ['micromamba', 'mamba', 'conda'];
 const CREATE_MS = 2 * 60 * 60_000;
 const PROGRESS_MS = 30_000;
 const WAIT_MS = 1000;
+/** Suffix of an environment that is set aside while it is rebuilt, and put back if that fails. */
+const PREVIOUS_SUFFIX = '.previous';
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 /** Valid package specifications. Prevents a wrapper from injecting an option, a path or a channel. */
 const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
@@ -93,7 +105,7 @@ export class CondaEnvironmentCreator {
   async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<CondaEnvironmentResult[]> {
     const outcomes = new Map<string, CondaEnvironmentResult>();
     const once = async (packages: RequiredToolPackage[], counter: string) => {
-      const name = getCondaEnvironmentName(lowerCasePackageNames(packages));
+      const name = getCondaEnvironmentName(toCondaPackages(packages));
       const outcome = outcomes.get(name) ?? (await this.environment(name, packages, counter, progress));
       outcomes.set(name, outcome);
       return outcome;
@@ -105,8 +117,11 @@ export class CondaEnvironmentCreator {
       const counter = `[${index + 1}/${sets.size}]`;
       const together = await once(packages, counter);
       // Do not separate a library from its interpreter: its own environment would install another interpreter version.
-      const inseparable = packages.filter((one) => isLanguageLibrary(one) || /^(?:python|perl|r-base)$/.test(one.name));
-      if (together.state !== 'failed' || packages.length === 1 || inseparable.length > 1) continue;
+      const inseparable = toCondaPackages(packages).filter(
+        (one) => isLanguageLibrary(one) || /^(?:python|perl|r-base)$/.test(one.name),
+      );
+      if (together.state !== 'failed' || together.hasFailedScript || packages.length === 1 || inseparable.length > 1)
+        continue;
       progress.say(
         `${counter} Could not create a combined environment; creating one per package instead: ${together.error}`,
       );
@@ -122,25 +137,39 @@ export class CondaEnvironmentCreator {
     counter: string,
     { signal, say }: Progress,
   ): Promise<CondaEnvironmentResult> {
-    const packages = lowerCasePackageNames(wanted).map((one) =>
-      one.version ? `${one.name}=${one.version}` : one.name,
-    );
-    const isPresent = () => existsSync(this.envs) && findExactCondaEnvironment(wanted, new Set(readdirSync(this.envs)));
+    const packages = toCondaPackages(wanted).map((one) => (one.version ? `${one.name}=${one.version}` : one.name));
+    const findPresent = () =>
+      existsSync(this.envs) ? findExactCondaEnvironment(wanted, new Set(readdirSync(this.envs))) : undefined;
+    // A read-only environment belongs to another installation.
+    const isSound = (found: string | undefined) =>
+      found !== undefined &&
+      (!isWritableFolder(join(this.envs, found)) || listDoubtfulScripts(join(this.envs, found)).length === 0);
+    let hasFailedScript = false;
     try {
-      if (isPresent()) return { name, packages, state: 'present' };
-      const invalid = packages.find((one) => !SPECIFICATION.test(one));
-      if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
-      const program = this.program();
-      say(
-        `${counter} Creating the environment for ${packages.join(', ')} from ${formatCondaChannels(this.settings.channels)}.`,
-      );
+      if (isSound(findPresent())) return { name, packages, state: 'present' };
       const state = await runWithTimeout(this.deps.clock, CREATE_MS, signal, async (limit) => {
         const progress = { signal: limit, say };
+        const announce = () => {
+          const invalid = packages.find((one) => !SPECIFICATION.test(one));
+          if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
+          const program = this.program();
+          say(
+            `${counter} Creating the environment for ${packages.join(', ')} from ${formatCondaChannels(this.settings.channels)}.`,
+          );
+          return program;
+        };
+        const program = findPresent() === undefined ? announce() : undefined;
         const lock = await this.lock(progress);
         try {
-          if (isPresent()) return 'present';
-          await this.waitForOrphan(name, progress);
-          await this.create(program, name, packages, progress);
+          const present = findPresent();
+          if (isSound(present)) return 'present';
+          if (present !== undefined) {
+            say(`${counter} Checking the post-link scripts of the environment for ${packages.join(', ')}.`);
+            if (await this.repair(join(this.envs, present), progress)) return 'present';
+            hasFailedScript = true;
+          }
+          await this.waitForOrphan(present ?? name, progress);
+          await this.create(program ?? announce(), present ?? name, packages, progress);
           return 'created';
         } finally {
           await lock.release();
@@ -149,7 +178,35 @@ export class CondaEnvironmentCreator {
       return { name, packages, state };
     } catch (error) {
       signal.throwIfAborted();
-      return { name, packages, state: 'failed', error: getErrorMessage(error) };
+      const failed = { name, packages, state: 'failed', error: getErrorMessage(error) } as const;
+      return hasFailedScript || error instanceof PostLinkError ? { ...failed, hasFailedScript: true } : failed;
+    }
+  }
+
+  /** Repairs an environment in place, where jobs can go on using it. Returns false if it must be rebuilt. */
+  private async repair(prefix: string, progress: Progress): Promise<boolean> {
+    try {
+      await this.completeScripts(prefix, progress);
+      return true;
+    } catch (error) {
+      if (!(error instanceof PostLinkError)) throw error;
+      return false;
+    }
+  }
+
+  /**
+   * Runs the post-link scripts that have no recorded result.
+   * @throws PostLinkError if any script fails, or has failed before
+   */
+  private async completeScripts(prefix: string, progress: Progress): Promise<void> {
+    for (const { package: name, failure } of listDoubtfulScripts(prefix)) {
+      if (failure !== undefined) throw new PostLinkError(name, summariseOutput(failure));
+      const { args, env } = buildPostLinkCommand(prefix, name);
+      await this.run('bash', args, { env }, progress).catch((error: unknown) => {
+        throw progress.signal.aborted ? error : new PostLinkError(name, getErrorMessage(error));
+      });
+      await this.run('sync', ['-f', prefix], {}, progress);
+      recordPostLinkSuccess(prefix, name);
     }
   }
 
@@ -195,13 +252,20 @@ export class CondaEnvironmentCreator {
     const prefix = join(this.envs, name);
     const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
     const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
+    const previous = prefix + PREVIOUS_SUFFIX;
+    const recorder = join(this.settings.folder, 'record-post-link.sh');
     const attempt = async (...more: string[]) => {
       await remove();
       const channels = this.settings.channels.flatMap((channel) => ['--channel', channel]);
       // With --quiet, micromamba does not say why it fails.
       const args = ['create', '--yes', ...more, '--override-channels', ...channels, '--prefix', prefix];
-      await this.run(program, [...args, ...packages], marker, progress);
+      await this.run(program, [...args, ...packages], { marker, env: { BASH_ENV: recorder } }, progress);
     };
+    writeFileSync(recorder, POST_LINK_RECORDER_SCRIPT);
+    if (existsSync(prefix) && !existsSync(marker)) {
+      await rm(previous, { recursive: true, force: true });
+      renameSync(prefix, previous);
+    }
     writeFileSync(marker, '');
     await fsyncPath(this.envs);
     try {
@@ -211,15 +275,20 @@ export class CondaEnvironmentCreator {
         if (this.settings.channels.length === 1 || progress.signal.aborted) throw error;
         return attempt();
       });
+      await this.completeScripts(prefix, progress);
       // Conda does not flush its files. After a power cut, truncated ones must not count as a complete environment.
-      await this.run('sync', ['-f', prefix], marker, progress);
+      await this.run('sync', ['-f', prefix], { marker }, progress);
     } catch (error) {
       await remove();
       // Keep the marker after an abort: package scripts can outlive conda and write into the folder again.
-      if (!progress.signal.aborted) rmSync(marker, { force: true });
+      if (progress.signal.aborted) throw error;
+      rmSync(marker, { force: true });
+      // The previous environment may work: a script also fails when it cannot run twice, or the network is down.
+      if (existsSync(previous)) renameSync(previous, prefix);
       throw error;
     }
     rmSync(marker, { force: true });
+    await rm(previous, { recursive: true, force: true });
   }
 
   /** Writes the trusted authorities to a file if there are private ones, and returns the variables that name it. */
@@ -231,7 +300,12 @@ export class CondaEnvironmentCreator {
     return { ...buildCertificateVariables(file), CONDA_SSL_VERIFY: file, MAMBA_SSL_VERIFY: file };
   }
 
-  private run(program: string, args: string[], marker: string, { signal, say }: Progress): Promise<void> {
+  private run(
+    program: string,
+    args: string[],
+    { marker, env: own }: { marker?: string; env?: Record<string, string> },
+    { signal, say }: Progress,
+  ): Promise<void> {
     const { folder, path, environment } = this.settings;
     const inherited = Object.entries(environment).filter(([name]) => !name.startsWith('GALAXY_'));
     // The node's user may have no writable home. A cache on the same file system also lets environments share files.
@@ -244,6 +318,7 @@ export class CondaEnvironmentCreator {
       MAMBA_ROOT_PREFIX: folder,
       XDG_CACHE_HOME: join(folder, 'cache'),
       PATH: path,
+      ...own,
     };
     let waitedMs = 0;
     const tick = () => {
@@ -255,21 +330,29 @@ export class CondaEnvironmentCreator {
     return new Promise<void>((resolve, reject) => {
       const options = { env, cwd: folder, signal, killSignal: 'SIGKILL', maxBuffer: OUTPUT_BYTES_MAX } as const;
       const child = execFile(program, args, options, (cause, stdout, stderr) => {
-        const lines = redactUrlCredentials(stderr.trim() || stdout.trim())
-          .split('\n')
-          .slice(-6)
-          .map((line) => line.trim());
         if (cause === null) resolve();
         else
           reject(
             signal.aborted
               ? signal.reason
-              : new Error(lines.join(' ').slice(-600) || `${program} exited with ${cause.code ?? cause.signal}.`),
+              : new Error(
+                  summariseOutput(stderr.trim() || stdout) || `${program} exited with ${cause.code ?? cause.signal}.`,
+                ),
           );
       });
-      if (child.pid !== undefined) writeFileSync(marker, `${child.pid} ${getProcessStartTime(child.pid)}`);
+      if (marker !== undefined && child.pid !== undefined)
+        writeFileSync(marker, `${child.pid} ${getProcessStartTime(child.pid)}`);
     }).finally(() => stopTicking());
   }
+}
+
+/** Returns the last lines of a program's output as one line, without credentials. */
+function summariseOutput(output: string): string {
+  const lines = redactUrlCredentials(output.trim()).split('\n').slice(-6);
+  return lines
+    .map((line) => line.trim())
+    .join(' ')
+    .slice(-600);
 }
 
 /** Whether a path is a writable folder. Micromamba must write to ~/.conda, but the service user has no home folder. */

@@ -42,8 +42,25 @@ export function findExactCondaEnvironment(
   packages: readonly RequiredToolPackage[],
   present: ReadonlySet<string>,
 ): string | undefined {
-  const names = [getCondaEnvironmentName(lowerCasePackageNames(packages)), getCondaEnvironmentName(packages)];
+  const hasOldName = packages.some(({ name }) => PACKAGES_BY_OLD_NAME.has(name));
+  const spellings = hasOldName ? [packages.map(renameOldPackage), packages] : [packages];
+  const names = spellings.flatMap((one) => [lowerCasePackageNames(one), one]).map(getCondaEnvironmentName);
   return names.find((name) => present.has(name) && !present.has(name + INCOMPLETE_CONDA_MARKER_SUFFIX));
+}
+
+/** Requirement names from before conda, with the packages that Galaxy installs for them. */
+const PACKAGES_BY_OLD_NAME = new Map([
+  ['R', 'r-base'],
+  ['blast+', 'blast'],
+]);
+
+function renameOldPackage({ name, version }: RequiredToolPackage): RequiredToolPackage {
+  return { name: PACKAGES_BY_OLD_NAME.get(name) ?? name, version };
+}
+
+/** Returns the packages under the names that conda has for them. Modules and images keep the wrapper's names. */
+export function toCondaPackages(packages: readonly RequiredToolPackage[]): RequiredToolPackage[] {
+  return lowerCasePackageNames(packages.map(renameOldPackage));
 }
 
 export function lowerCasePackageNames(packages: readonly RequiredToolPackage[]): RequiredToolPackage[] {

@@ -26,6 +26,7 @@ export const EXECUTABLES_BY_CONDA_PACKAGE: ReadonlyMap<string, readonly string[]
     bbmap: ['bbmap.sh'],
     bftools: ['bfconvert'],
     blast: ['blastn'],
+    'blast+': ['blastn'],
     'blast-legacy': ['blastall'],
     'ncbi-blast+': ['blastn'],
     bowtie: ['bowtie', 'bowtie-build'],

@@ -22,7 +22,7 @@ import {
   findCondaEnvironment,
   findExactCondaEnvironment,
   getCondaEnvironmentName,
-  lowerCasePackageNames,
+  toCondaPackages,
 } from './conda.js';
 import {
   type ChosenContainerImage,
@@ -159,7 +159,7 @@ export class ToolDependencyResolver {
 
   resolve(tool: ToolWithRequirements): ToolDependencyResolution {
     const { environment, container } = this.options;
-    const packages = tool.requirements.filter(({ type }) => !isContainerType(type)).map((one) => this.onPath(one));
+    const packages = this.listNeeded(tool);
     const lacking = packages.filter(({ by }) => by === 'nothing');
     const named = { packages, setUp: '', container: undefined, missing: [], missingEngine: undefined };
     const hasLibrary = packages.some(isLanguageLibrary);
@@ -250,6 +250,21 @@ export class ToolDependencyResolver {
   private outside({ confine }: ToolWithRequirements): 'here' | 'sandbox' | 'nowhere' {
     if (confine === undefined) return 'here';
     return this.has(SANDBOX_PROGRAM) ? 'sandbox' : 'nowhere';
+  }
+
+  /**
+   * As in Galaxy, only a package can be missing: a binary or Python module usually comes with one of the packages. It is
+   * still requested from an image that is configured for it, and from the setup script if there are no packages.
+   */
+  private listNeeded({ requirements }: ToolWithRequirements): ResolvedToolRequirement[] {
+    const { environment, container } = this.options;
+    const isLoaded = environment !== null && !requirements.some(({ type }) => type === 'package');
+    return requirements.flatMap((one) => {
+      if (isContainerType(one.type)) return [];
+      const found = this.onPath(one);
+      const isNeeded = one.type === 'package' || isLoaded || Object.hasOwn(container?.images ?? {}, one.name);
+      return isNeeded || found.by === 'path' ? [found] : [];
+    });
   }
 
   private onPath({ name, version, type }: ToolSoftwareRequirement): ResolvedToolRequirement {
@@ -360,7 +375,7 @@ export class ToolDependencyResolver {
 
   private notInConda(tool: ToolWithRequirements): string[] {
     const { conda } = this.options;
-    const packages = lowerCasePackageNames(getRequiredPackages(tool));
+    const packages = toCondaPackages(getRequiredPackages(tool));
     if (!conda || this.options.isCondaOptional || packages.length === 0) return [];
     return [`${join(conda, 'envs')} has no environment ${getCondaEnvironmentName(packages)}.`];
   }

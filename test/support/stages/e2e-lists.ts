@@ -39,6 +39,7 @@ export const NODE_E2E_FILES = [
   'large-uploads',
   'links',
   'phage',
+  'post-link',
   'privacy-twins',
   'process',
   'proxies',

@@ -183,6 +183,18 @@ describe('the conda environment of a tool', () => {
     expect(used(['__bwa@_uv_', '__bwa@2'], 'bwa=1')).toEqual(['__bwa@_uv_']);
   });
 
+  it("is found under conda's name for an old requirement, and under the wrapper's", () => {
+    expect(used(['__r-base@3.2.1', '__r@3.2.1'], 'R=3.2.1')).toEqual(['__r-base@3.2.1']);
+    expect(used(['__r@3.2.1'], 'R=3.2.1')).toEqual(['__r@3.2.1']);
+    expect(used(['__blast@2.2.31'], 'blast+=2.2.31')).toEqual(['__blast@2.2.31']);
+  });
+
+  it('provides the binary that a wrapper names beside its package', () => {
+    const programs = resolver({ conda: '/conda' }, { conda: ['__blast@2'] });
+    const requirements = [{ name: 'blastp', version: undefined, type: 'binary' }, ...packages('blast=2')];
+    expect(programs.lacks({ id: 'it', requirements })).toBeUndefined();
+  });
+
   it('is the merged environment, or else one per package unless two are libraries', () => {
     const apart = ['__bedtools@2.30.0', '__samtools@1.9'];
     expect(used([...apart, MERGED], 'bedtools=2.30.0', 'samtools=1.9')).toEqual([MERGED]);
