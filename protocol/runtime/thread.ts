@@ -1,15 +1,19 @@
 /**
  * Runs blocking work on a worker thread, one request at a time. The thread starts with the first request and exits when
- * the queue is empty, so it needs no shutdown. A request that exceeds `wallMs` is abandoned, and the next one gets a
- * new thread.
+ * the queue is empty, so it needs no shutdown. A request that exceeds a time limit is abandoned, and the next one gets
+ * a new thread.
  */
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { type Clock, yieldToEventLoop } from './clock.js';
+import { formatDuration } from './text/amounts.js';
+import { createThreadIdCell, startThreadStopwatch } from './thread-time.js';
 
 export interface WorkerThreadQueueOptions {
   /** Path of the worker script, which must send exactly one response per message. */
   entry: string;
   wallMs: number;
+  /** Limit on the thread's processor time per request. The script must call `publishThreadId(workerData)`. */
+  cpuMs?: number | undefined;
   resourceLimits: NonNullable<WorkerOptions['resourceLimits']>;
 }
 
@@ -19,10 +23,13 @@ interface QueuedRequest<Request, Answer> {
 }
 
 const QUEUE_MAX = 1000;
+const CPU_CHECK_MS_MIN = 100;
+const TOO_SLOW = 'it did not finish within the time limit';
 
 export class WorkerThreadQueue<Request, Answer extends object> {
   private readonly queue: QueuedRequest<Request, Answer>[] = [];
   private working = false;
+  private threadId = createThreadIdCell();
 
   constructor(
     private readonly deps: { clock: Pick<Clock, 'after'> },
@@ -64,8 +71,16 @@ export class WorkerThreadQueue<Request, Answer extends object> {
 
   private startWorker(): Worker {
     const { entry, resourceLimits } = this.options;
+    this.threadId = createThreadIdCell();
     // Capture and discard the worker's output, such as crash messages.
-    const worker = new Worker(entry, { resourceLimits, env: {}, argv: [], stdout: true, stderr: true });
+    const worker = new Worker(entry, {
+      resourceLimits,
+      workerData: this.threadId,
+      env: {},
+      argv: [],
+      stdout: true,
+      stderr: true,
+    });
     worker.stdout.resume();
     worker.stderr.resume();
     // Ignore errors between requests. The next request fails instead.
@@ -83,11 +98,32 @@ export class WorkerThreadQueue<Request, Answer extends object> {
         resolve(result);
       };
       const died = () => end('it crashed the worker thread that was evaluating it');
-      const cancel = this.deps.clock.after(this.options.wallMs, () => end('it did not finish within the time limit'));
+      const cancel = this.watchLimits(end);
       worker.on('message', end);
       worker.on('error', died);
       worker.on('exit', died);
       worker.postMessage(request);
     });
+  }
+
+  /** Reports the first time limit that the current request exceeds. Returns a function that stops watching. */
+  private watchLimits(exceeded: (reason: string) => void): () => void {
+    const { clock } = this.deps;
+    const { wallMs, cpuMs } = this.options;
+    if (cpuMs === undefined) return clock.after(wallMs, () => exceeded(TOO_SLOW));
+    const cancelWall = clock.after(wallMs, () =>
+      exceeded(`this machine was too busy to evaluate it within ${formatDuration(wallMs)}`),
+    );
+    const getUsedMs = startThreadStopwatch(this.threadId);
+    const check = () => {
+      const leftMs = cpuMs - getUsedMs();
+      if (leftMs <= 0) exceeded(`${TOO_SLOW} (${formatDuration(cpuMs)} of processor time)`);
+      else cancelCheck = clock.after(Math.max(leftMs, CPU_CHECK_MS_MIN), check);
+    };
+    let cancelCheck = clock.after(cpuMs, check);
+    return () => {
+      cancelWall();
+      cancelCheck();
+    };
   }
 }

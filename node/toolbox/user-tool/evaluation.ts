@@ -51,6 +51,8 @@ export const JS_ISOLATE_LIMITS = {
   asksMax: 300,
   resultChars: 1024 * 1024,
   inputBytes: 4 * 1024 * 1024,
-  /** Wall-clock timeout per request. Enforced from outside the thread, for loops that QuickJS cannot interrupt. */
-  wallMs: 5_000,
+  /** Processor time per request. Enforced from outside the thread, for loops that QuickJS cannot interrupt. */
+  cpuMs: 5_000,
+  /** Deadline per request, for a thread that gets almost no processor time. */
+  wallMs: 10 * 60_000,
 } as const;

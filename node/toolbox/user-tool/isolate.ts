@@ -17,7 +17,9 @@ import {
 export interface WorkerJsIsolateOptions {
   /** The thread's script; by default isolate-main.js beside this file. */
   entry?: string;
+  /** The deadline of a request. If it is given without `cpuMs`, it is the only time limit. */
   wallMs?: number;
+  cpuMs?: number;
 }
 
 /**
@@ -33,6 +35,7 @@ export class WorkerJsIsolate implements JavaScriptIsolate {
     this.thread = new WorkerThreadQueue(deps, {
       entry: options.entry ?? fileURLToPath(new URL('./isolate-main.js', import.meta.url)),
       wallMs: options.wallMs ?? JS_ISOLATE_LIMITS.wallMs,
+      cpuMs: options.cpuMs ?? (options.wallMs === undefined ? JS_ISOLATE_LIMITS.cpuMs : undefined),
       resourceLimits: RESOURCES,
     });
   }

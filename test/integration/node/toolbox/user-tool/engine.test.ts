@@ -9,6 +9,7 @@ import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.j
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { createInThreadIsolate } from '../../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
 
 const engine = createInThreadIsolate();
 
@@ -147,6 +148,17 @@ describe('the isolate', () => {
     const answers = await Promise.all([1, 2, 3].map((n) => one.evaluate(request('inputs.n', { n }))));
     expect(answers.map((answer) => 'values' in answer && answer.values[0]?.plain)).toEqual(['1', '2', '3']);
     expect(fault(await one.evaluate(request('nothing')))?.reason).toContain('ReferenceError');
+  });
+
+  it('limits processor time, however much time passes on the clock', async () => {
+    const clock = new ManualClock();
+    const entry = compileEntry('node/toolbox/user-tool/isolate-main.ts');
+    const slow = new WorkerJsIsolate({ clock }, { entry }).evaluate(request('1 + 1'));
+    clock.advance(60_000);
+    expect(await slow).toMatchObject({ values: [{ plain: '2' }] });
+    const limited = new WorkerJsIsolate({ clock: systemClock }, { entry, cpuMs: 300 });
+    const endless = await limited.evaluate(request('Array.prototype.indexOf.call({ length: 2 ** 53 - 1 }, 1)'));
+    expect(fault(endless)?.reason).toContain('of processor time');
   });
 
   it('terminates an uninterruptible loop and serves the next request', async () => {
