@@ -18,13 +18,15 @@ import { TOOL_INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
 import type { WorkflowInputFileSystem } from './workflow/inputs.js';
 import type { WorkflowToolsInstallFlags } from './workflow/install.js';
+import type { WorkflowCheckFlags } from './workflow/problems.js';
 import type { CliWorkflowRunResult } from './workflow/run.js';
 
-interface RunFlags extends CommonCliFlags {
+const CORRECTIONS_HELP = "drop the steps' stored values that the installed tools do not accept, and use the defaults";
+
+interface RunFlags extends CommonCliFlags, WorkflowCheckFlags {
   input: string[];
   datatype: string[];
   output?: string;
-  user?: string;
   history?: string;
 }
 
@@ -52,6 +54,7 @@ export function addWorkflowCommands(program: Command, optionsOf: OptionsResolver
     .option('--output <folder>', "a new or empty folder for the workflow's outputs")
     .option('--user <email>', 'the user to run the workflow as; optional if there is only one user')
     .option('--history <name>', 'name of the new history (by default that of the workflow)')
+    .option('--allow-tool-state-corrections', CORRECTIONS_HELP)
     .addHelpText(
       'after',
       `
@@ -76,13 +79,21 @@ Example:
               install: buildToolInstallHint(missing),
             });
           for (const change of changes) print(change);
+          const { queryWorkflowProblems } = await import('./workflow/problems.js');
+          const problems = await queryWorkflowProblems(folder, definition, flags, inputs);
+          if (problems.length > 0) throw workflowCommandErrors('cannot-run', { reason: problems.join('; ') });
           const { runWorkflow } = await import('./workflow/run.js');
-          const { output, user, history } = flags;
+          const { output, user, history, allowToolStateCorrections: isCorrected } = flags;
           const reporter = {
             say: print,
             bar: (title: string, unit: 'bytes' | 'steps') => createProgressBar(sanitiseForDisplay(title), unit),
           };
-          const run = await runWorkflow(folder, { definition, inputs, output, user, history }, reporter, signal);
+          const run = await runWorkflow(
+            folder,
+            { definition, inputs, output, user, history, isCorrected },
+            reporter,
+            signal,
+          );
           printResult(flags, run, () => runText(run));
           return run.ok ? 0 : 1;
         },
@@ -138,15 +149,15 @@ Example:
     );
 
   addCommonFlags(workflow.command('check'))
-    .description(
-      "Show a workflow's inputs and outputs, and the tools, programs and reference data that the running node lacks for it.",
-    )
+    .description("Show a workflow's inputs and outputs, what the running node lacks for it, and what would stop a run.")
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
+    .option('--user <email>', 'the user whose own tools and genomes count; optional if there is only one user')
+    .option('--allow-tool-state-corrections', 'check as for `workflow run` with this flag')
     .addHelpText(
       'after',
-      '\nExit code 1 when tools are missing.\n\nExample:\n  $ galaxy-node workflow check variants.ga\n',
+      '\nExit code 1 when tools are missing, or `workflow run` would reject the workflow.\n\nExample:\n  $ galaxy-node workflow check variants.ga\n',
     )
-    .action((file: string, flags: CommonCliFlags) =>
+    .action((file: string, flags: CommonCliFlags & WorkflowCheckFlags) =>
       runCommandAndExit(async () => {
         const place = optionsOf(flags);
         const definition = await read(file);
@@ -156,11 +167,13 @@ Example:
           '../../node/commands/tool-admin/workflow-install.js'
         );
         const { missingData } = await findMissingWorkflowDependencies(definition, place);
-        const needs = { ...summarizeWorkflowIo(definition), ...found, missingData };
+        const { queryWorkflowProblems } = await import('./workflow/problems.js');
+        const problems = await queryWorkflowProblems(place.folder, definition, flags);
+        const needs = { ...summarizeWorkflowIo(definition), ...found, missingData, problems };
         printResult(flags, needs, () =>
           [...formatWorkflowCheck(needs), ...formatMissingDependencies(needs)].map(sanitiseListForDisplay),
         );
-        return needs.missing.length > 0 ? 1 : 0;
+        return needs.missing.length + problems.length > 0 ? 1 : 0;
       }, flags),
     );
 }

@@ -8,6 +8,7 @@ import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
+import { checkWorkflowOnNode } from '../commands/workflow-check.js';
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { createTemporaryShutdownCommand } from '../network/away/command.js';
@@ -58,6 +59,8 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
     ...createWorkflowCliSocketHandlers(accounts, toolbox, deps.url, deps.siteUrl),
+    'workflow-check': (args) =>
+      checkWorkflowOnNode({ accounts, toolbox, tables: domain.tables, log: core.log, blobs, folder }, args),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
     ...createJobCliCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...createBundleControlCommands(() => neighbours.now.bundles),

@@ -25,6 +25,8 @@ export interface LoadedToolParameter extends ToolParameter {
   validatorModels?: ToolParameterValidatorModel[];
   datasetValidators?: ToolInputDatasetValidator[];
   sanitize: ToolParameterSanitizer;
+  /** The column definitions that a sample sheet must have, for a workflow's input. */
+  sheetColumns?: unknown;
   /** Choices that depend on tables, datasets or other parameters. */
   dynamic?: DynamicSelectOptionsSpec;
   /** Whether a text parameter is optional only because no validator rejects the empty string. */

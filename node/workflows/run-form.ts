@@ -164,6 +164,7 @@ function parameterOf(
       type: 'data_collection',
       formats: accepted,
       collectionTypes: [String(state.collection_type ?? 'list')],
+      sheetColumns: state.column_definitions,
     };
   }
   return { ...common, ...valueField(state, choices) };

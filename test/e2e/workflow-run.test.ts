@@ -175,6 +175,20 @@ describe('galaxy-node workflow', () => {
     expect(await histories()).toHaveLength(before.length);
   });
 
+  it('finds an invalid stored value before anything is uploaded, and can replace it with the default', async () => {
+    const stored = written(
+      'stored.yml',
+      tool('Show beginning1', '    in: {input: table}\n    state: {lineNum: many}\n'),
+    );
+    const histories = () => visitor.api<object[]>('/api/histories');
+    const before = await histories();
+    const problem = expect.stringMatching(/cannot be run: step 2 .* has an invalid value for .*lineNum/);
+    expect(await command('check', stored)).toMatchObject({ code: 1, stdout: problem });
+    expect(await command('run', stored, '--input', table)).toMatchObject({ code: 1, stderr: problem });
+    expect(await histories()).toHaveLength(before.length);
+    expect(await command('run', stored, '--input', table, '--allow-tool-state-corrections')).toMatchObject({ code: 0 });
+  });
+
   it("exits with 1 when a job fails, and prints the job's error", async () => {
     const state = '    in: {input: table}\n    state: {cond: "c1 ==== 2"}\n';
     const { code, stdout } = await command('run', written('failing.yml', tool('Filter1', state)), '--input', table);

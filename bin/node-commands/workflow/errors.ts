@@ -44,6 +44,12 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     say: 'Tools of this workflow are not installed on the node: {tools}.',
     mend: 'Install them (`galaxy-node workflow install FILE`), or replace them in the workflow.{install}',
   },
+  'cannot-run': {
+    isList: true,
+    kind: 'bad-request',
+    say: 'The workflow cannot be run: {reason}.',
+    mend: 'Nothing was uploaded. `galaxy-node workflow install FILE` installs the exact tools and their programs; --allow-tool-state-corrections replaces invalid stored values with defaults.',
+  },
   'folder-in-use': {
     kind: 'conflict',
     say: 'The output folder {path} is not empty.',

@@ -34,7 +34,8 @@ export function formatWorkflowCheck({
   outputs,
   missing,
   changes,
-}: WorkflowIoSummary & WorkflowToolAvailability): string[] {
+  problems = [],
+}: WorkflowIoSummary & WorkflowToolAvailability & { problems?: string[] }): string[] {
   return [
     `${name}: ${pluralise(steps, 'step')}`,
     ...inputs.map(({ name: input, takes, needed }) => `  --input "${input}=…"  ${takes}${needed ? '' : ', optional'}`),
@@ -42,8 +43,9 @@ export function formatWorkflowCheck({
     ...changes,
     missing.length > 0
       ? `Not installed on this node: ${missing.join(', ')}.`
-      : "All of the workflow's tools are installed on this node.",
+      : `All of the workflow's tools are installed on this node${changes.length > 0 ? ', but some in another version' : ''}.`,
     ...buildToolInstallCommands(missing).map((command) => `  ${command}`),
+    ...problems.map((problem) => `The workflow cannot be run: ${problem}.`),
     ...(missing.length + changes.length > 0
       ? ['`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.']
       : []),

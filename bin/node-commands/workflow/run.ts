@@ -31,6 +31,8 @@ export interface CliWorkflowRunRequest {
   history: string | undefined;
   /** The folder in which the workflow's outputs are saved, if any. */
   output: string | undefined;
+  /** Whether stored values that a tool does not accept are replaced by its defaults. */
+  isCorrected?: boolean | undefined;
 }
 
 export interface CliWorkflowRunResult {
@@ -114,6 +116,7 @@ class WorkflowRunner {
       inputs_by: 'step_index',
       // Allow other tool versions. The substitutions were already reported to the user.
       require_exact_tool_versions: false,
+      allow_tool_state_corrections: this.request.isCorrected ?? false,
     });
     const progress = await this.waitForInvocation(invocation.id);
     const ended = await this.details(invocation.id);

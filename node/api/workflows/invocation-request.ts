@@ -21,6 +21,7 @@ import { applyDefaultInputData } from '../../workflows/invocations/default-data.
 import { listElementInputs, resolveElementInputs } from '../../workflows/invocations/element-inputs.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/import.js';
+import { checkSheetColumns } from '../../workflows/invocations/input-rules.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { expandInvocationRequest, type NormalizedInvocationRequest } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
@@ -312,6 +313,12 @@ async function checkDataInputs(
     if (remote?.class === 'File' && step?.type === 'data_collection_input') {
       throw apiErrors('bad-parameter', { parameter, reason: 'requires a collection, but a file was given' });
     }
+    const requireFit = (collection: Parameters<typeof checkSheetColumns>[1]) => {
+      const reason = checkSheetColumns(step, collection);
+      if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
+    };
+    if (remote?.class === 'Collection')
+      requireFit({ collectionType: remote.collection_type, sheet: { columns: remote.column_definitions } });
     if (remote || libraryDataset(value) !== undefined) continue;
     const read = parseDataReferences(value);
     if ('wrong' in read)
@@ -328,6 +335,7 @@ async function checkDataInputs(
         const what = `${src === 'hdca' ? 'collection' : 'dataset'} for ${parameter.replace('The', 'the')}`;
         throw invocationErrors('not-found', { what, id });
       }
+      if (src === 'hdca') requireFit(holder.get('collection', id));
     }
   }
 }

@@ -12,6 +12,7 @@ import {
   toCollectionFormOption,
 } from './data-model.js';
 import type { DynamicOptionsContext } from './dynamic-options.js';
+import { describeColumnMismatch } from './sheet-columns.js';
 
 export interface DataOffer {
   datasets: JsonObject[];
@@ -29,12 +30,12 @@ export class DataOfferFinder {
   constructor(private readonly context: ToolParameterDataLookup | undefined) {}
 
   find(parameter: LoadedToolParameter, deps: DatatypeMatchDeps, source: DynamicOptionsContext): DataOffer {
-    const { type, formats, multiple, collectionTypes, dynamic } = parameter;
+    const { type, formats, multiple, collectionTypes, sheetColumns, dynamic } = parameter;
     const known = this.offers.get(deps.converterFor) ?? new Map<string, DataOffer>();
     this.offers.set(deps.converterFor, known);
     // A dynamic filter depends on the values of other parameters.
     if (dynamic !== undefined) return this.search(parameter, deps, source);
-    const key = JSON.stringify([type, formats, multiple, collectionTypes]);
+    const key = JSON.stringify([type, formats, multiple, collectionTypes, sheetColumns]);
     const offer = known.get(key) ?? this.search(parameter, deps, source);
     if (known.size < OFFERS_MAX) known.set(key, offer);
     return offer;
@@ -50,8 +51,11 @@ export class DataOfferFinder {
       parameter.type === 'data_collection'
         ? []
         : listCompatibleDatasets(parameter, this.history.datasets, deps, source);
-    const collections = listCompatibleCollections(parameter, this.history.collections, deps).map(
-      ({ collection, mapOver }) => toCollectionFormOption(collection, mapOver),
+    const fitting = this.history.collections.filter(
+      ({ sheetType, sheet }) => !sheetType || !describeColumnMismatch(parameter.sheetColumns, sheet?.columns),
+    );
+    const collections = listCompatibleCollections(parameter, fitting, deps).map(({ collection, mapOver }) =>
+      toCollectionFormOption(collection, mapOver),
     );
     return { datasets, collections, ids: new Set([...datasets, ...collections].map(({ id }) => id)) };
   }

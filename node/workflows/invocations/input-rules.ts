@@ -1,6 +1,8 @@
 /** Derives the constraints on a workflow input from the state of its step (workflows/input-state.ts). No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
+import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { describeColumnMismatch } from '../../toolbox/parameters/sheet-columns.js';
 import type { WorkflowStep } from '../definition.js';
 import { isTrue, normalizeInputChoices } from '../input-state.js';
 
@@ -31,4 +33,13 @@ export function getInputConstraints({ type, state }: Pick<WorkflowStep, 'type' |
     restrictions: allowed.length > 0 && !state.restrictOnConnections ? allowed : undefined,
     ...(Array.isArray(state.validators) ? { validators: state.validators } : {}),
   };
+}
+
+/** Returns why a collection cannot be an input's sample sheet, as a phrase to follow the input's name. */
+export function checkSheetColumns(
+  step: Pick<WorkflowStep, 'state'> | undefined,
+  collection: { collectionType: string; sheet?: { columns: unknown } | undefined } | undefined,
+): string | undefined {
+  if (collection === undefined || !isSampleSheetType(collection.collectionType)) return undefined;
+  return describeColumnMismatch(step?.state.column_definitions, collection.sheet?.columns);
 }

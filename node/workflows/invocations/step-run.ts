@@ -41,7 +41,7 @@ import {
   rejectListsDivergedAcrossHomes,
   type WorkflowStepWithJobPlan,
 } from './forks.js';
-import { getInputConstraints } from './input-rules.js';
+import { checkSheetColumns, getInputConstraints } from './input-rules.js';
 import { validateWorkflowInputValue } from './input-value.js';
 import { mapStepOverCollections } from './mapping.js';
 import {
@@ -99,10 +99,11 @@ export interface WorkflowStepRunnerDeps {
 /** Returns the installed or user-defined tool for a step, or undefined if this node lacks it. */
 export function findStepTool(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser'>,
-  view: AccountView,
+  view: AccountView | undefined,
   tool: WorkflowStepToolRef,
 ): Tool | undefined {
-  return resolveStepTool({ tool }, { toolbox, ownTool: (uuid) => loadAccountUserTool(toolbox, view, uuid) }).tool;
+  return resolveStepTool({ tool }, { toolbox, ownTool: (uuid) => view && loadAccountUserTool(toolbox, view, uuid) })
+    .tool;
 }
 
 export class WorkflowStepRunner {
@@ -305,6 +306,12 @@ export class WorkflowStepRunner {
       const data = (parameters[index] as JsonObject | undefined)?.input;
       if (isObject(data) && data.id)
         inputs[index] = { kind: data.src === 'hdca' ? 'collection' : 'dataset', id: data.id };
+      const { kind, id } = inputs[index] ?? {};
+      const misfit = kind === 'collection' && checkSheetColumns(inner, view.get('collection', String(id)));
+      if (misfit && !isSkipped) {
+        const reason = `the input "${inner.label ?? index + 1}" of the subworkflow ${misfit}`;
+        throw invocationErrors('cannot-run', { reason });
+      }
       const rules = getInputConstraints(inner);
       const value = inputs[index]?.value;
       if (value != null && rules.validators?.length && !isSkipped) {
@@ -365,29 +372,36 @@ export class WorkflowStepRunner {
     };
   }
 
-  /**
-   * Returns a failure message for the first connection from an output that its tool or subworkflow lacks, or the
-   * first subworkflow input without a required connection. Checked before any job starts.
-   */
-  unknownOutput(view: AccountView, { steps }: WorkflowDefinition): InvocationMessage | undefined {
-    const nestedOutputs = steps.map(({ subworkflow }) => subworkflow && getSubworkflowOutputs(subworkflow));
-    for (const [step, { connections, subworkflow }] of steps.entries()) {
-      for (const { from } of connections) {
-        if (from.output === ORDER_ONLY_CONNECTION) continue;
-        const named = steps[from.step]?.tool;
-        const tool = named && findStepTool(this.deps.toolbox, view, named);
-        const [name] = from.output.split('|__part__|');
-        const exists =
-          tool?.outputs.some((output) => output.name === name) ?? nestedOutputs[from.step]?.has(from.output);
-        if (exists === false) return createOutputNotFoundMessage(step, from);
-      }
-      const unconnected = subworkflow && checkSubworkflowInputsConnected(step, connections, subworkflow);
-      if (unconnected) return unconnected;
-      const inner = subworkflow && this.unknownOutput(view, subworkflow);
-      if (inner) return nestMessageUnderStep(step, inner);
-    }
-    return undefined;
+  unknownOutput(view: AccountView, definition: WorkflowDefinition): InvocationMessage | undefined {
+    return findUnknownOutput(this.deps.toolbox, view, definition);
   }
+}
+
+/**
+ * Returns a failure message for the first connection from an output that its tool or subworkflow lacks, or the
+ * first subworkflow input without a required connection. Checked before any job starts.
+ */
+export function findUnknownOutput(
+  toolbox: Pick<Toolbox, 'tool' | 'ofUser'>,
+  view: AccountView | undefined,
+  { steps }: WorkflowDefinition,
+): InvocationMessage | undefined {
+  const nestedOutputs = steps.map(({ subworkflow }) => subworkflow && getSubworkflowOutputs(subworkflow));
+  for (const [step, { connections, subworkflow }] of steps.entries()) {
+    for (const { from } of connections) {
+      if (from.output === ORDER_ONLY_CONNECTION) continue;
+      const named = steps[from.step]?.tool;
+      const tool = named && findStepTool(toolbox, view, named);
+      const [name] = from.output.split('|__part__|');
+      const exists = tool?.outputs.some((output) => output.name === name) ?? nestedOutputs[from.step]?.has(from.output);
+      if (exists === false) return createOutputNotFoundMessage(step, from);
+    }
+    const unconnected = subworkflow && checkSubworkflowInputsConnected(step, connections, subworkflow);
+    if (unconnected) return unconnected;
+    const inner = subworkflow && findUnknownOutput(toolbox, view, subworkflow);
+    if (inner) return nestMessageUnderStep(step, inner);
+  }
+  return undefined;
 }
 
 /** Returns the name of the input data for `#{path}`. As in Galaxy, the end of a nested path is enough. */

@@ -61,7 +61,7 @@ interface Check {
  */
 export function* generateParameterValidation(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>,
-  view: AccountView,
+  view: AccountView | undefined,
   context: ToolParameterDataLookup,
   definition: WorkflowDefinition,
   parameters: StepParameters,

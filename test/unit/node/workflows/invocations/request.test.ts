@@ -71,13 +71,21 @@ it('offers options for a restricted parameter that a request then accepts', () =
   }
 });
 
-it('asks for the columns of a sample sheet, and offers the sheets of the history', () => {
-  const columns = [{ name: 'dose', type: 'int', optional: false }];
+it('asks for the columns of a sample sheet, and offers the sheets that have them', () => {
+  const dose = { name: 'dose', type: 'int' as const, optional: false };
+  const columns = [dose];
   const state = { collection_type: 'sample_sheet', column_definitions: columns };
   const one = { elements: [], collectionType: 'list', hid: 1 };
   const collections = () => [
     { ...one, id: 'plain', name: 'plain' },
-    { ...one, id: 'sheet', name: 'sheet', sheetType: 'sample_sheet' },
+    { ...one, id: 'sheet', name: 'sheet', sheetType: 'sample_sheet', sheet: { columns, rows: {} } },
+    ...[[{ ...dose, name: 'age' }], [{ ...dose, type: 'string' as const }], [dose, dose], []].map((other) => ({
+      ...one,
+      id: 'other',
+      name: 'other',
+      sheetType: 'sample_sheet',
+      sheet: { columns: other, rows: {} },
+    })),
   ];
   const context = {
     dataset: () => undefined,

@@ -1,0 +1,43 @@
+/** Asks the running node what would stop a workflow, before anything is uploaded. */
+import { chmodSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { WorkflowCheckRequest } from '../../../node/commands/workflow-check.js';
+import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
+import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { PlannedWorkflowInput } from './inputs.js';
+
+export interface WorkflowCheckFlags {
+  user?: string | undefined;
+  allowToolStateCorrections?: boolean | undefined;
+}
+
+export async function queryWorkflowProblems(
+  folder: string,
+  definition: WorkflowDefinition,
+  flags: WorkflowCheckFlags,
+  inputs?: readonly PlannedWorkflowInput[],
+): Promise<string[]> {
+  const request: WorkflowCheckRequest = {
+    workflow: serializeGaWorkflow(definition),
+    login: flags.user ?? null,
+    inputs:
+      inputs && Object.fromEntries(inputs.flatMap((one) => (one.kind === 'value' ? [[one.step, one.value]] : []))),
+    isCorrected: flags.allowToolStateCorrections ?? false,
+  };
+  const file = `workflow-check-${process.pid}.json`;
+  try {
+    // The node may run as another user. The data folder itself is private.
+    rmSync(join(folder, file), { force: true });
+    writeFileSync(join(folder, file), JSON.stringify(request), { flag: 'wx' });
+    chmodSync(join(folder, file), 0o644);
+    return ((await sendControlCommand(folder, 'workflow-check', { file })) as { problems: string[] }).problems;
+  } catch (error) {
+    // A node of an earlier version checks the workflow only when it is run.
+    if (isDomainError(error, 'control/unknown-command')) return [];
+    throw error;
+  } finally {
+    rmSync(join(folder, file), { force: true });
+  }
+}
