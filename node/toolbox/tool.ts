@@ -307,6 +307,8 @@ export interface ToolRequestExpansionOptions {
   keepsInvalid?: boolean;
   /** Whether the job is a workflow step, for which Galaxy skips the wrapper's `validate_input` hook. */
   isWorkflowStep?: boolean;
+  /** Limits the result to the part of a batch that begins with this job. */
+  firstJob?: number | undefined;
 }
 
 /**
@@ -322,6 +324,8 @@ export interface ToolRequestExpansion {
   mapOver?: MapOverStructure;
   /** A prototype job, set when the mapped-over collections are empty and no real job is created. */
   pattern?: ExpandedJobParameters;
+  /** The `firstJob` of the next part, if the batch has more jobs. */
+  nextJob?: number;
   /**
    * Error messages by parameter path (`queries_0|input2`). If there are any, no job is submitted and the API responds
    * with 400.

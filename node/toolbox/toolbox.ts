@@ -220,7 +220,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       tool,
       inputs,
       context,
-      { effort = createToolRequestInterpreterBudget(), keepsInvalid = false, isWorkflowStep } = {},
+      { effort = createToolRequestInterpreterBudget(), keepsInvalid = false, isWorkflowStep, firstJob } = {},
     ) {
       const expansion = expandToolRequest(
         getInputsWithLegacyOptions(loaded(tool), inputs),
@@ -230,6 +230,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
         {
           effort,
           keepsInvalid,
+          firstJob,
         },
       );
       if (isWorkflowStep) return expansion;

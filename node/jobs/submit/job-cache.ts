@@ -40,10 +40,16 @@ export async function applyJobCache(
     areAllJobOutputsUndeleted(view, job);
   const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
   const slices = new EventLoopYielder('searching the job cache');
+  const jobsByInputs = new Map<string | undefined, JobRecord[]>();
+  await slices.each(jobs, (job) => {
+    const inputs = job.outcome?.digests?.inputs;
+    if (jobsByInputs.get(inputs)?.push(job) === undefined) jobsByInputs.set(inputs, [job]);
+  });
   const reusing = async (submission: JobSubmission): Promise<JobSubmission> => {
     if (submission.known || jobs.length === 0) return submission;
     const inputs = computeInputsDigest(view, submission.state);
-    for (const job of jobs) {
+    if (slices.isDue()) await slices.pause();
+    for (const job of jobsByInputs.get(inputs) ?? []) {
       if (slices.isDue()) await slices.pause();
       if (job.outcome?.digests?.inputs === inputs && isSame(view, job, submission)) {
         return { ...submission, known: job.outcome, copiedFrom: job.id };

@@ -226,11 +226,12 @@ export function planImplicitCollections(
       const member = isCollection ? job.output(`collection/${output}`) : job.output(output);
       return [{ identifiers: names, id: member, kind: isCollection ? 'collection' : 'dataset' }];
     });
-    const empty = implicit[index]?.emptyLists ?? [];
-    const members = [...ofJobs, []].flatMap((made, number) => [
-      ...empty.filter(({ before }) => before === number).map(createEmptyListElement),
-      ...made,
-    ]);
+    const empty = new Map<number, CollectionElementWithPath[]>();
+    for (const list of implicit[index]?.emptyLists ?? []) {
+      const element = createEmptyListElement(list);
+      if (empty.get(list.before)?.push(element) === undefined) empty.set(list.before, [element]);
+    }
+    const members = [...ofJobs, []].flatMap((made, number) => [...(empty.get(number) ?? []), ...made]);
     const collection = { name: output, label, collectionType, hidden, sheet, discovered: false, isImplicit: true };
     drafts.push(...collectionDrafts({ ...collection, ...tagged(tags, own) }, place, members, undefined));
   }

@@ -66,8 +66,15 @@ function* planning(
       },
     };
   }
-  const { jobs, errors, mapOver, pattern } = toolbox.expand(tool, inputs, context);
-  if (Object.keys(errors).length > 0) return { errors };
+  let part = toolbox.expand(tool, inputs, context, { firstJob: 0 });
+  const { mapOver, pattern } = part;
+  let { jobs } = part;
+  while (Object.keys(part.errors).length === 0 && part.nextJob !== undefined) {
+    yield;
+    part = toolbox.expand(tool, inputs, context, { firstJob: part.nextJob });
+    jobs = jobs.concat(part.jobs);
+  }
+  if (Object.keys(part.errors).length > 0) return { errors: part.errors };
   if (mapOver && pattern) {
     const one = submissionOf(toolbox, tool, pattern, context);
     const implicit = implicitOf(toolbox, tool, [pattern], [one], mapOver, context);

@@ -23,7 +23,10 @@ import {
 } from './data-reference.js';
 import { resolveCollectionReference } from './scope.js';
 
-export const JOBS_PER_TOOL_RUN_REQUEST_MAX = 1000;
+/** As many as a collection can have elements. */
+export const JOBS_PER_TOOL_RUN_REQUEST_MAX = 10_000;
+/** Number of jobs that share one limit on parameter values and interpreter steps. Other requests run between such parts. */
+export const JOBS_PER_EXPANSION = 1000;
 
 /** The `map_over_type` that runs one job per dataset, even for a parameter that accepts multiple datasets. */
 export const MAP_OVER_SINGLE_DATASETS = 'single_datasets';

@@ -24,7 +24,12 @@ import {
 } from './data-reference.js';
 import { type ToolInputDatasetLookupResult, validateInputDataset } from './dataset-check.js';
 import { createDynamicOptionsContext } from './dynamic-options.js';
-import { type BatchInputDimension, combineBatchInputs, getBatchInputDimension } from './map-over.js';
+import {
+  type BatchInputDimension,
+  combineBatchInputs,
+  getBatchInputDimension,
+  JOBS_PER_EXPANSION,
+} from './map-over.js';
 import { checkParameterValue, quoteValueForMessage } from './parameter-value.js';
 import {
   createToolRequestInterpreterBudget,
@@ -35,7 +40,7 @@ import {
 
 const REPEATS_MAX = 1000;
 /**
- * Maximum number of parameter values across all jobs of a request. It allows the maximum number of jobs for a tool with
+ * Maximum number of parameter values across the jobs that are expanded at once. It allows that many jobs of a tool with
  * 250 parameters (more than any wrapper has), which takes a few hundred milliseconds.
  */
 const VALUES_MAX = 250_000;
@@ -137,7 +142,7 @@ export function expandToolRequest(
   inputs: JsonObject,
   context: ToolParameterDataLookup,
   converterFor: FindConverter = NO_CONVERTERS,
-  { effort = createToolRequestInterpreterBudget(), keepsInvalid = false }: ToolRequestExpansionOptions = {},
+  { effort = createToolRequestInterpreterBudget(), keepsInvalid = false, firstJob }: ToolRequestExpansionOptions = {},
 ): ToolRequestExpansion {
   const given = indexSubmittedInputs(inputs);
   const request: RequestContext = { context, effort, converterFor };
@@ -161,7 +166,9 @@ export function expandToolRequest(
   if (axes.length === 0) return { jobs: [{ state, inputs: first.inputs }], errors: {} };
   const combined = combineBatchInputs(axes);
   if ('wrong' in combined) return { jobs: [], errors: { [combined.path]: combined.wrong } };
-  const { mapOver, chosen } = combined;
+  const { mapOver } = combined;
+  const nextJob = firstJob === undefined ? combined.chosen.length : firstJob + JOBS_PER_EXPANSION;
+  const chosen = combined.chosen.slice(firstJob, nextJob);
   if (mapOver && chosen.length === 0)
     return { jobs: [], errors: {}, mapOver, pattern: { state, inputs: first.inputs } };
   // Estimate the total from the first job, to fail early. `resolveAll` counts exactly, since cases may differ by job.
@@ -169,6 +176,7 @@ export function expandToolRequest(
     return tooMany(axes[0]?.path ?? first.last, chosen.length, first.values);
   }
   const expansion = resolveAll(parameters, given, request, chosen);
+  if (nextJob < combined.chosen.length) expansion.nextJob = nextJob;
   return mapOver && expansion.jobs.length > 0 ? { ...expansion, mapOver } : expansion;
 }
 

@@ -12,7 +12,7 @@ import { withDatasetsTreatedAsUnfinished } from '../../jobs/submit/tool-context.
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, formatParameterName, type ParameterFinder } from '../../toolbox/parameters/finder.js';
-import { countMapOverLevels } from '../../toolbox/parameters/map-over.js';
+import { countMapOverLevels, JOBS_PER_EXPANSION } from '../../toolbox/parameters/map-over.js';
 import { createToolRequestInterpreterBudget } from '../../toolbox/parameters/scope.js';
 import type {
   ExpandedJobParameters,
@@ -121,7 +121,7 @@ export class WorkflowStepJobPlanner {
     let [bytes, yieldedAt] = [0, 0];
     for (const slice of slices) {
       const planned = await this.jobOf(slice, chosen);
-      jobs.push(planned);
+      if (jobs.push(planned) % JOBS_PER_EXPANSION === 0) this.options.effort = createToolRequestInterpreterBudget();
       bytes += getJsonByteLength(planned.job.state);
       if (bytes > STEP_BYTES_MAX)
         throw this.invalidParameters({

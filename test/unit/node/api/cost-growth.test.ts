@@ -6,6 +6,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { InstitutionRoleGroupQuotaLogs } from '../../../../node/accounts/institution/institutions.js';
 import { RoleGroupQuotaTable } from '../../../../node/accounts/institution/rights-table.js';
 import { appendDatasetCopies } from '../../../../node/data/libraries/dataset-copies.js';
+import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
+import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
+import type { Tool } from '../../../../node/toolbox/tool.js';
 import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
 import { systemClock, yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
@@ -214,6 +217,23 @@ it('a batch of workflow runs lets other requests run while its steps are checked
   expect(await countMostCallsPerTurn(checks, () => admin.post(path, body))).toBeLessThanOrEqual(200);
 });
 
+it('a long batch is expanded in parts, with a job for each value and the errors of every part', async () => {
+  const tool = api.toolbox.tool('join') as Tool;
+  const view = await api.core.log.view(admin.account);
+  const context = createToolParameterDataLookup(view, history, {
+    blobs: api.core.blobs,
+    tables: { table: () => undefined },
+  });
+  const modes = Array.from({ length: 1003 }, (_, index) => (index % 3 === 0 ? 'a' : 'b'));
+  const plan = (values: string[]) =>
+    planToolRun(api.toolbox, tool, { first: { src: 'hda', id: dataset }, mode: { batch: true, values } }, context);
+  const expansions = vi.spyOn(api.toolbox, 'expand');
+  const planned = plan(modes);
+  expect('submissions' in planned && planned.submissions.map(({ state }) => state.mode)).toEqual(modes);
+  expect(expansions.mock.results.map(({ value }) => value.jobs.length)).toEqual([1000, 3]);
+  expect(plan([...modes, 'c'])).toEqual({ errors: { mode: expect.any(String) } });
+});
+
 describe('a refusal', () => {
   it.each([
     ['.ga', 400, () => toFile(Array(3001).fill({ type: 'data_input' }))],
@@ -225,11 +245,11 @@ describe('a refusal', () => {
     });
   });
 
-  it('of a batch of 1,001 jobs has the status 400 and names the limit', async () => {
-    const inputs = { first: { batch: true, values: Array(1001).fill({ src: 'hda', id: dataset }) } };
+  it('of a batch of 10,001 jobs has the status 400 and names the limit', async () => {
+    const inputs = { first: { batch: true, values: Array(10_001).fill({ src: 'hda', id: dataset }) } };
     expect(await admin.post('/api/tools', { history_id: history, tool_id: 'join', inputs })).toMatchObject({
       status: 400,
-      body: { err_msg: expect.stringContaining('at most 1000 jobs (run.jobs)') },
+      body: { err_msg: expect.stringContaining('at most 10000 jobs (run.jobs)') },
     });
   });
 });

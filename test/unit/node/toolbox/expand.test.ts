@@ -234,9 +234,9 @@ describe('batches', () => {
   });
 
   it('a request above the job limit is rejected', () => {
-    const many = batch(new Array(40).fill(1) as number[], { product: true });
+    const many = batch(new Array(101).fill(1) as number[], { product: true });
     expect(expand('cat1', { input1: many, 'queries_0|input2': many }).errors).toEqual({
-      input1: 'One request may start at most 1000 jobs (run.jobs). Split the inputs, and run the tool on each part.',
+      input1: 'One request may start at most 10000 jobs (run.jobs). Split the inputs, and run the tool on each part.',
     });
   });
 

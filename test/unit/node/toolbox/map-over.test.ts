@@ -129,7 +129,7 @@ describe('combining batch axes', () => {
       path: 'a',
       wrong: expect.stringContaining('Select at least one input'),
     });
-    expect(chosen(plain('a', 40, false), plain('b', 40, false))).toMatchObject({
+    expect(chosen(plain('a', 101, false), plain('b', 100, false))).toMatchObject({
       wrong: expect.stringContaining(String(JOBS_PER_TOOL_RUN_REQUEST_MAX)),
     });
     const [flat, deep] = [
