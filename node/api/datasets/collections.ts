@@ -26,6 +26,7 @@ import { LazyJsonList } from '../http/long-json.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { serializeCollectionElement } from '../serializers/collection.js';
 import {
@@ -94,7 +95,7 @@ export const collectionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.post('/api/dataset_collections', async (request) => {
     const caller = requireUserOrAnonymousAccount(request);
     const body = parseRequestInput(creation, request.body);
-    if (body.instance_type !== 'library') return createCollection(deps, caller, body);
+    if (body.instance_type !== 'library') return createCollection(deps, caller, body, isWebClient(request));
     if (!body.folder_id) throw apiErrors('bad-parameter', { parameter: 'folder_id', reason: 'is missing' });
     const place = await deps.libraries.target(caller, parseLibraryFolderId(body.folder_id));
     return createLibraryCollection(deps, caller, place, body);
@@ -201,6 +202,7 @@ export async function createCollection(
   deps: Pick<ApiDeps, CreationUses>,
   caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   body: z.output<typeof newCollectionSchema>,
+  keepsNames = false,
 ) {
   const { histories, collections } = deps;
   const history = await histories.target(caller.view, body.history_id);
@@ -233,6 +235,7 @@ export async function createCollection(
     // Unlike Galaxy, do not copy the elements by default: BioBlend and the web client identify elements by id, and set
     // `copy_elements` explicitly.
     copyElements: body.copy_elements ?? false,
+    keepsNames,
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),
   });

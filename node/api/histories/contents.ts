@@ -7,6 +7,7 @@ import { type HistoryContentsQuery, UPDATE_TIME_FILTER_MARGIN_MS } from '../../d
 import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
+import { parseTimestampToMs } from '../../data/histories/query.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { createCollection, newCollectionSchema, updateCollection } from '../datasets/collections.js';
 import { datasetUpdateSchema, updateDataset } from '../datasets/datasets.js';
@@ -126,7 +127,14 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const query = parseRequestInput(listQuery, request.query);
     const { view, record } = await readable(request);
     await histories.catchUp(view, [record]);
-    const found = await datasets.longPage(view, record.id, coreQuery(query, only));
+    const page = query.v === 'dev' && isWebClient(request) ? request.caller.account : undefined;
+    const asked =
+      query.q?.join() === 'update_time-ge' && !query.order ? parseTimestampToMs(query.qv?.join() ?? '') : undefined;
+    const from = page !== undefined && asked !== undefined ? histories.polls.takeLimit(page, asked) : undefined;
+    const polled = from === undefined ? query : { ...query, qv: [String(from / 1000)], order: 'hid-dsc' };
+    const found = await datasets.longPage(view, record.id, coreQuery(polled, only));
+    const select = from === undefined ? 'list' : 'poll';
+    const items = page ? { [Symbol.iterator]: () => histories.polls[select](page, found.items) } : found.items;
     const isStrict = deps.options['api.strictGalaxy'] && !isWebClient(request);
     const named = new Set(query.details ? query.details.split(',') : []);
     if (isStrict && !named.has('all')) parseRequestInput(z.array(entityId), [...named]);
@@ -134,7 +142,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     // For this route Galaxy returns the summary fields plus those named in `keys`, whereas other routes return only the
     // named fields.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
-    const responses = new LazyJsonList(found.items, (item) => {
+    const responses = new LazyJsonList(items, (item) => {
       const isRestricted = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
       if (isRestricted) return serializeRestrictedDataset(item);
       const isNamed = named.has('all') || named.has(item.id);
@@ -177,7 +185,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const body = parseRequestInput(creation, request.body);
       if ((only ?? body.type) === 'dataset_collection' && body.source !== 'hdca') {
         const collection = parseRequestInput(newCollectionSchema, request.body);
-        return createCollection(deps, caller, { ...collection, history_id: history.id });
+        return createCollection(deps, caller, { ...collection, history_id: history.id }, isWebClient(request));
       }
       if ((only ?? body.type) === 'dataset_collection' && body.content) {
         const original = parseRequestInput(entityId, body.content);
@@ -190,6 +198,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           from: { view, mayRead: histories.items.readableBy(caller, view) },
           history: history.id,
           copyElements: body.copy_elements ?? true,
+          keepsNames: isWebClient(request),
           genomeBuild: body.dbkey ?? undefined,
         });
         return serializeCollectionForCaller(deps, caller, caller.view, facts);

@@ -9,6 +9,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { createRepeatedFormFieldSchema, sendFormPage } from '../http/form-page.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
@@ -58,7 +59,12 @@ export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       return { kind, id: (kind === 'dataset' ? deps.datasets : deps.collections).get(caller.view, id, source).id };
     });
     const targets = body.target_history_ids ?? [];
-    const copied = await copyItems(deps, caller, { items, targets, name: body.target_history_name });
+    const copied = await copyItems(deps, caller, {
+      items,
+      targets,
+      name: body.target_history_name,
+      keepsNames: isWebClient(request),
+    });
     return { history_ids: copied.map(({ id }) => id) };
   });
 };
@@ -77,7 +83,12 @@ async function copyAll(
   });
   const progress = { copied: 0 };
   try {
-    const histories = await copyItems(deps, caller, { items, targets, name }, progress);
+    const histories = await copyItems(
+      deps,
+      caller,
+      { items, targets, name, keepsNames: isWebClient(request) },
+      progress,
+    );
     return { text: `Copied into: ${histories.map((target) => target.name).join(', ')}.`, isError: false };
   } catch (error) {
     if (!isDomainError(error)) throw error;
@@ -102,7 +113,7 @@ interface CopyRequest {
 async function copyItems(
   { histories, datasets, collections }: Pick<ApiDeps, Uses>,
   { account, view }: Pick<Caller, 'account' | 'view'>,
-  { items, targets: chosen, name }: CopyRequest,
+  { items, targets: chosen, name, keepsNames }: CopyRequest & { keepsNames: boolean },
   progress = { copied: 0 },
 ): Promise<HistoryRecord[]> {
   if (items.length === 0)
@@ -117,7 +128,7 @@ async function copyItems(
   for (const { id: history } of targets) {
     for (const { kind, id } of items) {
       if (kind === 'dataset') await datasets.copy(account, view, id, history);
-      else await collections.copy(account, id, { history, copyElements: true });
+      else await collections.copy(account, id, { history, copyElements: true, keepsNames });
       progress.copied += 1;
     }
   }

@@ -10,7 +10,9 @@ import { parseTimestampToMs } from '../../data/histories/query.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { serializeHistoryWithoutStateIds } from '../serializers/history.js';
+import { serializeHistoryJson } from '../serializers/history-response.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { createHistoryHttpResponder, getCallerOwnsHistoryFlag } from './history-reply.js';
 
@@ -38,14 +40,17 @@ export const historyLegacyRoutes: ApiRouteRegistrar<'histories' | 'jobs'> = (app
     const isAhead = known !== undefined && histories.isFutureTime(known);
     if (known !== undefined && !isAhead && histories.changedAt(view, record) <= known) return 'null';
     await histories.catchUp(view, [record]);
-    const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
-    if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) return respond(reply, view, record);
-    // Omit `state_ids`, which Galaxy's client never reads.
     const now = histories.own(view, record.id);
-    const shown = {
-      ...serializeHistoryWithoutStateIds(view, now, histories.stats(view, now)),
-      owner: getCallerOwnsHistoryFlag(request, view),
-    };
+    const stats = histories.stats(view, now);
+    const owner = getCallerOwnsHistoryFlag(request, view);
+    if (isWebClient(request)) histories.polls.report(account, known, stats.updatedAt);
+    const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
+    if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) {
+      reply.type('application/json; charset=utf-8');
+      return serializeHistoryJson(view, now, stats, {}, owner);
+    }
+    // Omit `state_ids`, which Galaxy's client never reads.
+    const shown = { ...serializeHistoryWithoutStateIds(view, now, stats), owner };
     // Adjust `update_time` if the client's is ahead: until reloaded, Galaxy's client ignores a history that is not
     // newer than its copy.
     return isAhead ? { ...shown, update_time: formatGalaxyTime(known + 1) } : shown;

@@ -15,6 +15,7 @@ import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams } from '../http/queries.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { summarizeInvocationJobs } from '../serializers/invocation.js';
 import { serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { findToolForJob, getApiJobState } from '../serializers/job.js';
@@ -137,7 +138,12 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
     const { dbkey } = parseRequestInput(copyBody, request.body);
     const id = entityIdParam(request.params);
     const record = collections.record(view, id);
-    await collections.copy(account, id, { history: record.history, copyElements: true, genomeBuild: dbkey });
+    await collections.copy(account, id, {
+      history: record.history,
+      copyElements: true,
+      genomeBuild: dbkey,
+      keepsNames: isWebClient(request),
+    });
     return reply.code(204).send();
   });
 };

@@ -68,6 +68,8 @@ export interface DatasetCollectionCreateRequest {
   elements: readonly NewCollectionElement[];
   /** Whether to copy the datasets, as Galaxy does, so that deleting an original does not empty the collection. */
   copyElements: boolean;
+  /** Whether the copies keep their names, as in Galaxy. Otherwise they get their identifiers, which scripts may expect. */
+  keepsNames?: boolean | undefined;
   hideSource: boolean;
   /** The genome build of the copied datasets, if it differs from the originals'. */
   genomeBuild?: string | undefined;
@@ -229,6 +231,7 @@ export class DatasetCollectionService {
     options: {
       history: string;
       copyElements: boolean;
+      keepsNames?: boolean;
       genomeBuild?: string | undefined;
       from?: CollectionCopySourceAccount;
     },
@@ -250,6 +253,7 @@ export class DatasetCollectionService {
           name,
           type,
           elements,
+          keepsNames: options.keepsNames,
           hideSource: false,
           genomeBuild: options.genomeBuild,
           sheet,
@@ -284,6 +288,7 @@ export class DatasetCollectionService {
     const { history, name, type } = request;
     const { ids, clock } = this.deps;
     const at = clock.now();
+    const keepsNames = request.keepsNames || this.deps.activity.isStrictGalaxy;
     let hid = now.nextHid(history);
     const sharesJob = source.account === now.account;
     const defaults = sharesJob ? undefined : now.get('history', history)?.newAccess;
@@ -312,7 +317,9 @@ export class DatasetCollectionService {
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
       const { payload } = links.dataset(record, draft);
       if (request.genomeBuild !== undefined) payload.genomeBuild = request.genomeBuild;
-      yield* splitLongFileLists([{ ...draft, payload: { ...payload, ...tagged, visible: false, name: identifier } }]);
+      yield* splitLongFileLists([
+        { ...draft, payload: { ...payload, ...tagged, visible: false, name: keepsNames ? record.name : identifier } },
+      ]);
       hid += 1;
       return copy;
     }

@@ -5,8 +5,8 @@ import { type ComputedHistoryItemState, DATASET_STATES } from './item-info.js';
 import { type HistoryIndexDatasetRow, type HistoryIndexRow, toHistoryIndexRow } from './item-row.js';
 
 /**
- * Margin subtracted from `update_time-ge` and `-gt` filters. The client polls for changes since its last response, by
- * its own clock; without the margin, changes from replication or a merge would never appear in an open page.
+ * Margin subtracted from the time of a page's poll if this node does not know what the page has seen, as after a move of
+ * the account. It covers a wrong clock in the browser, and changes that the former node had not received.
  */
 export const UPDATE_TIME_FILTER_MARGIN_MS = 60_000;
 
@@ -104,7 +104,7 @@ const FIELDS: ListFilterAndSortFields<HistoryIndexRow> = {
   visible: { kind: 'flag', of: (row) => row.visible },
   size: { kind: 'number', of: (row) => row.size, order: 'dsc' },
   create_time: { kind: 'time', of: (row) => row.createdAt, order: 'dsc' },
-  update_time: { kind: 'time', of: (row) => row.updatedAt, slackMs: UPDATE_TIME_FILTER_MARGIN_MS, order: 'dsc' },
+  update_time: { kind: 'time', of: (row) => row.updatedAt, order: 'dsc' },
 };
 
 const RANGE_FILTER = /^(hid|update_time)-(ge|gt|le|lt)$/;

@@ -26,6 +26,7 @@ import { refreshHistoryIndexes } from './account-indexes.js';
 import { historyErrors } from './errors.js';
 import { generateHistoryItemCopySteps } from './item-copies.js';
 import { requireMutable, requireOwnHistory } from './mutable.js';
+import { HistoryPanelPolls } from './panel-polls.js';
 import { generateHistoryDeletion } from './purge.js';
 import { type HistoryListQuery, isQueryBySize, selectHistories } from './selection.js';
 import { computeHistoryStats, getHistoryUpdateTime, type HistoryStats } from './stats.js';
@@ -70,6 +71,7 @@ export class Histories {
   readonly items: AccessCheckedItemLookup;
   readonly imports: HistoryImports;
   readonly exports: HistoryExportJobRecorder;
+  readonly polls: HistoryPanelPolls;
   private readonly shareables: ItemSharingService<'history'>;
   private readonly community: UserDataAccessSettings;
 
@@ -77,6 +79,7 @@ export class Histories {
     // Programs written against 0.1.0 omit `community`.
     this.community = deps.community ?? OPEN_ACCESS;
     this.items = new AccessCheckedItemLookup(new SharedItemOwnerLookup(deps), this.community);
+    this.polls = new HistoryPanelPolls(deps);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExportJobRecorder(deps);
     this.shareables = new ItemSharingService({ ...deps, community: this.community }, 'history', {

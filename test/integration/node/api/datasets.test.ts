@@ -76,13 +76,13 @@ it('contents are filtered, ordered, paged and counted', async () => {
   expect(stats.body).toMatchObject({ stats: { total_matches: 3 }, contents: [{ hid: 1 }] });
 });
 
-it('the update_time filter allows one minute of clock skew', async () => {
+it('the update_time filter returns nothing older than its limit', async () => {
   const { ana, contents } = await withDatasets('a');
   const [{ update_time }] = (await ana.get(contents)).body;
   const at = Date.parse(`${update_time}Z`);
   const since = (ms: number) => ana.get(`${contents}?v=dev&q=update_time-ge&qv=${new Date(at + ms).toISOString()}`);
-  expect((await since(30_000)).body).toHaveLength(1);
-  expect((await since(61_000)).body).toHaveLength(0);
+  expect((await since(0)).body).toHaveLength(1);
+  expect((await since(1)).body).toHaveLength(0);
 });
 
 it('a dataset is deleted, undeleted and purged; a purged one stays purged', async () => {

@@ -8,10 +8,7 @@ import {
 } from '../../../../../node/data/collections/traversal.js';
 import { UnloggedJobStateChangeTracker } from '../../../../../node/data/datasets/activity.js';
 import type { HistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
-import {
-  compileHistoryContentsQuery,
-  UPDATE_TIME_FILTER_MARGIN_MS,
-} from '../../../../../node/data/datasets/contents.js';
+import { compileHistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
 import {
   getComputedCollectionState,
   getHistoryItems,
@@ -154,7 +151,7 @@ const filter = fc.oneof(
   fc.tuple(fc.constantFrom('hid-ge', 'hid-gt', 'hid-le', 'hid-lt', 'hid-eq'), hid.map(String)),
   fc.tuple(
     fc.constantFrom('update_time-ge', 'update_time-gt'),
-    fc.nat(60).map((steps) => new Date(START + UPDATE_TIME_FILTER_MARGIN_MS + steps * STEP_MS).toISOString()),
+    fc.nat(60).map((steps) => new Date(START + steps * STEP_MS).toISOString()),
   ),
   fc.tuple(fc.constant('state'), fc.constantFrom('ok', 'error', 'new', 'paused', 'running')),
   fc.constantFrom<[string, string]>(['name-contains', 'x'], ['history_content_type', 'dataset']),
