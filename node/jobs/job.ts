@@ -40,6 +40,11 @@ export interface JobService extends JobStateSource {
   ): Promise<SubmittedJob[]>;
   /** Submits an upload job. It has the same lifecycle as a tool job, but the node runs it itself. */
   submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob>;
+  /**
+   * Starts downloads of deferred datasets that a workflow run reads, unless they exist. Downloads that failed before
+   * `since` are repeated.
+   */
+  download?(account: string, wanted: DeferredContentRequest): Promise<void>;
   cancel(account: string, job: string, reason?: string): Promise<void>;
   /** Re-checks the inputs of a paused job. Has no effect on a job in another state. */
   resume?(account: string, job: string): Promise<void>;
@@ -53,6 +58,12 @@ export interface JobService extends JobStateSource {
   readonly isLocked: boolean;
   /** Spaces out the starts of tools for a moment, because submissions are backed up. */
   throttleStarts?(): void;
+}
+
+export interface DeferredContentRequest {
+  history: string;
+  datasets: readonly string[];
+  since: number;
 }
 
 export interface JobSubmitOptions {

@@ -37,6 +37,7 @@ import { type HomeNodeJobReportClient, JobOutcomeOutbox } from './handover/outbo
 import { JobResultConflictResolver } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
+  DeferredContentRequest,
   ImplicitCollection,
   JobConsoleTextRange,
   JobQueueEstimate,
@@ -56,6 +57,7 @@ import type { JobPhase, TrackedJob } from './queue/tracked.js';
 import { StartupJobRecovery } from './recovery.js';
 import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
+import { findRequestedDownloads } from './submit/conversions.js';
 import { listUploadSourcePaths, PastedTextSpool } from './submit/spool.js';
 import { JobSubmitter } from './submit/submitter.js';
 
@@ -231,6 +233,13 @@ export class JobManager implements JobService, LifecycleService {
 
   submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob> {
     return this.submitter.submitFetch(account, fetch);
+  }
+
+  download(account: string, request: DeferredContentRequest): Promise<void> {
+    return this.keeper.conversions.submit(account, (view) => ({
+      wanted: findRequestedDownloads(this.deps, view, request).filter(({ is }) => is === 'absent'),
+      since: request.since,
+    }));
   }
 
   /** Cancels a job. A running job's processes are killed and its outcome follows. Finished jobs are unaffected. */

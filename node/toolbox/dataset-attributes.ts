@@ -6,6 +6,10 @@ import type { ToolInputDataset } from './tool.js';
  */
 export function getEffectiveExtension({ record, content }: ToolInputDataset): string {
   const undecided = record.extension === '' || record.extension === 'auto' || record.extension === '_sniff_';
+  // Like an unfinished upload, a deferred dataset whose name does not tell its datatype has none yet.
+  const isUnknown = content?.deferred && /^(?:data|txt|gz|bz2|zip)$/.test(content.extension);
+  if (isUnknown && (undecided || (record.extension === content.extension && content.deferred?.extension === 'auto')))
+    return 'auto';
   return undecided ? (content?.extension ?? (record.extension || 'auto')) : record.extension;
 }
 

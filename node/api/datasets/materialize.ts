@@ -41,13 +41,21 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
     const tags = [...facts.tags];
     const derivation = { kind: 'materialisation', user: caller.account, defaults } as const;
     const access = deriveDatasetAccess(derivation, [{ view, record: facts.record }], history);
-    const { job } = await jobs.submitFetch(caller.account, {
+    const { job, outputs } = await jobs.submitFetch(caller.account, {
       history,
       tool: '__DATA_FETCH__',
       items: [{ ...item, tags }],
       deferredSource: { derivedFrom: id, ...(access && { access }) },
       request: caller.request,
     });
+    const { info, annotation, metadata } = facts.record;
+    const edits = {
+      ...(info && { info }),
+      ...(annotation && { annotation }),
+      ...(Object.keys(metadata).length > 0 && { metadata }),
+    };
+    for (const copy of Object.keys(edits).length > 0 ? Object.values(outputs) : [])
+      await datasets.update(caller.account, copy, edits);
     return { id: job, ignored: false, name: 'materialize', queue: '' };
   };
 

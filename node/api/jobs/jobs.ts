@@ -235,7 +235,9 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { view, record } = await facts(request);
     const ids = Object.values(record.inputs).flatMap((list) => list.map(({ id }) => id));
     return {
-      has_empty_inputs: ids.some((id) => datasets.find(view, id)?.size === 0),
+      has_empty_inputs: ids
+        .map((id) => datasets.find(view, id))
+        .some((one) => one?.size === 0 && one.state !== 'deferred'),
       has_duplicate_inputs: new Set(ids).size < ids.length,
     };
   });

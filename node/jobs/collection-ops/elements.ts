@@ -51,6 +51,8 @@ export class CollectionOpInputs {
     private readonly view: AccountView,
     private readonly job: CollectionOpRequest,
     private readonly texts: ReadonlyMap<string, string>,
+    /** The fetched copies of deferred inputs, by the id of the deferred dataset. */
+    private readonly downloads?: ReadonlyMap<string, DatasetRecord>,
   ) {}
 
   /** Returns the elements of the collection passed as the parameter `path`, such as `inputs_0|input`. */
@@ -122,8 +124,19 @@ export class CollectionOpInputs {
     return lines.map((line) => line.trim());
   }
 
-  bytesOf({ id }: DatasetRecord): string {
-    return this.texts.get(id) ?? '';
+  bytesOf(dataset: DatasetRecord): string {
+    this.fetched(dataset);
+    return this.texts.get(dataset.id) ?? '';
+  }
+
+  /**
+   * Returns the dataset that holds this one's content: itself, or the download of a deferred dataset.
+   * @throws `operations/impossible` if there is no download, so that an absent file is never taken for an empty one
+   */
+  fetched(dataset: DatasetRecord): DatasetRecord {
+    const source = this.content(dataset)?.deferred ? this.downloads?.get(dataset.id) : dataset;
+    if (source === undefined) throw invalidCollectionOpError(`"${dataset.name}" is deferred and was not downloaded`);
+    return source;
   }
 
   private readElements(record: CollectionRecord, depth: number): CollectionOpElement[] {

@@ -55,6 +55,8 @@ export interface CollectionOperation {
   files?: readonly string[];
   /** Whether the operation needs to read the content of this element. */
   looksInto?(dataset: DatasetRecord, size: number): boolean;
+  /** Whether the operation depends on the size of each element of `input`. */
+  readsSizes?: boolean;
 }
 
 const OPERATIONS: Record<CollectionOperationId, CollectionOperation> = {
@@ -81,6 +83,7 @@ const OPERATIONS: Record<CollectionOperationId, CollectionOperation> = {
     make: createCollectionFilterOperation(isNonEmptyDataset),
     needs: 'ends',
     looksInto: mayBeEmptyCompressedFile,
+    readsSizes: true,
   },
   __FILTER_NULL__: {
     make: filterNull,
@@ -99,18 +102,29 @@ export function findCollectionOperation(tool: string): CollectionOperation | und
   return Object.hasOwn(OPERATIONS, tool) ? OPERATIONS[tool as CollectionOperationId] : undefined;
 }
 
-/** Returns the input datasets whose content the operation reads, each with its main file. */
+/** Whether the operation needs the content of a deferred dataset that is passed in the parameter `path`. */
+export function readsDeferredInput(operation: CollectionOperation, path: string, dataset: DatasetRecord): boolean {
+  if (operation.files?.includes(path)) return true;
+  return path === 'input' && (operation.readsSizes === true || operation.looksInto?.(dataset, 0) === true);
+}
+
+/**
+ * Returns the input datasets whose content the operation reads, each with its main file. `downloads` has the fetched
+ * copies of deferred datasets.
+ */
 export function getOperationInputFiles(
   operation: CollectionOperation,
   view: AccountView,
   inputs: Readonly<Record<string, readonly { kind: 'dataset' | 'collection'; id: string }[]>>,
   datasets: readonly DatasetRecord[],
+  downloads?: ReadonlyMap<string, DatasetRecord>,
 ): { dataset: DatasetRecord; file: DatasetPrimaryFile }[] {
   const named = new Set((operation.files ?? []).flatMap((path) => (inputs[path] ?? []).map(({ id }) => id)));
   return datasets.flatMap((dataset) => {
-    const file = getPrimaryFile(getDatasetContent(view, dataset));
+    const source = downloads?.get(dataset.id) ?? dataset;
+    const file = getPrimaryFile(getDatasetContent(view, source));
     if (file === undefined || file.size === 0) return [];
-    if (!named.has(dataset.id) && !operation.looksInto?.(dataset, file.size)) return [];
+    if (!named.has(dataset.id) && !operation.looksInto?.(source, file.size)) return [];
     return [{ dataset, file }];
   });
 }

@@ -28,7 +28,7 @@ import {
   invalidCollectionOpError,
 } from './elements.js';
 import { type CollectionOperation, findCollectionOperation, getOperationInputFiles } from './operations.js';
-import { checkCollectionOpReadiness } from './readiness.js';
+import { checkCollectionOpReadiness, needsDeferredContent } from './readiness.js';
 import { collectionOpElementsToJson } from './selection.js';
 import { buildSkippedStepResult, replaceDatasetsWithNulls, withOutputChanges } from './step-effects.js';
 
@@ -41,6 +41,8 @@ export interface CollectionOperationRunnerDeps {
   links: Pick<LinkedDatasetFileReader, 'path'>;
   /** Evaluates the job of an expression tool. */
   evaluate?(view: AccountView, job: JobRecord): Promise<CollectionOpResult>;
+  /** Returns the fetched copies of the job's deferred inputs, by the id of the deferred dataset. */
+  downloadsOf?(view: AccountView, job: JobRecord): ReadonlyMap<string, DatasetRecord>;
   clock: Clock;
 }
 
@@ -80,7 +82,7 @@ export class CollectionOperationRunner {
     if (ready.is === 'failed') throw invalidCollectionOpError(ready.reason.replace(/\.$/, ''));
     // Skip the check if a file is damaged. The job fetches the file again and is validated then.
     for (const blob of needed) if (!(await hasIntactBlob(this.deps.blobs, blob))) return undefined;
-    if (ready.is !== 'ready') return undefined;
+    if (ready.is !== 'ready' || needsDeferredContent(view, job, operation)) return undefined;
     const result = operation.make(await this.inputs(view, job, operation));
     validateCollectionOpResult(result);
     return new Map(
@@ -98,17 +100,17 @@ export class CollectionOperationRunner {
     const submitted = before.get('job', id);
     const operation =
       submitted && (findCollectionOperation(submitted.tool) ?? (await this.evaluated(before, submitted)));
-    const texts = submitted && operation ? await this.texts(before, submitted, operation) : new Map<string, string>();
+    const isDeferred = submitted && operation && needsDeferredContent(before, submitted, operation);
+    const downloads = isDeferred ? this.deps.downloadsOf?.(before, submitted) : undefined;
+    const texts =
+      submitted && operation ? await this.texts(before, submitted, operation, downloads) : new Map<string, string>();
+    const inputsIn = (view: AccountView, job: JobRecord) => new CollectionOpInputs(view, job, texts, downloads);
     const finish =
-      submitted &&
-      operation &&
-      (await this.stepEffects(submitted, operation, new CollectionOpInputs(before, submitted, texts)));
+      submitted && operation && (await this.stepEffects(submitted, operation, inputsIn(before, submitted)));
     // The operation's output elements are stored as a blob only to resolve conflicts between home nodes, so a
     // standalone node (epoch 0) skips this.
     const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
-    const selection = isRecorded
-      ? collectionOpElementsToJson(before, finish(new CollectionOpInputs(before, submitted, texts)))
-      : undefined;
+    const selection = isRecorded ? collectionOpElementsToJson(before, finish(inputsIn(before, submitted))) : undefined;
     const list = selection && (await blobs.put(Readable.from([Buffer.from(selection)])));
     let isStale = false;
     await log.append(account, (now) => {
@@ -118,7 +120,7 @@ export class CollectionOperationRunner {
       }
       const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
-      const result = (finish ?? operation.make)(new CollectionOpInputs(now, job, texts));
+      const result = (finish ?? operation.make)(inputsIn(now, job));
       isStale = selection !== undefined && selection !== collectionOpElementsToJson(now, result);
       if (isStale) return [];
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
@@ -185,10 +187,11 @@ export class CollectionOperationRunner {
     view: AccountView,
     job: CollectionOpRequest,
     operation: CollectionOperation,
+    downloads?: ReadonlyMap<string, DatasetRecord>,
   ): Promise<Map<string, string>> {
     const datasets = listJobInputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
     const texts = new Map<string, string>();
-    for (const { dataset, file } of getOperationInputFiles(operation, view, job.inputs, datasets)) {
+    for (const { dataset, file } of getOperationInputFiles(operation, view, job.inputs, datasets, downloads)) {
       const { blobs, links } = this.deps;
       const path = file.linked ? await links.path(file.linked, dataset.name) : blobs.path(file.id);
       texts.set(dataset.id, await this.read(path, dataset.name));

@@ -13,7 +13,7 @@ import {
   listJobInputDatasets,
   waitForUnknownInput,
 } from '../rules/job-inputs.js';
-import { type CollectionOperation, getOperationInputFiles } from './operations.js';
+import { type CollectionOperation, getOperationInputFiles, readsDeferredInput } from './operations.js';
 import { getDatatypeOverrides } from './step-effects.js';
 
 export interface CollectionOpReadinessContext {
@@ -21,6 +21,24 @@ export interface CollectionOpReadinessContext {
   peerId: string;
   hasBlob(blob: string): boolean;
   isPaused(job: string): boolean;
+  /** The fetched copies of deferred inputs, by the id of the deferred dataset. */
+  downloads?: ReadonlyMap<string, DatasetRecord>;
+}
+
+/** Whether the operation reads the content of a deferred input, which must be downloaded first. */
+export function needsDeferredContent(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+  operation: CollectionOperation,
+): boolean {
+  return Object.entries(job.inputs).some(
+    ([path, given]) =>
+      (operation.looksInto !== undefined || operation.files?.includes(path)) &&
+      listJobInputDatasets(view, { inputs: { [path]: given } }).some(
+        ({ dataset }) =>
+          dataset && getDatasetContent(view, dataset)?.deferred && readsDeferredInput(operation, path, dataset),
+      ),
+  );
 }
 
 /** Whether the job that produces the dataset has yet to finish. */
@@ -34,7 +52,7 @@ export function checkCollectionOpReadiness(
   view: AccountView,
   job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
   operation: CollectionOperation,
-  { hasBlob, isPaused, peerId }: CollectionOpReadinessContext,
+  { hasBlob, isPaused, peerId, downloads }: CollectionOpReadinessContext,
 ): InputReadiness {
   const found = listJobInputDatasets(view, job);
   const unknown = found.find(({ dataset }) => dataset === undefined);
@@ -74,7 +92,7 @@ export function checkCollectionOpReadiness(
       return { is: 'failed', reason };
     }
   }
-  const read = getOperationInputFiles(operation, view, job.inputs, datasets);
+  const read = getOperationInputFiles(operation, view, job.inputs, datasets, downloads);
   for (const { dataset, file } of read) {
     if (file.linked === undefined || file.linked.node === peerId) continue;
     const reason = `Dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) is a linked file that can only be read at ${file.linked.nodeName}.`;

@@ -38,8 +38,9 @@ export const isSuccessfulDataset: DatasetPredicate = (dataset, inputs) => {
 
 /** Whether a dataset has any data. Very small compressed files may be empty, so their decompressed text is checked. */
 export const isNonEmptyDataset: DatasetPredicate = (dataset, inputs) => {
-  const size = inputs.content(dataset)?.size ?? 0;
-  return size > 0 && (!mayBeEmptyCompressedFile(dataset, size) || inputs.bytesOf(dataset).length > 0);
+  const source = inputs.fetched(dataset);
+  const size = inputs.content(source)?.size ?? 0;
+  return size > 0 && (!mayBeEmptyCompressedFile(source, size) || inputs.bytesOf(dataset).length > 0);
 };
 
 const EMPTY_COMPRESSED_BYTES_MAX = 128;

@@ -9,7 +9,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
-import { type DatatypeConversionDeps, planConversion } from '../submit/conversions.js';
+import { type DatatypeConversionDeps, type JobInputConversion, planConversion } from '../submit/conversions.js';
 import { addInheritedDatasetPermissions } from '../submit/new-access.js';
 import type { JobSchedulingDecision } from './placement.js';
 
@@ -29,6 +29,9 @@ export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversion
   background: BackgroundTasks;
 }
 
+/** Returns the conversions to submit, and when they were requested. */
+export type MissingConversionSelector = (view: AccountView) => { wanted: readonly JobInputConversion[]; since: number };
+
 /** Maximum number of conversions submitted in one write. A job's inputs may need many more. */
 const CONVERSIONS_PER_BATCH = 200;
 
@@ -46,53 +49,64 @@ export class DatatypeConversionSubmitter {
   submitFor(item: TrackedJob): void {
     if (this.converting.has(item.job)) return;
     this.converting.add(item.job);
-    const { log, clock, queue, background, leases, keeper } = this.deps;
+    const { clock, background, keeper } = this.deps;
     background.retry('starting a conversion', {
       clock,
       retryMs: () => this.options.retryMaxMs,
       failureMessage: 'failed to submit a conversion, will retry',
       details: { job: item.job },
       attempt: async () => {
-        let notes: JobQueueRecord[] = [];
         try {
-          const { view } = await log.append(item.account, (before) => {
+          await this.submit(item.account, (before) => {
             const place = keeper.placeOf(item, before);
             const dependent = before.get('job', item.job);
             const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
-            const epoch = getEpochForRankingJobOutcomes(leases.current(item.account)) ?? 0;
-            const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
-            // The remaining conversions are submitted when the job is re-evaluated.
-            const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
-            const hids = new Map<string, number>();
-            const planned = [...jobs.values()].map((one) => {
-              const { history } = one.source.record;
-              const hid = hids.get(history) ?? before.nextHid(history);
-              hids.set(history, hid + 1);
-              return planConversion(one, this.deps, hid, now, this.options.executor);
-            });
-            notes = planned.map(({ submitted: { job }, fetch }) => {
-              const note = { account: item.account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
-              return fetch ? { ...note, fetch } : note;
-            });
-            keeper.accepting?.add(notes);
-            const drafts = addInheritedDatasetPermissions(
-              before,
-              planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(item.account), drafts)),
-            );
-            return { drafts, also: notes.map((note) => queue.record(note)) };
+            return { wanted, since: dependent?.createdAt ?? 0 };
           });
-          for (const note of notes) keeper.consider(keeper.track(note, undefined), view);
         } catch (error) {
           if (!isDomainError(error, 'log/not-home')) throw error;
           // The account's next home node will submit the conversions.
           this.converting.delete(item.job);
           return;
-        } finally {
-          keeper.accepting?.delete(notes);
         }
         this.converting.delete(item.job);
         keeper.wake([item.job]);
       },
     });
+  }
+
+  /** Submits the first batch of the conversions that `select` finds missing at the moment of writing. */
+  async submit(account: string, select: MissingConversionSelector): Promise<void> {
+    const { log, clock, queue, leases, keeper } = this.deps;
+    let notes: JobQueueRecord[] = [];
+    try {
+      const { view } = await log.append(account, (before) => {
+        const { wanted, since } = select(before);
+        const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
+        const now = Math.max(clock.now(), since);
+        // The remaining conversions are submitted when their dependant is re-evaluated.
+        const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
+        const hids = new Map<string, number>();
+        const planned = [...jobs.values()].map((one) => {
+          const { history } = one.source.record;
+          const hid = hids.get(history) ?? before.nextHid(history);
+          hids.set(history, hid + 1);
+          return planConversion(one, this.deps, hid, now, this.options.executor);
+        });
+        notes = planned.map(({ submitted: { job }, fetch }) => {
+          const note = { account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
+          return fetch ? { ...note, fetch } : note;
+        });
+        keeper.accepting?.add(notes);
+        const drafts = addInheritedDatasetPermissions(
+          before,
+          planned.flatMap(({ drafts }) => tagJobsWithTemporaryHome(leases.current(account), drafts)),
+        );
+        return { drafts, also: notes.map((note) => queue.record(note)) };
+      });
+      for (const note of notes) keeper.consider(keeper.track(note, undefined), view);
+    } finally {
+      keeper.accepting?.delete(notes);
+    }
   }
 }

@@ -6,14 +6,18 @@ import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { MissingToolOrReferenceData } from '../../toolbox/capabilities.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
-import { checkCollectionOpReadiness } from '../collection-ops/readiness.js';
 import { DATA_MANAGER_NODE_PARAMETER } from '../data-managers/data-managers.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../queue/tracked.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
 import type { JobInputConversion } from '../submit/conversions.js';
 import { getUploadSourceNode } from '../submit/submission.js';
-import { checkInputReadiness, type JobInputReadiness, type JobInputReadinessContext } from './readiness.js';
+import {
+  checkInputReadiness,
+  checkOperationInputs,
+  type JobInputReadiness,
+  type JobInputReadinessContext,
+} from './readiness.js';
 
 export type JobSchedulingDecision =
   /** The job has finished, so this node can stop tracking it. */
@@ -92,7 +96,7 @@ export function decideJobScheduling(
   }
   const operation = findCollectionOperation(job.tool);
   const ready: JobInputReadiness = operation
-    ? checkCollectionOpReadiness(view, job, operation, context)
+    ? checkOperationInputs(view, job, operation, context)
     : checkInputReadiness(view, job, context);
   const lack = ready.is === 'ready' && !operation ? context.lackOf?.(job) : undefined;
   if (lack)

@@ -6,6 +6,8 @@ import { getDatasetContent, getHistoryItemNumber } from '../../../protocol/accou
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { createCustomGenomeLengthsLookup } from '../../data/datasets/genome-builds.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
+import type { CollectionOperation } from '../collection-ops/operations.js';
+import { checkCollectionOpReadiness, needsDeferredContent } from '../collection-ops/readiness.js';
 import {
   checkCollectionsPopulated,
   type InputReadiness,
@@ -16,6 +18,7 @@ import {
   conversionFailedError,
   createConvertedInputLookup,
   type InputConversionStatus,
+  indexFinishedDownloads,
   isDeferredDatasetDownload,
 } from '../submit/conversions.js';
 import { findRemoteLinkedInput } from '../submit/refusals.js';
@@ -123,6 +126,20 @@ export function checkInputReadiness(
     };
   }
   return { is: 'ready' };
+}
+
+/** Like `checkCollectionOpReadiness`, but also waits for the downloads of the deferred inputs that the operation reads. */
+export function checkOperationInputs(
+  view: AccountView,
+  job: JobRecord,
+  operation: CollectionOperation,
+  context: JobInputReadinessContext,
+): JobInputReadiness {
+  const ready = checkCollectionOpReadiness(view, job, operation, context);
+  if (ready.is !== 'ready' || !needsDeferredContent(view, job, operation)) return ready;
+  const conversions = context.conversions?.(job) ?? [];
+  const downloads = indexFinishedDownloads(conversions);
+  return checkConversions(conversions) ?? checkCollectionOpReadiness(view, job, operation, { ...context, downloads });
 }
 
 function checkConversions(conversions: readonly InputConversionStatus[]): JobInputReadiness | undefined {

@@ -16,7 +16,12 @@ import {
 import type { JobRoutingDataset } from '../routing/types.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
-import { findJobTool } from '../submit/conversions.js';
+import {
+  createConvertedInputLookup,
+  type DatatypeConversionDeps,
+  findJobTool,
+  getDeferredDownloads,
+} from '../submit/conversions.js';
 
 export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
@@ -39,7 +44,9 @@ export class JobRouter {
   private readonly withoutRules: JobRoutingRules;
 
   constructor(
-    private readonly deps: JobRouterDeps & Partial<Parameters<typeof findJobTool>[0]> & Pick<JobRoutingInput, 'tables'>,
+    private readonly deps: JobRouterDeps &
+      Partial<Pick<DatatypeConversionDeps, 'toolbox' | 'blobs'>> &
+      Pick<JobRoutingInput, 'tables'>,
     private readonly options: JobRouterOptions,
   ) {
     const { cores, limits } = options;
@@ -122,11 +129,17 @@ export class JobRouter {
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {
     const { account } = view;
     const { email = '', username = '' } = view.get('account', account) ?? {};
-    const { toolbox, tables } = this.deps;
+    const { toolbox, blobs, tables } = this.deps;
     const { roles = [], groups = [], isAdmin = false } = this.deps.belongsTo?.(account) ?? {};
-    const sizes = listJobInputDatasets(view, job).map(
-      ({ dataset }) => (dataset && getDatasetContent(view, dataset)?.size) ?? 0,
-    );
+    const contentsOf = (instead?: DownloadLookup) =>
+      listJobInputDatasets(view, job, instead).map(({ dataset }) => dataset && getDatasetContent(view, dataset));
+    const given = contentsOf();
+    // Only the download of a deferred input has its size and datatype.
+    const instead =
+      toolbox && blobs && tables && given.some((content) => content?.deferred)
+        ? createConvertedInputLookup(getDeferredDownloads({ toolbox, blobs, tables }, view, job))
+        : undefined;
+    const sizes = (instead ? contentsOf(instead) : given).map((content) => content?.size ?? 0);
     return {
       job: job.id,
       tool: {
@@ -138,7 +151,7 @@ export class JobRouter {
       inputBytes: sizes.reduce((sum, size) => sum + size, 0),
       params: job.params,
       resubmitted: note?.resubmitted,
-      datasets: () => listRoutingDatasets(view, job),
+      datasets: () => listRoutingDatasets(view, job, instead),
       historyTags: view.get('history', job.history)?.tags,
       tables,
     };
@@ -153,9 +166,11 @@ function getToolType(tool: Tool | undefined): string {
   return tool?.dataSource ? 'data_source' : 'default';
 }
 
-function listRoutingDatasets(view: AccountView, job: JobRecord): JobRoutingDataset[] {
+type DownloadLookup = ReturnType<typeof createConvertedInputLookup>;
+
+function listRoutingDatasets(view: AccountView, job: JobRecord, instead?: DownloadLookup): JobRoutingDataset[] {
   return Object.entries(job.inputs).flatMap(([parameter, given]) =>
-    listJobInputDatasets(view, { inputs: { [parameter]: given } }).map(({ id, dataset }) => {
+    listJobInputDatasets(view, { inputs: { [parameter]: given } }, instead).map(({ id, dataset }) => {
       const content = dataset && getDatasetContent(view, dataset);
       const extension = dataset ? getEffectiveExtension({ record: dataset, content, hid: 0 }) : 'data';
       return { id, parameter, extension, bytes: content?.size ?? 0 };

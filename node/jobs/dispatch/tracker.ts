@@ -20,7 +20,7 @@ import { WaitingJobIndex } from '../queue/waiters.js';
 import { LenderCooldowns } from '../rules/failed-runs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
-import { getRequiredConversions } from '../submit/conversions.js';
+import { getDeferredDownloads, getRequiredConversions, indexFinishedDownloads } from '../submit/conversions.js';
 import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
@@ -71,7 +71,7 @@ export class JobTracker {
   private readonly table = new Map<string, TrackedJob>();
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
-  private readonly conversions: DatatypeConversionSubmitter;
+  readonly conversions: DatatypeConversionSubmitter;
   private readonly waiters = new WaitingJobIndex();
   private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
@@ -96,7 +96,13 @@ export class JobTracker {
     this.early = new JobStartWriteCoalescer({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new DatatypeConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new CollectionOperationJobs(
-      { ...deps, evaluate: createExpressionToolEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
+      {
+        ...deps,
+        evaluate: createExpressionToolEvaluator(deps),
+        downloadsOf: (view, job) => indexFinishedDownloads(getDeferredDownloads(deps, view, job)),
+        keeper: this,
+        dispatcher: this.dispatcher,
+      },
       options,
     );
     this.prospects = new JobWaitExplainer({

@@ -37,9 +37,10 @@ import type {
 } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
+import { findCollectionOperation, readsDeferredInput } from '../collection-ops/operations.js';
 import { jobErrors } from '../errors.js';
-import type { JobSubmission, SpooledUploadItem } from '../job.js';
-import { toDeferredDownloadItem } from './deferred.js';
+import type { DeferredContentRequest, JobSubmission, SpooledUploadItem } from '../job.js';
+import { getDeferredUploadOptions, toDeferredDownloadItem } from './deferred.js';
 import type { JobAndOutputIds, JobSubmissionLogDrafts } from './submission.js';
 import { planSubmission, planUploadJob, uploadOutputName } from './submission.js';
 import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from './tool-context.js';
@@ -80,9 +81,9 @@ export function getRequiredConversions(
   job: DependentJob,
 ): InputConversionStatus[] {
   const given = createToolParameterDataLookup(view, job.history, deps);
-  const fetched = fetchesFor(deps, view, job, given);
+  const fetched = getDeferredDownloads(deps, view, job, given);
   // Wait for downloads first, because a deferred dataset's datatype depends on its content.
-  if (fetched.some(({ is }) => is !== 'made')) return fetched;
+  if (fetched.some(({ is }) => is !== 'made') || findCollectionOperation(job.tool)) return fetched;
   const tool = deps.toolbox.conversions && findJobTool(deps, view, job);
   if (tool === undefined) return fetched;
   const { job: asked, context } = applyFinishedConversions(
@@ -95,21 +96,41 @@ export function getRequiredConversions(
   return [...fetched, ...wanted.flatMap((conversion) => getProgress(deps, view, job, conversion) ?? [])];
 }
 
-/** Returns the downloads of deferred inputs, modelled as conversions that use the upload tool. */
-function fetchesFor(
+/**
+ * Returns the downloads of deferred inputs, modelled as conversions that use the upload tool. A collection operation
+ * needs only those whose content it reads.
+ */
+export function getDeferredDownloads(
   deps: DatatypeConversionDeps,
   view: AccountView,
   job: DependentJob,
-  context: ToolParameterDataLookup,
+  context = createToolParameterDataLookup(view, job.history, deps),
 ): InputConversionStatus[] {
+  const operation = findCollectionOperation(job.tool);
   return Object.entries(job.inputs).flatMap(([path, references]) =>
     resolveInputDatasets(references, context).flatMap((source) => {
       if (source.content?.deferred === undefined) return [];
+      if (operation && !readsDeferredInput(operation, path, source.record)) return [];
       return (
         lookUp(deps, view, job, { path, source, reads: source, to: getEffectiveExtension(source), tool: FETCH }) ?? []
       );
     }),
   );
+}
+
+/** Returns the downloads of deferred datasets that are read without a job. */
+export function findRequestedDownloads(
+  deps: DatatypeConversionDeps,
+  view: AccountView,
+  { history, datasets, since }: DeferredContentRequest,
+): InputConversionStatus[] {
+  const inputs = { input: datasets.map((id) => ({ kind: 'dataset' as const, id })) };
+  return getDeferredDownloads(deps, view, { tool: '', toolVersion: '', history, params: {}, inputs, createdAt: since });
+}
+
+/** Returns the finished downloads by the id of their deferred dataset. */
+export function indexFinishedDownloads(downloads: readonly InputConversionStatus[]): Map<string, DatasetRecord> {
+  return new Map(downloads.flatMap((one) => (one.is === 'made' ? [[one.source.record.id, one.dataset]] : [])));
 }
 
 export function isDeferredDatasetDownload({ tool }: Pick<ImplicitConversion, 'tool'>): boolean {
@@ -145,8 +166,8 @@ function keyOf(
   view: AccountView,
   { reads, tool, to }: ConversionInput,
 ): string | undefined {
-  const { origin, deferred } = reads.content ?? {};
-  if (deferred) return deriveEntityId(view.account, 'fetched', JSON.stringify([origin, deferred]));
+  const deferred = getDeferredUploadOptions(reads.record, reads.content);
+  if (deferred) return deriveEntityId(view.account, 'fetched', JSON.stringify([reads.content?.origin, deferred]));
   const file = getPrimaryFile(reads.content);
   if (file === undefined) return undefined;
   // Include user-set metadata in the conversion's cache key, such as the column assignments of an interval file.
@@ -322,7 +343,9 @@ function substitute(
   return substituteConvertedInputs(job, context, conversions, (conversion) => {
     const { source, to } = conversion;
     const dataset = results.get(conversion) as DatasetRecord;
-    const { id, uuid, metadata } = dataset;
+    const { id, uuid } = dataset;
+    // The user's edits of a deferred dataset, such as its column assignments, describe the downloaded content.
+    const metadata = { ...dataset.metadata, ...(isDeferredDatasetDownload(conversion) && source.record.metadata) };
     const content = getDatasetContent(view, dataset);
     const extension = isDeferredDatasetDownload(conversion) ? (content?.extension ?? to) : to;
     return { hid: source.hid, record: { ...source.record, id, uuid, extension, metadata }, content };

@@ -192,7 +192,8 @@ export function createToolParameterDataLookup(
       const record = view.get('dataset', id);
       const content = record === undefined || record.purged ? undefined : getDatasetContent(view, record);
       const blob = content?.files.find(({ role }) => role === 'primary')?.blob;
-      const lines = content?.size === 0 ? [] : blob === undefined ? undefined : firstLines(blobs, blob);
+      const lines =
+        content?.size === 0 && !content.deferred ? [] : blob === undefined ? undefined : firstLines(blobs, blob);
       read.set(id, lines);
       return lines;
     },

@@ -32,7 +32,7 @@ import {
 } from '../../remote/download.js';
 import { getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError, writeWithSpaceCheck } from '../disk-space.js';
 import type { UploadArchiveExtractionOptions } from '../job.js';
-import { describeJobOutputError, failedOutputResult, isAutoDetectExtension } from '../outputs/collect.js';
+import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
 import { DISCOVERED_DATASETS_MAX } from '../outputs/discovered-list.js';
 import {
   getJobRunFolderPaths,
@@ -42,7 +42,7 @@ import {
   type JobRunWorkload,
   type UploadJobFileSpec,
 } from '../run-spec.js';
-import { buildDeferredOutput, getUploadSourceAndHashes } from '../submit/deferred.js';
+import { buildDeferredOutput, getUploadSourceAndHashes, guessDeferredDatatype } from '../submit/deferred.js';
 import { convertUploadedFile } from './fetch.js';
 import { checkHashes, linkFileAsDataset } from './fetch-link.js';
 import { writeAndScan } from './scanned-write.js';
@@ -131,7 +131,10 @@ class UploadRun {
     const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
     const unpacked = `${getJobRunFolderPaths(this.spec.folder).temporary}/archive-${index}`;
     try {
-      if (item.isDeferred) return await this.recordResult(item, buildDeferredOutput(item, typeByName(this.deps, item)));
+      if (item.isDeferred) {
+        const extension = guessDeferredDatatype(this.deps.datatypes, item);
+        return await this.recordResult(item, buildDeferredOutput(item, extension));
+      }
       if (item.link) {
         const linked = await linkFileAsDataset(this.deps, item, this.spec.limits.fileSources ?? []);
         return await this.recordResult(item, { ...linked, ...getUploadSourceAndHashes(item) });
@@ -310,14 +313,6 @@ class UploadRun {
       };
     });
   }
-}
-
-/** Returns the chosen datatype or, failing that, the longest suffix of the file name that is a known datatype. */
-function typeByName({ datatypes }: Pick<UploadJobDeps, 'datatypes'>, { name, output }: UploadJobFileSpec): string {
-  if (!isAutoDetectExtension(output.extension)) return output.extension;
-  const parts = name.toLowerCase().split('.').slice(1);
-  const endings = parts.map((_, index) => parts.slice(index).join('.'));
-  return endings.find((ending) => datatypes.get(ending) !== undefined) ?? 'data';
 }
 
 async function* atMost(

@@ -315,7 +315,10 @@ function hasOnlyEmptyData({ attributes }: LoadedToolParameter, { scope, context 
   const datasets = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
   return (
     datasets.length > 0 &&
-    datasets.every(({ content }) => content?.size === 0 && (content.state === 'ok' || content.state === 'empty'))
+    datasets.every(
+      ({ content }) =>
+        content?.size === 0 && !content.deferred && (content.state === 'ok' || content.state === 'empty'),
+    )
   );
 }
 

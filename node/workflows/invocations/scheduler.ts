@@ -41,6 +41,7 @@ import {
   StepToolOrDataMissingError,
 } from './step-requirements.js';
 import type { WorkflowStepRunner } from './step-run.js';
+import { StepAwaitsDownloadError } from './step-values.js';
 import { WorkflowStepFailedError } from './when.js';
 
 export interface InvocationSchedulerDeps {
@@ -329,6 +330,11 @@ export class InvocationScheduler implements LifecycleService {
       if (error instanceof StepToolOrDataMissingError) {
         await this.waitFor(one, invocation, step, error.need);
         return true;
+      }
+      if (error instanceof StepAwaitsDownloadError) {
+        one.jobs.add(error.job);
+        if (invocation.view.get('job', error.job)?.outcome) this.look(one.account, one.id);
+        return false;
       }
       if (error instanceof WorkflowStepFailedError) {
         await this.end(one, 'failed', [error.told]);

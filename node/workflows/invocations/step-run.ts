@@ -9,8 +9,9 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { storeJsonNullBlob } from '../../data/datasets/value-content.js';
-import type { JobService, JobSubmission } from '../../jobs/job.js';
+import type { DeferredContentRequest, JobService, JobSubmission } from '../../jobs/job.js';
 import type { JobEmailNotifier } from '../../jobs/notices.js';
+import { conversionFailedError, findRequestedDownloads } from '../../jobs/submit/conversions.js';
 import { applyJobCache } from '../../jobs/submit/job-cache.js';
 import { pinReferenceData } from '../../jobs/submit/references.js';
 import { dropExistingItemDrafts } from '../../jobs/submit/submission.js';
@@ -68,13 +69,13 @@ import {
   StepToolOrDataMissingError,
 } from './step-requirements.js';
 import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
-import { WorkflowStepDatasetValueReader } from './step-values.js';
+import { StepAwaitsDownloadError, WorkflowStepDatasetValueReader } from './step-values.js';
 import { countExtraCollectionLevels } from './subcollections.js';
 import { evaluateStepCondition } from './when.js';
 
 export interface WorkflowStepRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  jobs: Pick<JobService, 'submit'>;
+  jobs: Pick<JobService, 'submit' | 'download'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put' | 'verify'>;
   /**
@@ -256,10 +257,28 @@ export class WorkflowStepRunner {
     const context = createToolParameterDataLookup(view, record.history, this.deps, { pausesOnFailedInputs: true });
     return {
       context,
-      values: new WorkflowStepDatasetValueReader(context, blobs, (blob, size) =>
-        bringBlob(view.account, blob, signal, undefined, size),
+      values: new WorkflowStepDatasetValueReader(
+        context,
+        blobs,
+        (blob, size) => bringBlob(view.account, blob, signal, undefined, size),
+        this.deps.jobs.download &&
+          ((datasets) => this.download(view, { history: record.history, datasets, since: record.createdAt })),
       ),
     };
+  }
+
+  /**
+   * Returns the id of the download of the first dataset, once all have been fetched.
+   * @throws `StepAwaitsDownloadError`, `jobs/not-fetched`
+   */
+  private async download(view: AccountView, request: DeferredContentRequest): Promise<string> {
+    const downloads = findRequestedDownloads(this.deps, view, request);
+    for (const one of downloads) if (one.is === 'failed') throw conversionFailedError(one, one.reason);
+    const [first] = downloads;
+    const open = downloads.find(({ is }) => is !== 'made');
+    if (open === undefined && first?.is === 'made') return first.dataset.id;
+    if (downloads.some(({ is }) => is === 'absent')) await this.deps.jobs.download?.(view.account, request);
+    throw new StepAwaitsDownloadError(open?.job ?? '');
   }
 
   /** Creates the nested invocation of a subworkflow step from its connected inputs, and returns its id. */

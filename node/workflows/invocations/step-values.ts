@@ -18,6 +18,13 @@ import type { MappedJobInput, StepInputsForCollectionElement } from './mapping.j
 const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
 
+/** Interrupts the planning of a step until the job that downloads a deferred dataset has finished. */
+export class StepAwaitsDownloadError extends Error {
+  constructor(readonly job: string) {
+    super('the step is waiting for a deferred dataset');
+  }
+}
+
 export class WorkflowStepDatasetValueReader {
   /** Cached text by blob id, because every job of a mapped step may read the same dataset. */
   private readonly cache = new Map<string, string>();
@@ -28,6 +35,8 @@ export class WorkflowStepDatasetValueReader {
     private readonly context: ToolParameterDataLookup,
     private readonly blobs: Pick<BlobStore, 'has' | 'read' | 'verify'>,
     private readonly bringBlob: (blob: string, size?: number) => Promise<void>,
+    /** Downloads deferred datasets, and returns the id of the first one's copy. Throws while the step has to wait. */
+    private readonly download?: (ids: readonly string[]) => Promise<string>,
   ) {}
 
   /** Registers the datasets that each connection maps over, so that fetching one of them prefetches the others. */
@@ -44,6 +53,9 @@ export class WorkflowStepDatasetValueReader {
    */
   async read(id: string, isText = false): Promise<JsonValue> {
     const dataset = this.context.dataset(id);
+    if (dataset?.content?.deferred && !dataset.record.purged && this.download) {
+      return this.read(await this.download([id, ...(this.groups.get(id)?.splice(0) ?? [])]), isText);
+    }
     const file = dataset?.record.purged ? undefined : getPrimaryFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
       const fault =

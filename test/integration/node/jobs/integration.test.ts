@@ -261,8 +261,11 @@ describe('the job subsystem with real handlers and tools', () => {
     }
     expect(await getState()).toBe('deferred');
     const fetched = (await fixture.view()).items(JOB_HISTORY_ID).datasets.filter(({ visible }) => visible === false);
-    // The datatype comes from the dataset's name, not from sniffing the content.
-    expect(fetched.map(({ extension }) => extension)).toEqual(['fasta', 'fasta']);
+    const view = await fixture.view();
+    expect(fetched.map((one) => getComputedDatasetState(view, one, idle))).toMatchObject([
+      { state: 'error' },
+      { extension: 'fasta' },
+    ]);
   });
 
   it('leaves FASTQ compressed, and decompresses formats without a compressed datatype', async () => {
