@@ -34,13 +34,15 @@ export class UserDataLocationDescriber {
   async welcome(view: AccountView | undefined): Promise<string[]> {
     const { identity, networkName, status } = this.deps;
     const network = networkName();
+    // The default name would only repeat the words that follow it.
+    const node = identity.name === 'Galaxy node' ? 'a Galaxy node' : `${identity.name}, a Galaxy node`;
     if (network === undefined) {
       return [
-        `You are at ${identity.name}, a Galaxy node that is not part of a network.`,
+        `You are at ${node} that is not part of a network.`,
         'Your data has 1 copy, on this node. Ask its administrator whether there are backups.',
       ];
     }
-    const place = `You are at ${identity.name}, a Galaxy node in the network "${network}".`;
+    const place = `You are at ${node} in the network "${network}".`;
     if (view === undefined) return [place, 'Sign in to see how many copies your data has.'];
     const { waitingElsewhere } = status.report({ admin: false, account: view.account });
     return [

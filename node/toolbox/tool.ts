@@ -270,6 +270,8 @@ export interface ExpandedJobParameters {
   state: JsonObject;
   /** Input datasets and collections in order, keyed by parameter path such as `queries_0|input2`. */
   inputs: Record<string, { kind: 'dataset' | 'collection'; id: string }[]>;
+  /** Tags of the collections whose datasets were passed to a parameter for multiple datasets. */
+  collectionTags?: readonly string[];
 }
 
 /** A datatype conversion: the target datatype and the id of the converter tool. */

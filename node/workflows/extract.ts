@@ -28,6 +28,11 @@ interface Source {
   output_name: string;
 }
 
+/** Distances in the editor, in pixels. A step is 200 wide, and grows with each input and output. */
+const COLUMN_WIDTH = 320;
+const STEP_HEIGHT = 90;
+const TERMINAL_HEIGHT = 50;
+
 /** Builds a workflow, in .ga format, from the selected jobs and inputs. */
 export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtractionRequest): object {
   const sources = new StepOutputsByHistoryItem(view);
@@ -78,7 +83,7 @@ export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtr
       tool_state: withoutData(toolState(getReusableJobParams(view, job)), '', connections),
       input_connections: { ...connections },
     };
-    numbers.set(step, add(fields, Object.values(connections).flat()));
+    numbers.set(step, add(fields, Object.values(connections).flat(), [...step.outputs].length));
     return numbers.get(step);
   };
   for (const step of tools) place(step);
@@ -107,13 +112,13 @@ function canvas() {
   const steps: object[] = [];
   const levels: number[] = [];
   const heights: number[] = [];
-  const add = (fields: object, from: readonly Source[] = []): number => {
+  const add = (fields: object, from: readonly Source[] = [], outputs = 1): number => {
     const level = Math.max(-1, ...from.map(({ id }) => levels[id] as number)) + 1;
-    const row = heights[level] ?? 0;
-    heights[level] = row + 1;
+    const top = heights[level] ?? 10;
+    heights[level] = top + STEP_HEIGHT + TERMINAL_HEIGHT * (from.length + outputs);
     levels.push(level);
     const id = steps.length;
-    steps.push({ ...fields, id, position: { left: 10 + 220 * level, top: 10 + 120 * row } });
+    steps.push({ ...fields, id, position: { left: 10 + COLUMN_WIDTH * level, top } });
     return id;
   };
   return { steps, add };

@@ -1,9 +1,14 @@
 /** Finds the candidates for workflow extraction in a history: jobs with their outputs, and input data. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
-import { getProducingJobIds, iterateCollectionDatasets } from '../data/collections/traversal.js';
+import {
+  getProducingJobIds,
+  iterateCollectionDatasets,
+  iterateNestedCollections,
+} from '../data/collections/traversal.js';
 import type { ComputedHistoryItemState } from '../data/datasets/item-info.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
+import { getCopiedFromChain } from '../data/provenance/lineage.js';
 
 export interface WorkflowExtractionCandidate {
   is: 'tool' | 'input_dataset' | 'input_collection';
@@ -49,5 +54,34 @@ export async function findExtractionCandidates(
       put(job.id, { is: 'tool', job, mapped: { collection: item.id, jobs: jobs.size } }, item);
     } else put(job.id, { is: 'tool', job }, item);
   }
-  return [...found.values()];
+  return dropUnusedHidden(view, [...found.values()], slices);
+}
+
+/** Keeps the visible candidates, and the hidden ones that feed them, without which the workflow would have gaps. */
+async function dropUnusedHidden(
+  view: AccountView,
+  candidates: readonly WorkflowExtractionCandidate[],
+  slices: EventLoopYielder,
+): Promise<WorkflowExtractionCandidate[]> {
+  const kept = new Set(candidates.filter(({ items }) => items.some(({ visible }) => visible)));
+  const hiddenSources = new Map<string, WorkflowExtractionCandidate[]>();
+  await slices.each(candidates, (candidate) => {
+    for (const item of kept.has(candidate) ? [] : candidate.items) {
+      const nested = item.kind === 'collection' ? [...iterateNestedCollections(view, item.record)] : [];
+      const ids = [
+        ...getCopiedFromChain(view, item.id),
+        ...nested.flatMap(({ elements }) => elements.map(({ id }) => id)),
+      ];
+      for (const id of ids)
+        if (hiddenSources.get(id)?.push(candidate) === undefined) hiddenSources.set(id, [candidate]);
+    }
+  });
+  // Iterating a set also visits the candidates that are added meanwhile.
+  await slices.each(kept, ({ job }) => {
+    for (const { id } of Object.values(job?.inputs ?? {}).flat()) {
+      for (const source of hiddenSources.get(id) ?? []) kept.add(source);
+      hiddenSources.delete(id);
+    }
+  });
+  return candidates.filter((candidate) => kept.has(candidate));
 }

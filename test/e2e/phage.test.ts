@@ -298,7 +298,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
       page().waitForEvent('download'),
       item(7).getByText('Download bam_index').first().click(),
     ]);
-    expect(download.suggestedFilename()).toMatch(/^Galaxy7-.*\.bam_index$/);
+    expect(download.suggestedFilename()).toMatch(/^Galaxy7-.*\.bai$/);
     expect(
       readFileSync(await download.path())
         .subarray(0, 4)

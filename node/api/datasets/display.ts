@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
+import { getMetadataFileSuffix, sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
@@ -313,7 +313,7 @@ export function getDatasetContentDisposition(
   const extension = toExt && /^[\w.+-]+$/.test(toExt) && toExt !== 'data' ? toExt : facts.extension;
   const name =
     file.role !== 'extra'
-      ? `Galaxy${facts.hid}-[${facts.record.name}].${file.role === 'primary' ? extension : file.path}`
+      ? `Galaxy${facts.hid}-[${facts.record.name}].${file.role === 'primary' ? extension : getMetadataFileSuffix(file.path)}`
       : (file.path.split('/').at(-1) ?? 'file');
   return formatContentDisposition(name, kind);
 }

@@ -1,7 +1,22 @@
-/** Adds a dataset's extra files to a zip download. */
+/** Adds a dataset's extra files and BAM index to a zip download. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import type { ApiDeps } from '../http/context.js';
+
+/** Lists the index of a BAM dataset, if it has one, as the file beside the dataset's `path`. */
+export function listIndexZipEntries(
+  { datasets }: Pick<ApiDeps, 'datasets'>,
+  view: AccountView,
+  id: string,
+  path: string,
+  signal: AbortSignal,
+): ZipEntryToWrite[] {
+  const files = datasets.get(view, id).content?.files ?? [];
+  const index = files.find((file) => file.role === 'metadata' && file.path === 'bam_index');
+  if (index === undefined) return [];
+  const open = async () => (await datasets.open(view, id, { file: index.path, signal })).stream();
+  return [{ path: `${path}.bai`, size: index.size, open }];
+}
 
 export function listExtraZipEntries(
   { datasets }: Pick<ApiDeps, 'datasets'>,

@@ -7,8 +7,10 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
 import {
+  belongsInArchive,
   type DatasetWithArchivePath,
   getCollectionArchivePaths,
+  hasReadableContent,
   iterateHistoryArchivePaths,
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
@@ -17,7 +19,7 @@ import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
-import { listExtraZipEntries } from '../datasets/extra-files.js';
+import { listExtraZipEntries, listIndexZipEntries } from '../datasets/extra-files.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
@@ -58,11 +60,13 @@ export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { items } = await datasets.longPage(view, record.id, toContentsQuery(query));
       const name = query.filename || record.name;
       const files: DatasetWithArchivePath[] = [];
-      const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name);
+      const isDryRun = query.dry_run ?? true;
+      const isListed = isDryRun ? hasReadableContent : belongsInArchive;
+      const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name, isListed);
       await new EventLoopYielder('listing an archive').each(paths, (some) => {
         for (const file of filterReadable(deps, request, view, some)) files.push(file);
       });
-      return (query.dry_run ?? true) ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
+      return isDryRun ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
     });
   }
 };
@@ -91,7 +95,14 @@ export function sendCollectionZip(
   const item = deps.collections.get(view, id, history);
   // The files that a failed job did write can still be downloaded, but an empty archive would look like a result.
   if (item.population.is === 'new' || item.record.elements.length === 0) requirePopulated(view, item.record);
-  const files = getCollectionArchivePaths(view, item, (dataset) => deps.datasets.get(view, dataset));
+  const files = getCollectionArchivePaths(
+    view,
+    item,
+    (dataset) => deps.datasets.get(view, dataset),
+    undefined,
+    '',
+    belongsInArchive,
+  );
   return sendZip(deps, reply, view, filterReadable(deps, request, view, files), `${item.hid} ${item.record.name}`);
 }
 
@@ -130,14 +141,26 @@ function toContentsQuery({
   };
 }
 
+/** Builds the note that names the deferred datasets, so that an archive without them does not look complete. */
+function buildDeferredNote(paths: readonly string[], used: ReadonlySet<string>): ZipEntryToWrite {
+  const advice = 'These datasets are deferred, so this archive lacks them. Fetch them in the history first.';
+  const text = Buffer.from(`${[advice, '', ...paths].join('\n')}\n`);
+  let path = 'NOT_INCLUDED.txt';
+  while (used.has(path.toLowerCase())) path = `_${path}`;
+  return { path, size: text.length, open: async () => Readable.from([text]) };
+}
+
 /** Streams datasets as a zip archive. The response has no Content-Length. */
 export function sendZip(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
-  files: readonly (DatasetWithArchivePath & { view?: AccountView })[],
+  listed: readonly (DatasetWithArchivePath & { view?: AccountView })[],
   name: string,
 ): unknown {
+  const deferred = new Set(listed.filter((file) => datasets.get(file.view ?? view, file.id).state === 'deferred'));
+  const files = listed.filter((file) => !deferred.has(file));
+  const used = new Set(files.map(({ path }) => path.toLowerCase()));
   const signal = createDisconnectSignal(reply);
   const reach = datasets.fetchAhead(
     files.map((file) => ({ view: file.view ?? view, dataset: file.id })),
@@ -152,8 +175,16 @@ export function sendZip(
         return (await datasets.open(holder, id, { signal })).stream();
       },
     },
+    ...listIndexZipEntries({ datasets }, holder, id, path, signal).filter((one) => !used.has(one.path.toLowerCase())),
     ...listExtraZipEntries({ datasets }, holder, id, `${path.replace(/\.[^./]*$/, '')}/`, signal),
   ]);
+  if (deferred.size > 0)
+    members.push(
+      buildDeferredNote(
+        Array.from(deferred, ({ path }) => path),
+        used,
+      ),
+    );
   reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   return reply.send(

@@ -6,8 +6,8 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import {
+  belongsInArchive,
   type DatasetWithArchivePath,
-  hasReadableContent,
   sanitizePathSegment,
   UniquePathAllocator,
 } from '../../data/datasets/archive-paths.js';
@@ -65,7 +65,7 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
     const paths = new UniquePathAllocator();
     const files = found.flatMap(({ view, dataset, folders }): (DatasetWithArchivePath & { view: AccountView })[] => {
       const facts = datasets.facts(view, dataset);
-      if (!hasReadableContent(facts)) return [];
+      if (!belongsInArchive(facts)) return [];
       const above = folders.map((name) => `${sanitizePathSegment(name)}/`).join('');
       const ending = `.${sanitizePathSegment(facts.extension)}`;
       const name = sanitizePathSegment(dataset.name);

@@ -9,6 +9,7 @@ import {
   getLastChangeTime,
   type JobRecord,
 } from '../../../protocol/account/records.js';
+import { findPlaceInParent } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
@@ -172,7 +173,7 @@ export function buildJobParametersDisplay(
   const tool = findToolForJob(toolbox, record);
   const parameters: ParametersDisplay['parameters'] = [];
   describeState(
-    view,
+    (reference) => describeDataReference(view, record, reference),
     record.params,
     tool?.inputs ?? (isUploadJob(record) ? [] : groupsOf(record.params)),
     1,
@@ -207,7 +208,7 @@ function groupsOf(state: JsonObject): ShownParameter[] {
 }
 
 function describeState(
-  view: Pick<AccountView, 'get'>,
+  describe: (reference: ItemReference) => ReturnType<typeof describeDataReference>,
   state: JsonObject,
   inputs: readonly ShownParameter[],
   depth: number,
@@ -222,21 +223,24 @@ function describeState(
     if (input?.type === 'repeat' && Array.isArray(value)) {
       for (const [index, instance] of value.entries()) {
         into.push({ text: `${text} ${index + 1}`, depth, value: null });
-        if (isObject(instance)) describeState(view, instance, input.inputs ?? [], depth + 1, into);
+        if (isObject(instance)) describeState(describe, instance, input.inputs ?? [], depth + 1, into);
       }
       continue;
     }
     if (isObject(value) && (input?.type === 'conditional' || input?.type === 'section')) {
       const chosen = input.test && value[input.test.name];
       const inner = input.cases?.find((one) => one.value === String(chosen))?.inputs ?? input.inputs ?? [];
-      into.push({ text, depth, value: null });
-      describeState(view, value, input.test ? [input.test, ...inner] : inner, depth + 1, into);
+      // A conditional has no title, so the row of its test parameter heads it.
+      const { [input.test?.name ?? '']: _, ...rest } = value;
+      if (input.test) describeState(describe, { [input.test.name]: chosen ?? null }, [input.test], depth, into);
+      else into.push({ text, depth, value: null });
+      describeState(describe, rest, inner, depth + 1, into);
       continue;
     }
     const datasets = datasetsIn(value);
     into.push(
       datasets.length > 0
-        ? { text, depth, value: datasets.map((item) => datasetParameter(view, item)) }
+        ? { text, depth, value: datasets.map(describe) }
         : { text, depth, value: shownValue(value, input) },
     );
   }
@@ -251,9 +255,19 @@ function shownValue(value: JsonValue, input: ShownParameter | undefined): string
   return Array.isArray(value) ? value.map(label).join(', ') : label(value);
 }
 
-type ItemReference = { src: 'hda' | 'hdca'; id: string };
+type ItemReference = { src: 'hda' | 'hdca' | 'dce'; id: string; identifier?: JsonValue | undefined };
 
-function datasetParameter(view: Pick<AccountView, 'get'>, { src, id }: ItemReference) {
+function describeDataReference(view: Pick<AccountView, 'get'>, job: JobRecord, { src, id, identifier }: ItemReference) {
+  if (src === 'dce') {
+    // A mapped job names the nested collection itself, but the client looks the item up by its element id.
+    const inputs = Object.values(job.inputs)
+      .flat()
+      .filter(({ kind }) => kind === 'collection');
+    const place =
+      findPlaceInParent(view, id) ?? inputs.map((one) => findPlaceInParent(view, one.id)).find((one) => one?.id === id);
+    const name = place?.identifier ?? (typeof identifier === 'string' ? identifier : '(not available)');
+    return { src, id: place?.id ?? id, hid: null, name };
+  }
   const dataset = view.get(src === 'hda' ? 'dataset' : 'collection', id);
   return {
     src,
@@ -268,8 +282,8 @@ function datasetsIn(value: JsonValue): ItemReference[] {
   if (Array.isArray(value)) return value.flatMap(datasetsIn);
   if (!isObject(value)) return [];
   if (Array.isArray(value.values)) return value.values.flatMap(datasetsIn);
-  const { src, id } = value;
-  return (src === 'hda' || src === 'hdca') && typeof id === 'string' ? [{ src, id }] : [];
+  const { src, id, element_identifier: identifier } = value;
+  return (src === 'hda' || src === 'hdca' || src === 'dce') && typeof id === 'string' ? [{ src, id, identifier }] : [];
 }
 
 function isObject(value: JsonValue | undefined): value is JsonObject {

@@ -71,7 +71,11 @@ export async function runTool(
   history: string,
   tool: Tool,
   inputs: JsonObject,
-  options: { reuses?: boolean | null | undefined; credentials?: string[] | null | undefined } = {},
+  options: {
+    reuses?: boolean | null | undefined;
+    credentials?: string[] | null | undefined;
+    tags?: string[] | undefined;
+  } = {},
 ): Promise<ToolRunResult | undefined> {
   const { rerun_remap_job_id: failed } = inputs;
   const resolved = await copyOutsideInputs(
@@ -87,6 +91,7 @@ export async function runTool(
     tool,
     credentials: options.credentials ?? undefined,
     inputs: resolved.inputs,
+    tags: options.tags,
     // The web client sends this option among the inputs.
     usesJobCache: options.reuses === true || String(inputs.use_cached_job).toLowerCase() === 'true',
     isMailWanted: () => String(inputs.send_email_notification) === 'true',

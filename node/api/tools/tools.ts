@@ -23,8 +23,9 @@ import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { matchesIfNoneMatch } from '../http/ranges.js';
+import { TAGS_PER_ITEM_MAX, tagListOrTextSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
-import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
+import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
@@ -103,6 +104,10 @@ const runBody = z.object({
   /** Whether to reuse the outputs of an earlier job with the same inputs. */
   use_cached_job: booleanParam.nullish(),
   credentials_context: credentialsContextParam.nullish(),
+  /** The form's "Output Tags". The limit leaves space for the inputs' name tags. */
+  __tags: acceptJsonString(
+    tagListOrTextSchema.pipe(z.array(z.string()).max(TAGS_PER_ITEM_MAX / 2)).nullable(),
+  ).optional(),
 });
 
 /** Maximum number of tool search results. */
@@ -174,6 +179,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
         reuses: body.use_cached_job,
         credentials: body.credentials_context,
+        tags: body.__tags ?? undefined,
       });
       if (submitted === undefined) return reply;
       return serializeToolRun(deps, caller.account, caller.view, submitted);

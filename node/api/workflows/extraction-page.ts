@@ -9,23 +9,35 @@ export interface WorkflowExtractionPageData {
   /** Whether `jobs` was truncated. */
   isCut: boolean;
   message?: string;
+  /** The submitted form, whose names are shown again. */
+  form?: Readonly<Record<string, unknown>>;
 }
 
-export function renderWorkflowExtractionPage({ history, jobs, isCut, message }: WorkflowExtractionPageData): string {
+export function renderWorkflowExtractionPage({
+  history,
+  jobs,
+  isCut,
+  message,
+  form = {},
+}: WorkflowExtractionPageData): string {
   const steps = jobs.filter(({ step_type: type }) => type === 'tool').map(toolRow);
-  const inputs = jobs.filter(({ step_type: type }) => type !== 'tool').flatMap(inputRows);
-  const list = (rows: string[], emptyText: string) => `<ul>${rows.join('\n') || `<li>${emptyText}</li>`}</ul>`;
+  const inputs = jobs.filter(({ step_type: type }) => type !== 'tool').flatMap((job) => inputRows(job, form));
+  const name = String(form.workflow_name || `Workflow constructed from history '${history.name}'`);
+  const list = (rows: string[], emptyText: string) =>
+    `<ul class="choices">${rows.join('\n') || `<li>${emptyText}</li>`}</ul>`;
   return renderFormPage(
     'Extract a workflow',
     `${message === undefined ? '' : `<p role="alert">${escapeHtml(message)}</p>`}
 <p>Select the datasets in the history "${escapeHtml(history.name)}" to use as workflow inputs, and the tool runs to use as steps.</p>
 <form method="post" action="/workflow/build_from_current_history">
 <input type="hidden" name="history_id" value="${escapeHtml(history.id)}">
-<p><label>Name <input type="text" name="workflow_name" size="60" maxlength="1024" required value="${escapeHtml(`Workflow constructed from history '${history.name}'`)}"></label></p>
+<p><label>Workflow name <input type="text" name="workflow_name" size="60" maxlength="1024" required value="${escapeHtml(name)}"></label></p>
 <fieldset><legend>Inputs</legend>${list(inputs, 'This history has no input datasets.')}</fieldset>
 <fieldset><legend>Steps</legend>${list(steps, 'No tool was run in this history.')}</fieldset>
 ${isCut ? `<p>Only the first ${jobs.length} are shown.</p>` : ''}
-<p><button type="submit">Create the workflow</button></p>
+<p><button type="submit">Create the workflow</button>
+<button type="submit" name="check" value="all" formnovalidate>Check all</button>
+<button type="submit" name="check" value="none" formnovalidate>Uncheck all</button></p>
 </form>`,
   );
 }
@@ -47,12 +59,15 @@ function toolRow(job: WorkflowExtractionJob): string {
   return `<li><label><input type="checkbox" name="${field}" value="${escapeHtml(value)}"${state}> ${escapeHtml(text)}</label></li>`;
 }
 
-function inputRows({ outputs = [], checked }: WorkflowExtractionJob): string[] {
+function inputRows(
+  { outputs = [], checked }: WorkflowExtractionJob,
+  form: Readonly<Record<string, unknown>>,
+): string[] {
   return outputs.map(({ id, hid, name, history_content_type: type }) => {
     const field = type === 'dataset' ? 'hda_ids' : 'hdca_ids';
     const box = `<input type="checkbox" name="${field}" value="${escapeHtml(id)}"${checked ? ' checked' : ''}>`;
     return `<li><label>${box} ${escapeHtml(`${hid}: ${name}`)}</label>
-<label>called <input type="text" name="name|${escapeHtml(id)}" maxlength="1024" value="${escapeHtml(name)}"></label></li>`;
+<label class="detail">Label in the workflow <input type="text" name="name|${escapeHtml(id)}" maxlength="1024" value="${escapeHtml(String(form[`name|${id}`] ?? name))}"></label></li>`;
   });
 }
 

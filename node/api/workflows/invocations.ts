@@ -316,15 +316,17 @@ function createFilter(
 async function report(invocation: ResolvedWorkflowInvocation) {
   const { view, record, definition } = invocation;
   const name = view.get('workflow', record.workflow)?.name ?? definition.name;
-  const markdown = await blankForeignReportIds(invocation, buildInvocationReport(invocation));
+  const build = (coversAllJobs: boolean) =>
+    blankForeignReportIds(invocation, buildInvocationReport(invocation, coversAllJobs));
   return {
     id: record.workflow,
     model_class: 'Report',
     render_format: 'markdown',
     title: name,
     username: view.get('account', view.account)?.username ?? '',
-    markdown,
-    invocation_markdown: markdown,
+    markdown: await build(true),
+    // The client saves this text as a page.
+    invocation_markdown: await build(false),
     workflows: { [record.workflow]: { name } },
     invocations: { [record.id]: { workflow_id: record.workflow } },
     histories: {},

@@ -55,6 +55,8 @@ const byIds = z.object({
 const form = z.looseObject({
   history_id: entityId,
   workflow_name: z.string().trim().max(1024).optional(),
+  /** Set by the buttons that check or uncheck everything, because the page runs no script. */
+  check: z.enum(['all', 'none']).optional(),
   job_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
   implicit_collection_jobs_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
   hda_ids: createRepeatedFormFieldSchema(entityId, STEPS_MAX),
@@ -111,10 +113,11 @@ export const workflowExtractionRoutes: ApiRouteRegistrar<Uses> = (app, deps) => 
     const selection = parseRequestInput(form, request.body);
     const history = histories.own(view, selection.history_id);
     const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = selection;
+    if (selection.check) return sendFormPage(reply, await renderPage(deps, view, history, selection));
     if (!selection.workflow_name)
-      return sendFormPage(reply, await renderPage(deps, view, history, 'The workflow needs a name.'));
+      return sendFormPage(reply, await renderPage(deps, view, history, selection, 'The workflow needs a name.'));
     if (jobs.length + mapped.length === 0) {
-      return sendFormPage(reply, await renderPage(deps, view, history, 'Choose at least one step.'));
+      return sendFormPage(reply, await renderPage(deps, view, history, selection, 'Choose at least one step.'));
     }
     const chosen = (id: string): WorkflowExtractionInput => {
       const given = selection[`name|${id}`];
@@ -196,13 +199,15 @@ async function renderPage(
   deps: Pick<ApiDeps, Uses>,
   view: AccountView,
   history: { id: string; name: string },
+  submitted?: z.output<typeof form>,
   message?: string,
 ): Promise<string> {
   const origins = await originsOf(deps, view, history.id);
   const jobs = origins.slice(0, SHOWN_MAX).map((origin) => serializeExtractionJob(origin, deps.toolbox));
   return renderWorkflowExtractionPage({
     history,
-    jobs,
+    jobs: submitted?.check ? jobs.map((job) => ({ ...job, checked: submitted.check === 'all' })) : jobs,
+    ...(submitted && { form: submitted }),
     isCut: origins.length > SHOWN_MAX,
     ...(message ? { message } : {}),
   });

@@ -99,6 +99,17 @@ export function findCollectionElementById(
   return undefined;
 }
 
+/** Returns the id and identifier that a nested collection has as an element of its parent. */
+export function findPlaceInParent(
+  view: Pick<AccountView, 'get'>,
+  id: string,
+): { id: string; identifier: string } | undefined {
+  const parent = view.get('collection', view.get('collection', id)?.parent ?? '');
+  const index = parent?.elements.findIndex((element) => element.id === id) ?? -1;
+  const element = parent?.elements[index];
+  return parent && element && { id: deriveElementId(parent.id, index), identifier: element.identifier };
+}
+
 /** Returns the elements of one collection that have one of the given ids. */
 export function selectCollectionElements(
   view: AccountView,

@@ -9,9 +9,22 @@ import type { ComputedDatasetState, ComputedHistoryItemState } from './item-info
 /** Maximum length of a file name, in characters. */
 const NAME_CHARS_MAX = 150;
 
+/** The suffixes by which viewers find an index, by Galaxy's metadata name. */
+const INDEX_SUFFIXES = new Map([
+  ['bam_index', 'bai'],
+  ['bam_csi_index', 'bam.csi'],
+  ['cram_index', 'crai'],
+  ['bcf_index', 'csi'],
+  ['tabix_index', 'tbi'],
+]);
+
 export interface DatasetWithArchivePath {
   id: string;
   path: string;
+}
+
+export function getMetadataFileSuffix(name: string): string {
+  return INDEX_SUFFIXES.get(name) ?? name;
 }
 
 /** Makes a name safe as a path segment: replaces slashes, control characters and characters that Windows forbids. */
@@ -44,13 +57,14 @@ export function getCollectionArchivePaths(
   facts: (id: string) => ComputedDatasetState,
   paths = new UniquePathAllocator(),
   prefix = '',
+  isListed = hasReadableContent,
 ): DatasetWithArchivePath[] {
   const found: DatasetWithArchivePath[] = [];
   const visit = (record: typeof item.record, folder: string, depth: number) => {
     for (const { identifier, dataset, collection } of listPositionedCollectionElements(view, record)) {
       const name = sanitizePathSegment(identifier);
       if (collection && depth < COLLECTION_NESTING_MAX) visit(collection, `${folder}${name}/`, depth + 1);
-      if (dataset && hasReadableContent(facts(dataset.id))) {
+      if (dataset && isListed(facts(dataset.id))) {
         found.push({ id: dataset.id, path: paths.free(folder, name, getFileSuffix(facts(dataset.id), identifier)) });
       }
     }
@@ -65,14 +79,16 @@ export function* iterateHistoryArchivePaths(
   items: Iterable<ComputedHistoryItemState>,
   facts: (id: string) => ComputedDatasetState,
   folder: string,
+  isListed = hasReadableContent,
 ): Iterable<DatasetWithArchivePath[]> {
   const paths = new UniquePathAllocator();
   const prefix = `${sanitizePathSegment(folder)}/`;
   for (const item of items) {
     const name = `${item.hid} ${sanitizePathSegment(item.record.name)}`;
-    if (item.kind === 'collection') yield getCollectionArchivePaths(view, item, facts, paths, `${prefix}${item.hid} `);
+    if (item.kind === 'collection')
+      yield getCollectionArchivePaths(view, item, facts, paths, `${prefix}${item.hid} `, isListed);
     else
-      yield hasReadableContent(item)
+      yield isListed(item)
         ? [{ id: item.id, path: paths.free(prefix, name, getFileSuffix(item, item.record.name)) }]
         : [];
   }
@@ -82,6 +98,11 @@ export function* iterateHistoryArchivePaths(
 export function hasReadableContent({ purged, content, state, staysAt }: ComputedDatasetState): boolean {
   if (purged || staysAt !== undefined) return false;
   return (state === 'ok' || state === 'empty') && getPrimaryFile(content) !== undefined;
+}
+
+/** Whether an archive accounts for the dataset: it holds the content, or says that the content is deferred. */
+export function belongsInArchive(facts: ComputedDatasetState): boolean {
+  return hasReadableContent(facts) || (facts.state === 'deferred' && !facts.purged);
 }
 
 function getFileSuffix({ extension }: ComputedDatasetState, name: string): string {

@@ -13,7 +13,7 @@ import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
 import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
 import { createToolParameterDataLookup } from './tool-context.js';
-import { planToolRunAsync } from './tool-run.js';
+import { addOutputTags, planToolRunAsync } from './tool-run.js';
 import { findUnpopulatedInput, recordUnpopulatedReads } from './unpopulated-inputs.js';
 
 export interface ToolRunResult {
@@ -36,6 +36,8 @@ export interface ToolRunRequest extends Pick<JobSubmitOptions, 'credentials'> {
   history: string;
   tool: Tool;
   inputs: JsonObject;
+  /** Tags for all outputs. */
+  tags?: string[] | undefined;
   usesJobCache: boolean;
   isMailWanted(): boolean;
   /** Reads the id of the failed job to replace. Called after planning, so that parameter errors are reported first. */
@@ -54,8 +56,14 @@ export async function submitToolRun(
   const { history, tool, inputs } = request;
   const context = createToolParameterDataLookup(caller.view, history, deps);
   const read: CollectionRecord[] = [];
-  const plan = await planToolRunAsync(deps.toolbox, tool, inputs, recordUnpopulatedReads(caller.view, context, read));
-  if ('errors' in plan) return plan;
+  const planned = await planToolRunAsync(
+    deps.toolbox,
+    tool,
+    inputs,
+    recordUnpopulatedReads(caller.view, context, read),
+  );
+  if ('errors' in planned) return planned;
+  const plan = request.tags?.length ? addOutputTags(planned, tool, request.tags) : planned;
   const unpopulated = findUnpopulatedInput(caller.view, tool, read, plan.submissions);
   if (unpopulated) {
     const { id, name } = unpopulated;
@@ -68,9 +76,15 @@ export async function submitToolRun(
   }
   if (plan.submissions.length === 0) {
     const made: Record<string, string> = {};
-    for (const { output, label: name, collectionType: type, hidden } of plan.implicit) {
+    for (const { output, label: name, collectionType: type, hidden, tags } of plan.implicit) {
       const nothing = { elements: [], copyElements: false, hideSource: false };
-      const { id } = await deps.collections.create(caller.account, { history, name, type, ...nothing });
+      const { id } = await deps.collections.create(caller.account, {
+        history,
+        name,
+        type,
+        ...nothing,
+        ...(tags && { tags }),
+      });
       if (hidden) await deps.collections.update(caller.account, id, { visible: false });
       made[output] = id;
     }

@@ -8,6 +8,7 @@ import type {
   MapOverStructure,
   Tool,
   Toolbox,
+  ToolInputCollection,
   ToolParameterDataLookup,
 } from '../../toolbox/tool.js';
 import { getCollectionOpOutputType } from '../collection-ops/output-type.js';
@@ -80,15 +81,42 @@ function* planning(
     const implicit = implicitOf(toolbox, tool, [pattern], [one], mapOver, context);
     return { submissions: [], implicit: implicit.map((collection) => ({ ...collection, identifiers: [] })) };
   }
-  const outer = (mapOver?.over ?? []).map(({ id }) => context.collection(id)?.tags);
+  const outer = (mapOver?.over ?? []).map(({ id }) => getTagsForAllElements(context.collection(id)));
   const submissions: JobSubmission[] = [];
   for (const job of jobs) {
     if (submissions.length % JOBS_PER_YIELD === JOBS_PER_YIELD - 1) yield;
-    const tags = collectNameTags([...outer, ...tagsOf(tool, job, context)]);
+    const tags = collectNameTags([...outer, ...tagsOf(tool, job, context), job.collectionTags]);
     submissions.push({ ...submissionOf(toolbox, tool, job, context), ...(tags.length > 0 ? { tags } : {}) });
   }
   const implicit = mapOver ? implicitOf(toolbox, tool, jobs, submissions, mapOver, context) : [];
   return { submissions, implicit };
+}
+
+/** Adds the tags that the user chose to every output of a planned run. */
+export function addOutputTags(
+  plan: Exclude<ToolRunPlan, { errors: unknown }>,
+  tool: Tool,
+  tags: string[],
+): typeof plan {
+  const submissions = plan.submissions.map((one) => {
+    // A collection operation's datasets get their tags from the datasets that they copy, once it has run.
+    const changes = tool.action === 'operation' ? one.outputs.map(({ name }) => [name, { addedTags: tags }]) : [];
+    const outputChanges = changes.length > 0 && { outputChanges: Object.fromEntries(changes) };
+    return { ...one, ...outputChanges, tags: [...(one.tags ?? []), ...tags] };
+  });
+  return { submissions, implicit: plan.implicit.map((one) => ({ ...one, tags })) };
+}
+
+/**
+ * Returns the tags that a mapped collection gives to the results of all its elements. An implicit collection has the
+ * name tags of its elements, and that of a restricted element must not reach a result with fewer restrictions.
+ */
+function getTagsForAllElements(collection: ToolInputCollection | undefined): readonly string[] | undefined {
+  if (!collection?.tags?.length) return undefined;
+  const records = collection.elements.map(({ dataset }) => dataset.record);
+  const common = records[0]?.access?.filter((role) => records.every(({ access }) => access?.includes(role))) ?? [];
+  const closed = new Set(records.flatMap(({ access = [], tags = [] }) => (access.length > common.length ? tags : [])));
+  return collection.tags.filter((tag) => !closed.has(tag));
 }
 
 /**

@@ -163,7 +163,7 @@ export function expandToolRequest(
   if (Object.keys(first.errors).length > 0) {
     return { jobs: keepsInvalid ? [{ state, inputs: first.inputs }] : [], errors: first.errors };
   }
-  if (axes.length === 0) return { jobs: [{ state, inputs: first.inputs }], errors: {} };
+  if (axes.length === 0) return { jobs: [{ state, inputs: first.inputs, ...first.labels }], errors: {} };
   const combined = combineBatchInputs(axes);
   if ('wrong' in combined) return { jobs: [], errors: { [combined.path]: combined.wrong } };
   const { mapOver } = combined;
@@ -201,7 +201,7 @@ function resolveAll(
   let values = 0;
   for (const chosen of combinations) {
     const resolver = new Resolver(request, (path, _parameter, raw) => (chosen.has(path) ? chosen.get(path) : raw));
-    jobs.push({ state: resolver.group(parameters, given, ''), inputs: resolver.inputs });
+    jobs.push({ state: resolver.group(parameters, given, ''), inputs: resolver.inputs, ...resolver.labels });
     Object.assign(errors, resolver.errors);
     values += resolver.values;
     if (values > VALUES_MAX) return tooMany(resolver.last, 1, values);
@@ -222,6 +222,7 @@ type ValuePicker = (path: string, parameter: LoadedToolParameter, raw: JsonValue
 class Resolver {
   readonly errors: Record<string, string> = {};
   readonly inputs: ExpandedJobParameters['inputs'] = {};
+  readonly labels: Pick<ExpandedJobParameters, 'collectionTags'> = {};
   /** Number of values resolved so far, counting each dataset separately. `last` is the path of the latest one. */
   values = 0;
   last = '';
@@ -378,6 +379,8 @@ class Resolver {
   private reduced(reference: DataInputReference): DataInputReference[] {
     const collection = resolveCollectionReference(reference, this.context);
     if (!collection) return [reference];
+    if (collection.tags?.length)
+      this.labels.collectionTags = [...(this.labels.collectionTags ?? []), ...collection.tags];
     return collection.elements.map(({ identifier, dataset }) => ({
       src: 'hda',
       id: dataset.record.id,

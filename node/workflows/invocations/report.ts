@@ -7,7 +7,13 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowStep } from '../definition.js';
 import { listWorkflowVersions } from '../versions.js';
-import { getExistingStepJobs, type ResolvedWorkflowInvocation, resolveStepOutput } from './progress.js';
+import {
+  deriveImplicitCollectionId,
+  getExistingStepJobs,
+  getStepProgress,
+  type ResolvedWorkflowInvocation,
+  resolveStepOutput,
+} from './progress.js';
 
 type Kind = 'input' | 'output' | 'step';
 
@@ -27,7 +33,11 @@ workflow_display()
 \`\`\`
 `;
 
-export function buildInvocationReport(invocation: ResolvedWorkflowInvocation): string {
+/**
+ * With `coversAllJobs`, a mapped step is named by one of its output collections, so that the client offers all its jobs.
+ * Text for a page names the first job instead: a page shares the items that it names, and its readers cannot list jobs.
+ */
+export function buildInvocationReport(invocation: ResolvedWorkflowInvocation, coversAllJobs = false): string {
   const { view, record, definition } = invocation;
   const { report, rest } = definition;
   const stored = view.get('workflow', record.workflow);
@@ -45,7 +55,7 @@ export function buildInvocationReport(invocation: ResolvedWorkflowInvocation): s
     text.replace(/\b(\w+)\(([^)]*)(\)?)/g, (whole, name: string, given: string, end: string) => {
       if (end === '') return whole;
       const isVersioned = version >= 0 && /^workflow_(display|image)$/.test(name) && !given.includes('workflow_');
-      return `${name}(${argumentsFor(invocation, name, given.trim())}${isVersioned ? `, workflow_checkpoint=${version}` : ''})`;
+      return `${name}(${argumentsFor(invocation, name, given.trim(), coversAllJobs)}${isVersioned ? `, workflow_checkpoint=${version}` : ''})`;
     });
   return markdown
     .replace(
@@ -87,10 +97,17 @@ const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,]+))/;
  * Rewrites a directive's arguments to ids: an input or output label to its data, a step label to its job, and no label
  * to the invocation.
  */
-function argumentsFor(invocation: ResolvedWorkflowInvocation, name: string, given: string): string {
+function argumentsFor(
+  invocation: ResolvedWorkflowInvocation,
+  name: string,
+  given: string,
+  coversAllJobs: boolean,
+): string {
   if (/\b\w+_id\s*=/.test(given)) return given;
   const found = NAMED.exec(given);
-  const id = found ? idOf(invocation, found[1] as Kind, found[2] ?? found[3] ?? found[4] ?? '') : undefined;
+  const id = found
+    ? idOf(invocation, found[1] as Kind, found[2] ?? found[3] ?? found[4] ?? '', coversAllJobs)
+    : undefined;
   if (found === null || id === undefined) return withFirst(ownId(invocation, name), given);
   return withFirst(id, given.replace(found[0], ''));
 }
@@ -105,10 +122,17 @@ function ownId({ record }: ResolvedWorkflowInvocation, name: string): string {
   return name === 'history_link' ? `history_id=${record.history}` : `invocation_id=${record.id}`;
 }
 
-function idOf(invocation: ResolvedWorkflowInvocation, kind: Kind, label: string): string | undefined {
+function idOf(
+  invocation: ResolvedWorkflowInvocation,
+  kind: Kind,
+  label: string,
+  coversAllJobs: boolean,
+): string | undefined {
   if (kind === 'step') {
-    // The client shows only one job, so use the first job of a mapped step.
     const step = invocation.definition.steps.findIndex((one) => one.label === label);
+    const [output] = (coversAllJobs && step >= 0 && getStepProgress(invocation.record, step)?.implicit) || [];
+    if (output !== undefined)
+      return `implicit_collection_jobs_id=${deriveImplicitCollectionId(invocation.record, step, output)}`;
     const [job] = step < 0 ? [] : getExistingStepJobs(invocation, step);
     return job && `job_id=${job}`;
   }
