@@ -47,7 +47,7 @@ export const copyDatasetsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.post('/dataset/copy_datasets', async (request, reply) => {
     const caller = requireSignedInUser(request);
     const body = parseRequestInput(form, request.body);
-    return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body));
+    return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body, isWebClient(request)));
   });
 
   app.post('/api/histories/:id/copy_contents', async (request) => {
@@ -73,6 +73,7 @@ async function copyAll(
   deps: Pick<ApiDeps, Uses>,
   caller: Caller,
   body: z.output<typeof form>,
+  keepsNames: boolean,
 ): Promise<NonNullable<CopyDatasetsPageData['message']>> {
   const { source_content_ids: chosen, target_history_ids: targets, new_history_name: name } = body;
   if (chosen.length === 0) return { text: 'Select the datasets or collections to copy.', isError: true };
@@ -83,12 +84,7 @@ async function copyAll(
   });
   const progress = { copied: 0 };
   try {
-    const histories = await copyItems(
-      deps,
-      caller,
-      { items, targets, name, keepsNames: isWebClient(request) },
-      progress,
-    );
+    const histories = await copyItems(deps, caller, { items, targets, name, keepsNames }, progress);
     return { text: `Copied into: ${histories.map((target) => target.name).join(', ')}.`, isError: false };
   } catch (error) {
     if (!isDomainError(error)) throw error;

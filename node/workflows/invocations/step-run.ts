@@ -275,7 +275,8 @@ export class WorkflowStepRunner {
     const downloads = findRequestedDownloads(this.deps, view, request);
     for (const one of downloads) if (one.is === 'failed') throw conversionFailedError(one, one.reason);
     const [first] = downloads;
-    const open = downloads.find(({ is }) => is !== 'made');
+    // Downloads run in order, so waiting for the last avoids planning the step again after each one.
+    const open = downloads.findLast(({ is }) => is === 'under way') ?? downloads.find(({ is }) => is === 'absent');
     if (open === undefined && first?.is === 'made') return first.dataset.id;
     if (downloads.some(({ is }) => is === 'absent')) await this.deps.jobs.download?.(view.account, request);
     throw new StepAwaitsDownloadError(open?.job ?? '');
