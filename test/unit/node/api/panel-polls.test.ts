@@ -1,16 +1,22 @@
 /** Tests what the history panel's polls and a script's time filters return. */
-import { afterEach, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
-import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { closeTestApis, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
 
-afterEach(closeTestApis);
+let api: TestApi;
+let users = 0;
+
+beforeAll(async () => {
+  api = await openTestApi();
+});
+
+afterAll(closeTestApis);
 
 const FROM_PAGE = { 'sec-fetch-site': 'same-origin' };
 const HOUR_MS = 3_600_000;
 
 async function setUp() {
-  const api = await openTestApi();
-  const ana = await api.user('ana');
+  const ana = await api.user(`ana${users++}`);
   const browser = api.browser();
   browser.cookies.set('galaxysession', api.core.accounts.sessions.issue(ana.account).token);
   const history = (await browser.get('/history/create_new_current')).body.id;

@@ -1,16 +1,18 @@
 /** Tests that the names and tags of samples reach collections, results, downloads and the pages that describe jobs. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import type { NodeOptions } from '../../../../node/options.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
-import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { closeTestApis, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
 import { readZipTexts } from '../../../support/zip.js';
 
 let toolbox: Toolbox;
+let usual: TestApi;
+let users = 0;
 
 beforeAll(async () => {
   toolbox = await createCollectionToolbox();
+  usual = await openTestApi({}, createDatatypes(), toolbox);
 });
 
 afterAll(async () => {
@@ -18,9 +20,9 @@ afterAll(async () => {
   removeCollectionTools();
 });
 
-async function setUp(options: Partial<NodeOptions> = {}) {
-  const api = await openTestApi(options, createDatatypes(), toolbox);
-  const ana = await api.user('ana');
+async function setUp(isStrict = false) {
+  const api = isStrict ? await openTestApi({ 'api.strictGalaxy': true }, createDatatypes(), toolbox) : usual;
+  const ana = await api.user(`ana${users++}`);
   const history = (await ana.post('/api/histories', { name: 'samples' })).body.id;
   const element = async (name: string, file = name) => {
     const { id } = (await ana.paste(history, `${name}\n`, { 'files_0|NAME': file })).body.outputs[0];
@@ -57,7 +59,7 @@ it.each([
   ['a script', true, ['R1.fastq', 'R2.fastq']],
   ['a script', false, ['forward', 'reverse']],
 ])('names the files of a pair built by %s, api.strictGalaxy=%s', async (caller, isStrict, names) => {
-  const { api, ana, pairs } = await setUp({ 'api.strictGalaxy': isStrict });
+  const { api, ana, pairs } = await setUp(isStrict);
   const browser = api.browser();
   browser.cookies.set('galaxysession', api.core.accounts.sessions.issue(ana.account).token);
   const sender = caller === 'a script' ? ana : browser;
