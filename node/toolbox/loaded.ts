@@ -33,6 +33,8 @@ export interface LoadedToolParameter extends ToolParameter {
   optionalInferred?: boolean;
   /** Whether templates see an empty selection as None (since profile 23.0). */
   emptyIsNone?: boolean;
+  /** Set if an output filter sees None for this text when it is omitted, although templates see ''. */
+  isNoneInFilters?: boolean;
   /** For data parameters: explicit conversions of the dataset, each available under its own name. */
   conversions?: { name: string; formats: string[] }[];
   /** Whether failed datasets are accepted. Set for collection operations, whose purpose may be to filter them out. */
@@ -54,10 +56,11 @@ export interface CompiledToolOutputDefinition extends ToolOutput {
   actions: ToolOutputMetadataAction[];
   labelTemplate: CompiledCheetahTemplate | undefined;
   filterExpressions: EvaluablePythonExpression[];
-  /** `change_format` rules by parameter value: a rule applies if `input` renders to `value`. */
-  changeByValue: { input: CompiledCheetahTemplate; value: string; format: string }[];
-  /** `change_format` rules with `input_dataset`: a rule applies if that dataset's attribute equals `value`. */
-  changeByDataset: { input: string; attribute: string; value: string; format: string }[];
+  /** `change_format` rules. One applies if `input` renders to `value`, or if the attribute of `dataset` equals it. */
+  formatChanges: (({ input: CompiledCheetahTemplate } | { dataset: string; attribute: string }) & {
+    value: string;
+    format: string;
+  })[];
 }
 
 export type ToolJobConfigFileDefinition =

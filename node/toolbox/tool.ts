@@ -257,6 +257,10 @@ export interface ToolParameterDataLookup {
   ownLengths?(build: string): string | undefined;
   /** Set in workflows: a failed or deleted input pauses only its own job, and the jobs of other elements still run. */
   pausesOnFailedInputs?: boolean;
+  /** Set in workflows, where Galaxy's output filters see an empty number as None instead of ''. */
+  isWorkflowStep?: boolean;
+  /** The outputs of a job that is about to run. Its filters were applied at submission, and cannot remove them now. */
+  recordedOutputs?: ReadonlySet<string>;
   /** Returns the history and tool that a dataset came from, according to the user's own records. */
   origin?(dataset: DatasetRecord): Record<'historyName' | 'tool' | 'toolVersion', string | undefined>;
   /** The user who runs the job. */

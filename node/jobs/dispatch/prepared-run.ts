@@ -171,7 +171,8 @@ export async function prepareJobRun(
     const [parameter] = createParameterFinder(tool.inputs, expanded.state)(path);
     throw new Error(`The input data is not valid for the parameter ${formatParameterName(path, parameter)}. ${reason}`);
   }
-  const plan = toolbox.outputPlan(tool, expanded, context);
+  const recordedOutputs = new Set(Object.keys({ ...job.outputs, ...job.outputCollections }));
+  const plan = toolbox.outputPlan(tool, expanded, { ...context, recordedOutputs });
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const recordedNames = new Map(
     Object.keys(job.outputs).map((name) => [migrateLegacyToolOutputName(tool, name), name]),

@@ -28,8 +28,8 @@ const DEPTH_MAX = 200;
 
 export function equal(givenLeft: PyValue, givenRight: PyValue, meter: TemplateEvaluationMeter, depth = 0): boolean {
   if (givenLeft === givenRight) return true;
-  const left = unwrapTemplateHostObject(givenLeft, givenRight);
-  const right = unwrapTemplateHostObject(givenRight, givenLeft);
+  const left = givenLeft instanceof TemplateHostObject ? givenLeft.comparable(givenRight) : givenLeft;
+  const right = givenRight instanceof TemplateHostObject ? givenRight.comparable(givenLeft) : givenRight;
   if (typeof left === 'string' && typeof right === 'string') {
     if (left.length !== right.length) return false;
     chargeStringSteps(left.length, meter);
@@ -162,7 +162,7 @@ function compareMixedTypes(left: PyValue, right: PyValue): number {
 }
 
 export function evaluatePythonInOperator(container: PyValue, item: PyValue, meter: TemplateEvaluationMeter): boolean {
-  const target = container instanceof TemplateHostObject ? (container.iterate() ?? container.plain(item)) : container;
+  const target = container instanceof TemplateHostObject ? (container.loopItems() ?? container.plain(item)) : container;
   if (typeof target === 'string') {
     const part = unwrapTemplateHostObject(item, target);
     if (typeof part !== 'string') {

@@ -31,7 +31,7 @@ export function createPythonIterator(value: PyValue): IteratorNextFunction {
   if (value instanceof PyDictView) return overDict(value.dict, value.kind);
   if (value instanceof PySet) return over([...value.items.values()]);
   if (value instanceof TemplateHostObject) {
-    const items = value.iterate();
+    const items = value.loopItems();
     if (items) return over(items);
     const unwrapped = value.plain();
     if (!(unwrapped instanceof TemplateHostObject) && unwrapped !== null) return createPythonIterator(unwrapped);

@@ -22,6 +22,7 @@ import {
   type PyValue,
   type TemplateEvaluationMeter,
   TemplateHostObject,
+  toJsNumber,
 } from './values.js';
 
 class BareObject extends PyObject {
@@ -29,7 +30,7 @@ class BareObject extends PyObject {
   attribute(): undefined {}
 }
 
-/** Extra built-ins that, unlike those in `PYTHON_BUILTINS`, do not hide a nested tool parameter of the same name. */
+/** Built-ins that only templates have, unlike routing rules. */
 const LATE_BUILTINS: ReadonlyMap<string, PyValue> = new Map([
   ['open', PYTHON_OPEN_BUILTIN],
   ['object', defineBuiltin('object', '', () => new BareObject(), true)],
@@ -105,8 +106,10 @@ function writer({ out }: CheetahVariableFrame): PyValue {
   });
 }
 
-/** Returns Cheetah's `varExists`, `hasVar` or `getVar` function, or undefined for any other name. */
+/** Returns Cheetah's `searchList`, `varExists`, `hasVar` or `getVar` function, or undefined for any other name. */
 function reflective(machine: CheetahInterpreterState, name: string): PyValue | undefined {
+  if (name === 'searchList')
+    return defineBuiltin(name, '', () => [new PyDict(machine.globals), selfOf(machine), new PyDict(machine.names)]);
   if (name !== 'varExists' && name !== 'hasVar' && name !== 'getVar') return undefined;
   return new PyCallable(name, ({ positional, named }) => {
     const path = firstDefined(positional[0], named.get('varName'));
@@ -178,11 +181,13 @@ export function findAttribute(object: PyValue, name: string, machine: TemplateEv
   if (object instanceof TemplateHostObject) {
     const found = object.attribute(name);
     if (found !== undefined) return found;
+    if (name === '__iter__' && object.loopItems() === null) return undefined;
     const operator = PYTHON_DUNDER_METHODS.get(name);
     if (operator) return operator(object);
     const value = object.plain();
     return value instanceof TemplateHostObject ? undefined : findAttribute(value, name, machine);
   }
+  if (name === '__iter__' && (object === null || toJsNumber(object) !== undefined)) return undefined;
   const operator = PYTHON_DUNDER_METHODS.get(name);
   if (operator) return operator(object);
   if (/^__.*__$/.test(name) && name !== '__name__') throw createUnsupportedCheetahError(`the attribute '${name}'`);

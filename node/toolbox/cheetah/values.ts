@@ -42,6 +42,8 @@ export class PyDict {
   missing: ((meter: TemplateEvaluationMeter) => PyValue) | undefined;
   /** The dictionary's class name, as shown by `type()` and `repr()`. */
   kind: 'dict' | 'OrderedDict' | 'defaultdict' | 'Counter' = 'dict';
+  /** Further keys that lookups find but iteration omits: the parameters of a group's inner groups. */
+  shortNames: ReadonlyMap<string, PyValue> | undefined;
 
   constructor(pairs: Iterable<readonly [PyValue, PyValue]> = []) {
     for (const [key, value] of pairs) this.set(key, value);
@@ -50,10 +52,11 @@ export class PyDict {
     return this.entries.size;
   }
   get(key: PyValue): PyValue | undefined {
-    return this.entries.get(toHashKey(key))?.[1];
+    const entry = this.entries.get(toHashKey(key));
+    return entry ? entry[1] : typeof key === 'string' ? this.shortNames?.get(key) : undefined;
   }
   has(key: PyValue): boolean {
-    return this.entries.has(toHashKey(key));
+    return this.get(key) !== undefined;
   }
   set(key: PyValue, value: PyValue): void {
     const inner = toHashKey(key);
@@ -199,6 +202,10 @@ export abstract class TemplateHostObject {
   plain(_other?: PyValue): PyValue {
     return this.text();
   }
+  /** The value that `==` compares with `other`. An object that returns itself equals nothing else. */
+  comparable(other: PyValue): PyValue {
+    return this.plain(other);
+  }
   /** Implements `value[key]`. If undefined, the interpreter indexes the elements or the plain value. */
   item(_key: PyValue): PyValue | undefined {
     return undefined;
@@ -206,6 +213,10 @@ export abstract class TemplateHostObject {
   /** Returns the items for a `for` loop. If undefined, the interpreter iterates over the plain value. */
   iterate(): PyValue[] | undefined {
     return undefined;
+  }
+  /** Like `iterate`, but only for loops and `in`. Null if the object has no `__iter__`. */
+  loopItems(): PyValue[] | null | undefined {
+    return this.iterate();
   }
   /** `isinstance(value, type)`, by the name of the type. */
   is(type: string): boolean {

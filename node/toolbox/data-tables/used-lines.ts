@@ -35,7 +35,7 @@ function tableUse(tool: Tool): TableUse {
     };
     use = {
       selected: new Set(inputs.flatMap(within).flatMap((one) => getSelectParameterDataTableName(one) ?? [])),
-      literals: templateText.includes('tool_data_tables')
+      literals: /tool_data_tables|__get_data_table_entry__/.test(templateText)
         ? [...(templateText.match(/(?<=['"])[\w.+-]+(?=['"])/g) ?? [])]
         : undefined,
       readsLengths: templateText.includes('chromInfo'),

@@ -67,7 +67,7 @@ const TABLE: Readonly<Record<string, readonly [attributes: string, children: str
   ],
   group: ['', 'param conditional repeat section display:any upload_dataset:any'],
   param: [
-    'name argument type format value label help optional multiple min max truevalue falsevalue checked data_ref numerical accept_default use_header_names default_value load_contents collection_type refresh_on_change force_select hidden display hierarchy area size rgb dynamic_options allow_uri_if_protocol tag ftype from_file url_method minlength maxlength metadata_name keep_name_as',
+    'name argument type format value label help optional multiple min max truevalue falsevalue checked data_ref numerical accept_default use_header_names default_value load_contents collection_type refresh_on_change force_select validate_empty hidden display hierarchy area size rgb dynamic_options allow_uri_if_protocol tag ftype from_file url_method minlength maxlength metadata_name keep_name_as',
     'conversion label:text help:text option options:dynamic validator sanitizer column:any default:any',
   ],
   conversion: ['name type', ''],

@@ -168,25 +168,14 @@ function parseCommonSettings(
         ? undefined
         : compileAttributeTemplate(labelText, { file: child.file, line: child.line }, rendering),
     filterExpressions: filters.flatMap((filter) => compileFilter(filter, rendering.check, notes) ?? []),
-    changeByValue: changes
-      .filter((when) => when.attributes.input_dataset === undefined)
-      .map((when) => {
-        const input = required(when, 'input');
-        const source = input.includes('$') ? input : `\${${input}}`;
-        return {
-          input: compileAttributeTemplate(source, { file: when.file, line: when.line }, rendering),
-          value: required(when, 'value'),
-          format: required(when, 'format'),
-        };
-      }),
-    changeByDataset: changes
-      .filter((when) => when.attributes.input_dataset !== undefined)
-      .map((when) => ({
-        input: required(when, 'input_dataset'),
-        attribute: when.attributes.attribute ?? 'ext',
-        value: required(when, 'value'),
-        format: required(when, 'format'),
-      })),
+    formatChanges: changes.map((when) => {
+      const change = { value: required(when, 'value'), format: required(when, 'format') };
+      const { input_dataset: dataset, attribute = 'ext' } = when.attributes;
+      if (dataset !== undefined) return { ...change, dataset, attribute };
+      const input = required(when, 'input');
+      const source = input.includes('$') ? input : `\${${input}}`;
+      return { ...change, input: compileAttributeTemplate(source, { file: when.file, line: when.line }, rendering) };
+    }),
   };
 }
 

@@ -6,15 +6,21 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { PythonInterpreterStepBudget } from '../cheetah/pattern.js';
-import { type CompiledCheetahTemplate, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
+import { type CompiledCheetahTemplate, str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { isTruthy } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { translateTemplateErrors } from '../errors.js';
 import type { CompiledToolOutputDefinition, LoadedTool } from '../loaded.js';
+import { passThroughParameterSanitizer } from '../parameters/sanitizer.js';
 import { runOutputHooks } from '../rendering/code-hooks.js';
-import { buildTemplateVariables, resolveJobDatasets } from '../rendering/names.js';
-import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
+import { buildTemplateVariables, findInputGenomeBuild, resolveJobDatasets } from '../rendering/names.js';
+import {
+  type DatatypeMatcher,
+  jsonToPyValue,
+  TemplateInputDataset,
+  TemplateToolObject,
+} from '../rendering/template-values.js';
 import type {
   DatasetDiscoveryRule,
   ExpandedJobParameters,
@@ -84,25 +90,28 @@ class Planner {
       buildTemplateVariables(tool, job, deps, { purpose, inputPath: () => '' });
     this.labelNames = once(() => names('label'));
     this.filterNames = once(() => names('filter'));
-    this.genomeBuild = resolveJobDatasets(job, deps.context)
-      .map(getEffectiveGenomeBuild)
-      .find((build) => build !== '?');
+    this.genomeBuild = findInputGenomeBuild(job, deps.context);
   }
 
   /**
    * Whether the output's `<filter>` expressions allow it. As in Galaxy, a filter that throws counts as true: a missing
    * output is worse than an empty one.
    */
-  keeps(output: CompiledToolOutputDefinition): boolean {
-    const isKept = output.filterExpressions.every((filter) => {
-      try {
-        return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
-      } catch (error) {
-        rethrowLimitError(error);
-        this.deps.log.debug({ tool: this.tool.id, output: output.name, error }, 'failed to evaluate an output filter');
-        return true;
-      }
-    });
+  keeps(output: CompiledToolOutputDefinition, name = output.name): boolean {
+    const isKept =
+      this.deps.context.recordedOutputs?.has(name) ||
+      output.filterExpressions.every((filter) => {
+        try {
+          return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
+        } catch (error) {
+          rethrowLimitError(error);
+          this.deps.log.debug(
+            { tool: this.tool.id, output: output.name, error },
+            'failed to evaluate an output filter',
+          );
+          return true;
+        }
+      });
     if (isKept && output.refusal) throw output.refusal;
     return isKept;
   }
@@ -172,7 +181,8 @@ class Planner {
       element: { collection: output.name, identifiers },
     });
     for (const element of output.elements) {
-      if (this.keeps(element)) plan.outputs.push(part([element.name], this.data(element)));
+      if (this.keeps(element, getElementOutputName(output.name, [element.name])))
+        plan.outputs.push(part([element.name], this.data(element)));
     }
     const leaves = (like?.leaves ?? []).slice(0, ELEMENTS_MAX);
     const isPair = output.elements.length === 0 && output.discover.length === 0 && output.collectionType === 'paired';
@@ -221,7 +231,8 @@ class Planner {
   }
 
   private label({ labelTemplate }: CompiledToolOutputDefinition): string {
-    const names = this.labelNames();
+    // Only in labels does the tool hide a parameter of that name.
+    const names = new Map(this.labelNames()).set('tool', new TemplateToolObject(this.tool));
     const on = names.get('on_string');
     const plain = on === '' ? this.tool.name : `${this.tool.name} on ${String(on)}`;
     const label = labelTemplate
@@ -230,20 +241,24 @@ class Planner {
     return (label || plain).slice(0, LABEL_CHARS_MAX);
   }
 
-  /** Returns the datatype selected by `change_format`, or undefined if no rule matches. */
-  private changedFormat(output: CompiledToolOutputDefinition): string | undefined {
-    const { context, accepts } = this.deps;
-    let format: string | undefined;
-    for (const { input, attribute, value, format: other } of output.changeByDataset) {
-      const dataset = findInputDatasetForOutput(input, this.job, context);
-      if (!dataset) continue;
-      const actual = new TemplateInputDataset(dataset, '', undefined, accepts).attribute(attribute);
-      if (String(actual ?? '') === value) format = other;
-    }
-    for (const { input, value, format: other } of output.changeByValue) {
-      if (this.textOf(input) === value) format = other;
-    }
-    return format;
+  /** Returns the datatype of the first `change_format` rule that matches, if any. */
+  private changedFormat({ formatChanges }: CompiledToolOutputDefinition): string | undefined {
+    return formatChanges.find((change) => {
+      if ('input' in change) return this.textOf(change.input) === change.value;
+      const dataset = findInputDatasetForOutput(change.dataset, this.job, this.deps.context);
+      if (!dataset) return false;
+      const own = new TemplateInputDataset(
+        dataset,
+        '',
+        undefined,
+        this.deps.accepts,
+        passThroughParameterSanitizer,
+      ).attribute(change.attribute);
+      const stored = getMergedMetadata(dataset.content, dataset.record)[change.attribute];
+      return [own, stored === undefined ? undefined : jsonToPyValue(stored)].some(
+        (value) => value !== undefined && str(value) === change.value,
+      );
+    })?.format;
   }
 
   /**

@@ -117,7 +117,7 @@ function computeRows(
 }
 
 function sourceRows(
-  { source, separator, startsWith, depends }: DynamicSelectOptionsSpec,
+  { source, separator, startsWith, depends, metadataFile }: DynamicSelectOptionsSpec,
   { context, scope }: DynamicOptionsContext,
 ): { rows: readonly DynamicOptionRow[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
   if (source.kind === 'filters') {
@@ -140,6 +140,12 @@ function sourceRows(
     return rows ? { rows, known: true } : { rows: [], known: true, missing: `This node has no file ${source.file}.` };
   }
   const datasets = resolveParameterDatasets(scope.find(source.reference), context);
+  if (metadataFile !== undefined && datasets.length > 0)
+    return {
+      rows: [],
+      known: false,
+      missing: `This node does not compute the metadata file ${metadataFile}, which lists the options.`,
+    };
   const rows: DynamicOptionRow[] = [];
   let known = true;
   for (const dataset of datasets) {

@@ -31,6 +31,8 @@ export interface DynamicSelectOptionsSpec {
   separator: string;
   /** If set, only source lines with this prefix are used. */
   startsWith: string | undefined;
+  /** The metadata file that has the options, in place of the dataset itself. */
+  metadataFile?: string | undefined;
   filters: DynamicOptionFilter[];
   /** Values added by `add_value` filters, which do not appear in the source. */
   addedValues?: string[];
@@ -45,12 +47,14 @@ export interface DynamicSelectOptionsSpec {
 const TREE_DEPTH_MAX = 20;
 const TREE_OPTIONS_MAX = 10_000;
 
+/** As in Galaxy, an option that repeats a value replaces the earlier one in place. */
 export function parseStaticOptions(child: XmlElement): ToolSelectOption[] {
-  return childElements(child, 'option').map((option) => {
+  const options = childElements(child, 'option').map((option) => {
     const label = elementText(option).trim();
     const value = option.attributes.value ?? label;
     return { value, label: label || value, selected: parseXmlBoolean(option.attributes.selected, false) };
   });
+  return [...new Map(options.map((option) => [option.value, option])).values()];
 }
 
 /** Parses the nested `<option>` elements of a drill_down parameter. */
@@ -81,7 +85,7 @@ export function parseOptionTree(child: XmlElement): DrillDownOptionNode[] {
 /** Parses a dynamic `<options>` element. Returns undefined if it only contains static `<option>` elements. */
 export function parseDynamicOptions(given: XmlElement): DynamicSelectOptionsSpec | undefined {
   const { attributes } = given;
-  for (const refused of ['from_parameter', 'meta_file_key', 'transform_lines']) {
+  for (const refused of ['from_parameter', 'transform_lines']) {
     if (attributes[refused] !== undefined)
       throw unsupportedFeatureError(`<options ${refused}="${attributes[refused]}">`, given);
   }
@@ -102,6 +106,7 @@ export function parseDynamicOptions(given: XmlElement): DynamicSelectOptionsSpec
     columns: parseColumnIndexes(given),
     separator: separatorOf(attributes.separator),
     startsWith,
+    metadataFile: attributes.meta_file_key,
     filters,
     addedValues: written.flatMap(({ type, value }) => (type === 'add_value' ? (value ?? []) : [])),
     splitsValues: written.some(({ type }) => type?.endsWith('_splitter')),

@@ -85,7 +85,27 @@ function noChoice({ optional }: LoadedToolParameter): JsonValue | undefined {
 function defaultChoice(parameter: LoadedToolParameter, options: readonly ToolSelectOption[]): JsonValue | undefined {
   const selected = options.filter((option) => option.selected).map(({ value }) => value);
   if (parameter.multiple) return selected.length > 0 ? selected : parameter.optional ? null : [];
-  return selected.at(-1) ?? (parameter.optional ? null : options[0]?.value);
+  return selected[0] ?? (parameter.optional ? null : options[0]?.value);
+}
+
+/**
+ * Returns the default that earlier releases gave a select or boolean: its last selected option, or else its `value=`,
+ * which Galaxy ignores. It is used only where a request would otherwise be rejected.
+ */
+export function getFormerDefault({
+  type,
+  attributes,
+  options = [],
+  multiple,
+}: LoadedToolParameter): JsonValue | undefined {
+  if (type === 'boolean')
+    return attributes.checked === undefined && attributes.value ? parseXmlBoolean(attributes.value, false) : undefined;
+  if (type !== 'select') return undefined;
+  const selected = options.filter((option) => option.selected);
+  if (selected.length > 0) return multiple || selected.length === 1 ? undefined : selected.at(-1)?.value;
+  const named = multiple ? attributes.value?.split(',') : [attributes.value];
+  const values = options.flatMap(({ value }) => (named?.includes(value) ? value : []));
+  return multiple && values.length > 0 ? values : values[0];
 }
 
 /** Flattens a drill_down option tree, with parents before their children. */
@@ -112,6 +132,16 @@ export function checkParameterValue(
   source: DynamicOptionsContext = EMPTY_DYNAMIC_OPTIONS_CONTEXT,
 ): ParameterCheckResult {
   const given = raw === undefined ? getToolParameterDefault(parameter, source) : raw;
+  const result = checkGivenValue(parameter, given, source);
+  const former = raw === undefined && 'wrong' in result ? getFormerDefault(parameter) : undefined;
+  return former === undefined ? result : checkGivenValue(parameter, former, source);
+}
+
+function checkGivenValue(
+  parameter: LoadedToolParameter,
+  given: JsonValue | undefined,
+  source: DynamicOptionsContext,
+): ParameterCheckResult {
   if (given === undefined) return { wrong: missingValue(parameter, source) };
   const typed = checkType(parameter, given, source);
   if ('wrong' in typed) return typed;
@@ -130,8 +160,9 @@ function runValidators(
   value: JsonValue,
   { context, scope }: DynamicOptionsContext,
 ): string | undefined {
-  // Empty optional values skip validation, except for selects: as in Galaxy, `no_options` must see those.
-  if ((value === null || value === '') && parameter.optional && !SELECT_TYPES.has(parameter.type)) return undefined;
+  // As in Galaxy, an empty optional value is not validated. Only bundled tools ask for that.
+  const validatesEmpty = parseXmlBoolean(parameter.attributes.validate_empty, false);
+  if ((value === null || value === '') && parameter.optional && !validatesEmpty) return undefined;
   const values = Array.isArray(value) && value.length > 0 ? value : [Array.isArray(value) ? null : value];
   for (const validate of parameter.validators) {
     for (const one of values) {
@@ -141,8 +172,6 @@ function runValidators(
   }
   return undefined;
 }
-
-const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'drill_down', 'group_tag']);
 
 function checkType(
   parameter: LoadedToolParameter,
@@ -172,6 +201,9 @@ function checkType(
     case 'color':
       if (typeof given === 'string' && /^#?[0-9a-fA-F]{6}$/.test(given)) return { value: given };
       if ((given === null || given === '') && parameter.optional) return { value: null };
+      // Programs know colours by name too, but only digits can be converted.
+      if (typeof given === 'string' && !parseXmlBoolean(parameter.attributes.rgb, false))
+        return checkText(parameter, given);
       return { wrong: `${quoteValueForMessage(given)} is not a colour: write it as #rrggbb.` };
     case 'genomebuild':
       return checkBuild(parameter, given);

@@ -25,6 +25,7 @@ import {
   defaultToolParameterSanitizer,
   parseSanitizer,
   passThroughParameterSanitizer,
+  sanitizeDatasetName,
   type ToolParameterSanitizer,
 } from './sanitizer.js';
 import { type ParsedToolParameterValidator, parseValidator } from './validator.js';
@@ -69,6 +70,8 @@ export interface ToolParameterXmlParseOptions {
   takesFailed?: boolean;
   /** Whether to reject unsupported features in validator expressions at parse time. */
   check?: boolean;
+  /** The words in the tool's output filters. */
+  filterWords?: ReadonlySet<string>;
   rules?: Pick<ToolProfileBehaviour, 'strictDefaults' | 'emptyTextIsNone' | 'dataRefRequired'>;
 }
 
@@ -188,7 +191,7 @@ function parseParam(child: XmlElement, options: ToolParameterXmlParseOptions): L
     spot: getLocation(child),
     ...validatorsOf(parsed),
     ...(options.takesFailed ? { takesFailed: true } : {}),
-    sanitize: sanitizerOf(child, options),
+    sanitize: sanitizerOf(child, type, options),
   };
   const known = new Set<string>();
   const extra = extras(child, type, known, options.rules ?? LENIENT);
@@ -218,7 +221,13 @@ function inferOptional(parameter: LoadedToolParameter, options: ToolParameterXml
     ? parameter.optional
     : parameter.validators.every((validate) => validate('') === undefined);
   const emptyIsNone = optional && (isExplicit || (options.rules ?? LENIENT).emptyTextIsNone);
-  return { ...parameter, optional, optionalInferred: optional && !isExplicit, ...(emptyIsNone ? { emptyIsNone } : {}) };
+  const isNoneInFilters = optional && parameter.value === undefined && options.filterWords?.has(parameter.name);
+  return {
+    ...parameter,
+    optional,
+    optionalInferred: optional && !isExplicit,
+    ...(emptyIsNone ? { emptyIsNone } : isNoneInFilters ? { isNoneInFilters } : {}),
+  };
 }
 
 /** Parses the type-specific settings of a parameter, and adds the child elements that it consumed to `known`. */
@@ -248,7 +257,7 @@ function extras(
         collectionTypes: splitList(child.attributes.collection_type).map(sampleSheetToListType),
       };
     case 'select':
-      return selectExtras(child, known, rules);
+      return selectExtras(child, known);
     case 'group_tag':
     case 'genomebuild':
       if (type === 'group_tag' && !child.attributes.data_ref)
@@ -264,13 +273,16 @@ function extras(
       if (!child.attributes.data_ref && rules.dataRefRequired)
         throw invalidWrapperError('a data_column needs a data_ref', child);
       const initial = child.attributes.default_value ?? value;
+      const { force_select: isForced } = child.attributes;
       return {
+        // The older way to say `optional`.
+        ...(isForced === undefined || parseXmlBoolean(isForced, true) ? {} : { optional: true }),
         multiple: parseXmlBoolean(child.attributes.multiple, false),
         ...(initial === undefined || initial === '' ? {} : { value: initial }),
       };
     }
     case 'boolean': {
-      const checked = child.attributes.checked ?? child.attributes.value;
+      const { checked } = child.attributes;
       const isUnset = /^(?:none|null)$/i.test(checked ?? 'none') && parseXmlBoolean(child.attributes.optional, false);
       return isUnset ? {} : { value: parseXmlBoolean(checked, false) };
     }
@@ -281,7 +293,7 @@ function extras(
       known.add('option');
       return { ...(value === undefined ? {} : { value }), options: parseStaticOptions(child) };
     case 'color':
-      return { value: value ?? '#000000' };
+      return { value: value?.toLowerCase() ?? '#000000' };
     case 'rules':
       return { value: { rules: [], mapping: [] } };
     default:
@@ -299,32 +311,12 @@ function conversionsOf(child: XmlElement): Pick<LoadedToolParameter, 'conversion
   return conversions.length > 0 ? { conversions } : {};
 }
 
-function selectExtras(
-  child: XmlElement,
-  known: Set<string>,
-  rules: NonNullable<ToolParameterXmlParseOptions['rules']>,
-): Partial<LoadedToolParameter> {
+function selectExtras(child: XmlElement, known: Set<string>): Partial<LoadedToolParameter> {
   known.add('option');
   known.add('options');
   const inner = childElement(child, 'options');
   const options = [...parseStaticOptions(child), ...(inner ? parseStaticOptions(inner) : [])];
-  const { value } = child.attributes;
-  const { dynamic } = dynamicOf(child);
-  // Some old wrappers use a default that matches no option to mean "nothing selected", so only strict profiles reject
-  // it.
-  if (rules.strictDefaults && !dynamic && value && !options.some((option) => option.value === value)) {
-    throw invalidWrapperError(`value="${value}" does not match any option`, child);
-  }
-  const chosen =
-    value === undefined ? [] : parseXmlBoolean(child.attributes.multiple, false) ? value.split(',') : [value];
-  const preset = !options.some(({ selected }) => selected);
-  return {
-    options: options.map((option) =>
-      preset && chosen.includes(option.value) ? { ...option, selected: true } : option,
-    ),
-    multiple: parseXmlBoolean(child.attributes.multiple, false),
-    ...(dynamic ? { dynamic } : {}),
-  };
+  return { options, multiple: parseXmlBoolean(child.attributes.multiple, false), ...dynamicOf(child) };
 }
 
 function dynamicOf(child: XmlElement): { dynamic?: DynamicSelectOptionsSpec } {
@@ -404,10 +396,16 @@ function getLocation({ file, line }: XmlElement): WrapperSourcePosition {
   return { file, line };
 }
 
-function sanitizerOf(child: XmlElement, options: ToolParameterXmlParseOptions): ToolParameterSanitizer {
+function sanitizerOf(
+  child: XmlElement,
+  type: SimpleType,
+  options: ToolParameterXmlParseOptions,
+): ToolParameterSanitizer {
   const given = childElement(child, 'sanitizer');
   if (given) return parseSanitizer(given);
-  return options.sanitize ? defaultToolParameterSanitizer : passThroughParameterSanitizer;
+  if (!options.sanitize) return passThroughParameterSanitizer;
+  // A group tag names samples.
+  return type === 'group_tag' ? sanitizeDatasetName : defaultToolParameterSanitizer;
 }
 
 function numberAttributes(child: XmlElement): { min?: number; max?: number } {

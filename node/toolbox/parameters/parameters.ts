@@ -30,7 +30,7 @@ import {
   getBatchInputDimension,
   JOBS_PER_EXPANSION,
 } from './map-over.js';
-import { checkParameterValue, quoteValueForMessage } from './parameter-value.js';
+import { checkParameterValue, getFormerDefault, quoteValueForMessage } from './parameter-value.js';
 import {
   createToolRequestInterpreterBudget,
   resolveCollectionReference,
@@ -226,15 +226,14 @@ class Resolver {
   /** Number of values resolved so far, counting each dataset separately. `last` is the path of the latest one. */
   values = 0;
   last = '';
-  private readonly scope: ToolParameterScope;
   private readonly context: ToolParameterDataLookup;
 
   constructor(
     private readonly request: RequestContext,
     private readonly pick: ValuePicker,
+    private readonly scope = new ToolParameterScope(request.effort),
   ) {
     this.context = request.context;
-    this.scope = new ToolParameterScope(request.effort);
   }
 
   group(parameters: readonly LoadedToolParameter[], given: SubmittedToolParameterValues, prefix: string): JsonObject {
@@ -286,6 +285,7 @@ class Resolver {
   }
 
   private plain(parameter: LoadedToolParameter, raw: JsonValue | undefined, path: string): JsonValue {
+    if (raw === undefined && parameter.isNoneInFilters) return null;
     const checked = checkParameterValue(parameter, raw, createDynamicOptionsContext(this.context, this.scope));
     if ('wrong' in checked) {
       this.errors[path] = checked.wrong;
@@ -298,6 +298,28 @@ class Resolver {
   private conditional(parameter: LoadedToolParameter, given: SubmittedToolParameterValues, path: string): JsonObject {
     const { test } = parameter;
     if (!test) return {};
+    const former = getSubmittedValue(given, test.name) === undefined ? getFormerDefault(test) : undefined;
+    const isRejected = (selection: SubmittedToolParameterValues) => {
+      const trial = new Resolver(
+        this.request,
+        (at, one, raw) => getBatchInputDimension(at, one, raw, this.context)?.values[0] ?? raw,
+        this.scope.copy(),
+      );
+      trial.activeCase(parameter, test, selection, path);
+      this.values += trial.values;
+      return Object.keys(trial.errors).length > 0;
+    };
+    const formerly = { ...given, nested: { ...given.nested, [test.name]: former ?? null } };
+    const needsFormer = former !== undefined && isRejected(given) && !isRejected(formerly);
+    return this.activeCase(parameter, test, needsFormer ? formerly : given, path);
+  }
+
+  private activeCase(
+    parameter: LoadedToolParameter,
+    test: LoadedToolParameter,
+    given: SubmittedToolParameterValues,
+    path: string,
+  ): JsonObject {
     const state: JsonObject = {};
     this.one(test, given, `${path}|`, state);
     const index = findActiveCaseIndex(parameter, state[test.name] ?? null);

@@ -63,12 +63,50 @@ export const defaultToolParameterSanitizer: ToolParameterSanitizer = build(
   new Map(ESCAPE_TOKENS),
   INVALID,
 );
-/** Sanitiser for dataset names, identifiers and metadata, in which Galaxy also allows `@`. */
-export const sanitizeDatasetName: ToolParameterSanitizer = build(
-  new Set(`${ALLOWED}@`),
-  new Map(ESCAPE_TOKENS),
-  INVALID,
-);
+
+/** What names may not contain. Unlike parameters, they keep `@`, and the letters and digits of every script. */
+const UNSAFE_IN_NAMES = /[^\p{L}\p{M}\p{N} \-=_.()/+*^,:?!@]/gu;
+const NAME_TOKENS: ReadonlyMap<string, string> = new Map([
+  ...ESCAPE_TOKENS,
+  ...Object.entries({ '&': 'amp', ';': 'semi', $: 'dollar', '%': 'pct', '|': 'pipe', '~': 'tilde' }).map(
+    ([char, name]) => [char, INVALID + name + INVALID] as const,
+  ),
+]);
+
+/** Sanitises dataset names, identifiers and metadata. Each character has its own token, so that samples stay distinct. */
+export const sanitizeDatasetName: ToolParameterSanitizer = (text) =>
+  text.replace(
+    UNSAFE_IN_NAMES,
+    (char) => NAME_TOKENS.get(char) ?? INVALID + char.codePointAt(0)?.toString(16) + INVALID,
+  );
+
+/**
+ * Returns `sanitizeDatasetName` for one job's names. One of them may already contain a token, as `a__ob__b` does beside
+ * `a[b`; the name that is escaped then gets further underscores.
+ */
+export function createJobNameSanitizer(listNames: () => Iterable<string>): ToolParameterSanitizer {
+  let escaped: Map<string, string> | undefined;
+  return (text) => {
+    const plain = sanitizeDatasetName(text);
+    if (plain === text) return text;
+    escaped ??= escapeDistinctly(new Set(listNames()));
+    return escaped.get(text) ?? plain;
+  };
+}
+
+function escapeDistinctly(names: ReadonlySet<string>): Map<string, string> {
+  const taken = new Set(names);
+  const escaped = new Map<string, string>();
+  for (const name of names) {
+    let plain = sanitizeDatasetName(name);
+    if (plain === name) continue;
+    while (taken.has(plain)) plain += '_';
+    taken.add(plain);
+    escaped.set(name, plain);
+  }
+  return escaped;
+}
+
 export const passThroughParameterSanitizer: ToolParameterSanitizer = (text) => text;
 
 /** Parses a `<sanitizer>`. As in Galaxy, unknown elements and presets are ignored and allow no extra characters. */

@@ -3,10 +3,12 @@
  * identifier, or by the sanitised identifier from `keys()`.
  */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
+import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { PyCallable, PyFloat, type PyValue, TemplateHostObject } from '../cheetah/values.js';
+import { isTruthy, PyCallable, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
 import { sanitizeDatasetName, type ToolParameterSanitizer } from '../parameters/sanitizer.js';
-import { type TemplateInputDataset, type TemplateUnsetDataset, toSanitizedValue } from './template-values.js';
+import { listIndexFiles } from './staged-file.js';
+import { jsonToPyValue, TemplateInputDataset, type TemplateUnsetDataset, toSanitizedValue } from './template-values.js';
 
 /** The template value of a parameter that accepts multiple datasets. */
 export class TemplateDatasetList extends TemplateHostObject {
@@ -35,6 +37,14 @@ export class TemplateDatasetList extends TemplateHostObject {
         return false;
       case 'get_datasets_for_group':
         return ofGroup(this.datasets);
+      case 'paths_as_file':
+        return pathsAsFile(this.datasets);
+      case 'serialize':
+        return defineBuiltin(name, 'invalid_chars?', ([invalid], meter) =>
+          this.datasets.map((one) =>
+            jsonToPyValue(one instanceof TemplateInputDataset ? one.stage(invalid, meter) : {}),
+          ),
+        );
       case 'is_of_type':
         return new PyCallable('is_of_type', (args, meter) => {
           const one = this.datasets[0]?.attribute('is_of_type');
@@ -44,6 +54,16 @@ export class TemplateDatasetList extends TemplateHostObject {
         return undefined;
     }
   }
+}
+
+/** Implements `paths_as_file`, for lists that are too long for a command line. */
+function pathsAsFile(values: readonly TemplateHostObject[]): PyCallable {
+  return defineBuiltin('paths_as_file', 'sep?', ([separator = '\n'], meter) => {
+    meter.step(values.length);
+    const path = meter.scratch.path('gx_file_list', '');
+    meter.scratch.files.set(path, values.map((one) => one.text()).join(str(separator)));
+    return path;
+  });
 }
 
 /** Implements `get_datasets_for_group`, which selects datasets by their `group:` tag. */
@@ -127,6 +147,23 @@ export class TemplateInputCollection extends TemplateHostObject {
         return this.paths();
       case 'get_datasets_for_group':
         return ofGroup(this.datasets());
+      case 'paths_as_file':
+        return pathsAsFile(elements.map(({ value }) => value));
+      case 'serialize':
+      case 'get_all_staging_paths':
+        return defineBuiltin(name, 'invalid_chars? include_collection_name?', ([invalid, isNamed = false], meter) =>
+          this.leaves(isTruthy(isNamed) ? [this.clean(info.name)] : []).map(({ dataset, outer }) => {
+            const staged = dataset.stage(invalid, meter, outer);
+            return name === 'serialize' ? jsonToPyValue(staged) : staged.staging_path;
+          }),
+        );
+      case 'all_metadata_files':
+        return this.datasets().map((dataset) => dataset.attribute(name) ?? []);
+      case 'element_identifiers_extensions_paths_and_metadata_files':
+        return this.leaves([]).map(({ dataset, outer }) => {
+          const identifiers = new PyTuple([...outer, dataset.attribute('element_identifier') ?? '']);
+          return [identifiers, dataset.file.extension, dataset.text(), listIndexFiles(dataset.file)];
+        });
       case 'ext':
       case 'extension':
         return this.first()?.attribute('ext') ?? 'data';
@@ -156,10 +193,17 @@ export class TemplateInputCollection extends TemplateHostObject {
     return one?.value instanceof TemplateInputCollection ? one.value.first() : one?.value;
   }
 
-  private datasets(): TemplateInputDataset[] {
-    return this.elements.flatMap(({ value }) =>
-      value instanceof TemplateInputCollection ? value.datasets() : [value],
+  /** Lists the datasets, each with the identifiers of the inner collections that contain it. */
+  private leaves(outer: readonly string[]): { dataset: TemplateInputDataset; outer: readonly string[] }[] {
+    return this.elements.flatMap(({ identifier, value }) =>
+      value instanceof TemplateInputCollection
+        ? value.leaves([...outer, this.clean(identifier)])
+        : [{ dataset: value, outer }],
     );
+  }
+
+  private datasets(): TemplateInputDataset[] {
+    return this.leaves([]).map(({ dataset }) => dataset);
   }
 
   private paths(): string[] {
@@ -175,6 +219,9 @@ export class CheetahOmittedCollectionInput extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
   text(): string {
     return 'None';
+  }
+  override comparable(): PyValue {
+    return this;
   }
   override truth(): boolean {
     return false;

@@ -25,7 +25,7 @@ import { createInputFileAccess, withInMemoryFiles } from './input-files.js';
 import { renderInputsJson } from './inputs-json.js';
 import { buildTemplateVariables } from './names.js';
 import { TemplateOutputCollection, type TemplateOutputElement } from './output-values.js';
-import { createDatasetOriginLookup, createGalaxyAppStub } from './server-values.js';
+import { createDatasetOriginLookup, createGalaxyAppStub, createTableEntryLookup } from './server-values.js';
 import { TemplateOutputDataset, TemplateUnsetDataset } from './template-values.js';
 
 export interface JobCommandPaths {
@@ -95,6 +95,7 @@ function renderTemplates(
     edamFormat: deps.edamFormat,
   });
   names.set('__app__', createGalaxyAppStub(deps.context));
+  names.set('__get_data_table_entry__', createTableEntryLookup(deps.context));
   // Templates may refer to an output that a filter excluded, so default such outputs to an absent dataset.
   for (const { name, filterExpressions } of tool.outputs) {
     if (filterExpressions.length > 0) names.set(name, new TemplateUnsetDataset());
@@ -186,6 +187,7 @@ function serverNames(folder: string): [string, string][] {
   const datatypes = join(folder, 'datatypes_conf.xml');
   return [
     ['__new_file_path__', folder],
+    ['__local_working_directory__', folder],
     ['__root_dir__', folder],
     ['GALAXY_ROOT_DIR', folder],
     ['__tool_data_path__', data],

@@ -14,6 +14,7 @@ import { resolveCollectionReference } from '../parameters/scope.js';
 import { type TransformedToolState, transformToolStateValues } from '../parameters/state-map.js';
 import type { ExpandedJobParameters, ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { formatColorParameter } from './parameter-text.js';
+import { describeStagedFile } from './staged-file.js';
 
 type InputsFile = Extract<ToolJobConfigFileDefinition, { kind: 'inputs' }>;
 interface Paths {
@@ -136,35 +137,9 @@ class ValueSerializer {
   private file(dataset: ToolInputDataset, identifiers: readonly string[]): JsonValue {
     const path = this.paths.inputPath(dataset.record.id);
     if (this.dataStyle === 'paths') return path;
-    const extension = getEffectiveExtension(dataset);
-    const staging = `${identifiers.map((one) => stagingName(one, extension)).join('/')}.${extension}`;
-    return {
-      element_identifier: [...identifiers],
-      ext: extension,
-      staging_path: staging,
-      source_path: path,
-      metadata_files: Object.entries(INDEX_ENDINGS).flatMap(([name, ending]) => {
-        const file = this.paths.metadataPath?.(dataset.record.id, name);
-        return file === undefined ? [] : [{ staging_path: `${staging}.${ending}`, source_path: file }];
-      }),
-    };
+    const metadataPath = (name: string) => this.paths.metadataPath?.(dataset.record.id, name);
+    return describeStagedFile({ path, extension: getEffectiveExtension(dataset), metadataPath }, identifiers);
   }
-}
-
-const INDEX_ENDINGS: Readonly<Record<string, string>> = {
-  bam_index: 'bai',
-  bam_csi_index: 'csi',
-  cram_index: 'crai',
-  tabix_index: 'tbi',
-  bcf_index: 'csi',
-};
-
-const FILE_NAME_MAX = 254;
-
-/** Converts an element identifier to a safe file name: no slashes, no leading dot, and a limited length. */
-function stagingName(identifier: string, extension: string): string {
-  const name = identifier.replaceAll('\u0000', '').replace(/^\.+/, '').replaceAll('/', '_');
-  return name.slice(0, FILE_NAME_MAX - extension.length);
 }
 
 function listOf(stored: JsonValue): string[] {

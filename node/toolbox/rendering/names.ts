@@ -1,14 +1,18 @@
 /** Builds the variables that a job's templates and output filters see, from its tool state. */
 import { dirname } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { isPythonBuiltin } from '../cheetah/template.js';
 import { PyDict, PyFloat, type PyValue } from '../cheetah/values.js';
 import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { createDynamicOptionsContext } from '../parameters/dynamic-options.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
-import { passThroughParameterSanitizer, sanitizeDatasetName } from '../parameters/sanitizer.js';
+import {
+  createJobNameSanitizer,
+  passThroughParameterSanitizer,
+  sanitizeDatasetName,
+  type ToolParameterSanitizer,
+} from '../parameters/sanitizer.js';
 import { resolveCollectionReference, ToolParameterScope } from '../parameters/scope.js';
 import { getActiveCaseInputs } from '../parameters/state-map.js';
 import type {
@@ -17,6 +21,7 @@ import type {
   ToolInputDataset,
   ToolParameterDataLookup,
 } from '../tool.js';
+import { addShortNames, listNumberedDatasets } from '../wrapper/short-names.js';
 import {
   CheetahOmittedCollectionInput,
   type TemplateCollectionElement,
@@ -54,13 +59,15 @@ export function buildTemplateVariables(
   deps: ToolTemplateVariableDeps,
   options: ToolTemplateVariableOptions,
 ): Map<string, PyValue> {
-  const builder = new Builder(deps, options);
-  const names = new Map<string, PyValue>(builder.group(tool.inputs, job.state));
-  // Galaxy evaluates output filters as plain Python, where nested parameters need their full path.
-  if (options.purpose !== 'filter') addShortNames(names, tool.inputs, job.state);
-  const [first] = resolveJobDatasets(job, deps.context);
-  const genomeBuild = first ? getEffectiveGenomeBuild(first) : '?';
-  names.set('tool', new TemplateToolObject(tool));
+  const clean =
+    options.purpose === 'command' ? createJobNameSanitizer(() => builder.sampleNames) : passThroughParameterSanitizer;
+  const builder: Builder = new Builder(deps, options, clean);
+  const parameters = builder.group(tool.inputs, job.state);
+  const numbered =
+    options.purpose === 'filter' ? [] : parameters.flatMap(([name, value]) => listNumberedDatasets(name, value));
+  const names = new Map<string, PyValue>([...numbered, ...parameters]);
+  const genomeBuild = findInputGenomeBuild(job, deps.context) ?? '?';
+  if (!addShortNames(names).has('tool')) names.set('tool', new TemplateToolObject(tool));
   names.set('on_string', formatInputsForLabel(job, deps.context));
   // If no input has a genome build, a parameter named `dbkey` supplies it, as in data managers that fetch genomes.
   const hasDbkeyParameter = genomeBuild === '?' && tool.inputs.some(({ name }) => name === 'dbkey');
@@ -79,38 +86,11 @@ export function buildTemplateVariables(
   return names;
 }
 
-/**
- * Adds the aliases that older wrappers rely on: nested parameters by their last name, and multiple datasets as
- * `input1`, `input2`, … Existing variables are never overwritten.
- */
-function addShortNames(names: Map<string, PyValue>, inputs: readonly LoadedToolParameter[], state: JsonObject): void {
-  const add = (name: string, value: PyValue) => {
-    if (!names.has(name)) names.set(name, value);
-  };
-  const visit = (
-    parameters: readonly LoadedToolParameter[],
-    values: ReadonlyMap<string, PyValue>,
-    stored: JsonObject,
-  ): void => {
-    const groups: [LoadedToolParameter, PyDict][] = [];
-    for (const parameter of parameters) {
-      const value = values.get(parameter.name);
-      if (value === undefined) continue;
-      // An alias must not hide a Python built-in such as `$min` or `$range`.
-      if (!isPythonBuiltin(parameter.name)) add(parameter.name, value);
-      if (value instanceof PyDict) groups.push([parameter, value]);
-      if (!(value instanceof TemplateDatasetList)) continue;
-      for (const [index, one] of value.iterate().entries()) add(`${parameter.name}${index + 1}`, one);
-    }
-    for (const [group, value] of groups) {
-      const inner = stored[group.name];
-      const below = isObject(inner) ? inner : {};
-      const members = group.type === 'conditional' ? getActiveCaseInputs(group, below) : (group.inputs ?? []);
-      const within = new Map(members.map(({ name }): [string, PyValue] => [name, value.get(name) ?? null]));
-      visit(members, within, below);
-    }
-  };
-  visit(inputs, new Map(names), state);
+/** Returns the genome build of the first input that has one. */
+export function findInputGenomeBuild(job: ExpandedJobParameters, context: ToolParameterDataLookup): string | undefined {
+  return resolveJobDatasets(job, context)
+    .map(getEffectiveGenomeBuild)
+    .find((build) => build !== '?');
 }
 
 /** Returns the path of a build's chromosome lengths file, from the user's custom builds or `__dbkeys__`, or ''. */
@@ -148,11 +128,14 @@ export function formatInputsForLabel(job: ExpandedJobParameters, context: ToolPa
 }
 
 class Builder {
+  /** The names and identifiers of the datasets and collections that have been built. */
+  readonly sampleNames: string[] = [];
   private readonly scope = new ToolParameterScope();
 
   constructor(
     private readonly deps: ToolTemplateVariableDeps,
     private readonly options: ToolTemplateVariableOptions,
+    private readonly clean: ToolParameterSanitizer,
   ) {}
 
   group(parameters: readonly LoadedToolParameter[], state: JsonObject): [string, PyValue][] {
@@ -188,7 +171,9 @@ class Builder {
       case 'data_collection':
         return this.collection(stored);
       default:
-        return this.options.purpose === 'filter' ? bare(parameter, stored) : this.plain(parameter, stored);
+        return this.options.purpose === 'filter'
+          ? bare(parameter, stored, this.deps.context)
+          : this.plain(parameter, stored);
     }
   }
 
@@ -199,12 +184,12 @@ class Builder {
       const dataset = this.deps.context.dataset(id);
       return dataset ? [this.dataset(dataset, elementIdentifier)] : [];
     });
-    if (parameter.multiple && (values.length > 0 || Array.isArray(stored) || this.options.purpose === 'filter'))
-      return new TemplateDatasetList(values);
+    if (parameter.multiple && (values.length > 0 || Array.isArray(stored))) return new TemplateDatasetList(values);
+    if (this.options.purpose === 'filter') return values[0] ?? null;
     // In Galaxy, an unset multiple-dataset parameter holds one None; templates compare it with "None" or test each
     // item.
     if (parameter.multiple) return new TemplateDatasetList([new TemplateUnsetDataset()]);
-    return values[0] ?? (this.options.purpose === 'filter' ? null : new TemplateUnsetDataset());
+    return values[0] ?? new TemplateUnsetDataset();
   }
 
   /**
@@ -226,6 +211,7 @@ class Builder {
   private dataset(dataset: ToolInputDataset, identifier: string | undefined): TemplateInputDataset {
     const { inputPath } = this.options;
     const { accepts } = this.deps;
+    this.sampleNames.push(identifier ?? dataset.record.name);
     return new TemplateInputDataset(
       dataset,
       inputPath(dataset.record.id),
@@ -234,10 +220,6 @@ class Builder {
       this.clean,
       this.options,
     );
-  }
-
-  private get clean() {
-    return this.options.purpose === 'command' ? sanitizeDatasetName : passThroughParameterSanitizer;
   }
 
   private collection(stored: JsonValue): PyValue {
@@ -254,6 +236,7 @@ class Builder {
     return elements.map((element) => {
       const { identifier } = element;
       if ('dataset' in element) return { identifier, value: this.dataset(element.dataset, identifier) };
+      this.sampleNames.push(identifier);
       const info = { name: identifier, hid, type: element.collectionType, identifier };
       return { identifier, value: new TemplateInputCollection(info, this.elements(element.elements, hid), this.clean) };
     });
@@ -261,7 +244,8 @@ class Builder {
 }
 
 /** Returns a parameter's raw value for output filters. It needs no sanitising, because no shell reads it. */
-function bare(parameter: LoadedToolParameter, stored: JsonValue): PyValue {
+function bare(parameter: LoadedToolParameter, stored: JsonValue, { isWorkflowStep }: ToolParameterDataLookup): PyValue {
+  if (stored === null && (parameter.type === 'integer' || parameter.type === 'float') && !isWorkflowStep) return '';
   if (Array.isArray(stored)) return stored.map((item) => String(item ?? ''));
   if (stored === null || typeof stored === 'object') return null;
   return parameter.type === 'float' ? new PyFloat(decodeFloatFromJson(stored)) : stored;

@@ -4,10 +4,12 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { attributeError } from '../cheetah/errors.js';
+import { defineBuiltin } from '../cheetah/functions.js';
 import { getBoundMethod } from '../cheetah/methods.js';
 import { PYTHON_STRING_METHODS } from '../cheetah/string-methods.js';
 import { str } from '../cheetah/template.js';
 import {
+  isTruthy,
   PyCallable,
   PyFloat,
   PyTuple,
@@ -35,21 +37,23 @@ import { jsonToPyValue } from './template-values.js';
 const TEXT_TYPES: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl']);
 const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'data_column', 'drill_down', 'group_tag', 'genomebuild']);
 
-/** Formats a colour as `#rrggbb`, which needs no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */
+/** Formats a colour as a name or `#rrggbb`, which need no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */
 export function formatColorParameter({ attributes, sanitize }: LoadedToolParameter, stored: string): string {
-  if (!/^#?[0-9a-fA-F]{6}$/.test(stored)) return sanitize(stored);
+  if (!/^#?[0-9a-fA-F]{6}$/.test(stored)) return /^#\w+$/.test(stored) ? stored : sanitize(stored);
   if (!parseXmlBoolean(attributes.rgb, false)) return stored;
   return `(${[0, 2, 4].map((at) => Number.parseInt(stored.slice(-6).slice(at, at + 2), 16)).join(', ')})`;
 }
 
 export class TemplateParameterValue extends TemplateHostObject {
   readonly typeName: string;
+  private readonly stored: JsonValue;
   constructor(
     private readonly parameter: LoadedToolParameter,
-    private readonly stored: JsonValue,
+    stored: JsonValue,
     private readonly source: DynamicOptionsContext,
   ) {
     super();
+    this.stored = stored === null && parameter.optionalInferred && !parameter.emptyIsNone ? '' : stored;
     this.typeName = SELECT_TYPES.has(parameter.type) ? 'SelectToolParameterWrapper' : 'InputValueWrapper';
   }
 
@@ -118,7 +122,7 @@ export class TemplateParameterValue extends TemplateHostObject {
     if (stored === null) return other === undefined ? this.text() : null;
     if (parameter.type === 'integer') return Number(stored);
     if (parameter.type === 'float') return new PyFloat(decodeFloatFromJson(stored));
-    // Numeric text acts as a number when the other operand is one, as in Galaxy.
+    // Numeric text acts as a number in a calculation or an ordering, where Galaxy would fail.
     const text = this.text();
     if (
       other !== undefined &&
@@ -128,6 +132,24 @@ export class TemplateParameterValue extends TemplateHostObject {
       return text.includes('.') ? new PyFloat(Number(text)) : Number(text);
     }
     return text;
+  }
+
+  /** As in Galaxy, a number equals no text, and a selection equals only text. */
+  override comparable(other: PyValue): PyValue {
+    const { parameter, stored } = this;
+    const isSelect = SELECT_TYPES.has(parameter.type);
+    if (isSelect && other instanceof TemplateParameterValue && other.typeName === this.typeName) return this;
+    const operand = other instanceof TemplateHostObject && isSelect ? other.comparable('') : other;
+    const text = operand instanceof TemplateHostObject && operand.typeName === 'str' ? operand.text() : operand;
+    if (isSelect) return typeof text === 'string' ? this.plain(text) : this;
+    if (parameter.type === 'boolean' && typeof text === 'string') return this.plain(text);
+    if (stored === null) return typeof text === 'string' ? '' : null;
+    return TEXT_TYPES.has(parameter.type) ? this.text() : this.plain();
+  }
+
+  /** As in Galaxy, a value that is no selection is one item, not a sequence of characters. */
+  override loopItems(): PyValue[] | undefined {
+    return SELECT_TYPES.has(this.parameter.type) ? this.iterate() : [this.text()];
   }
 
   private isEmpty(): boolean {
@@ -159,6 +181,10 @@ export class TemplateParameterValue extends TemplateHostObject {
         return parameter.dynamic ? new FieldsValue(parameter, this.rawValues(), this.source) : undefined;
       case 'value_label':
         return SELECT_TYPES.has(parameter.type) ? this.labels() : undefined;
+      case 'get_display_text':
+        return defineBuiltin(name, 'quote?', ([quote = true]) =>
+          isTruthy(quote) ? quoteShellWord(this.displayText()) : this.displayText(),
+        );
       case 'name':
         return SELECT_TYPES.has(parameter.type) ? parameter.name : undefined;
       default:
@@ -185,6 +211,18 @@ export class TemplateParameterValue extends TemplateHostObject {
     return (Array.isArray(this.stored) ? this.stored : [this.stored]).map((value) => String(value ?? ''));
   }
 
+  private displayText(): string {
+    const { parameter, stored } = this;
+    if (!SELECT_TYPES.has(parameter.type)) {
+      if (stored === null) return 'Not available.';
+      return typeof stored === 'boolean' ? str(stored) : this.text() || 'Empty.';
+    }
+    const values = this.rawValues();
+    const own = parameter.options?.flatMap(({ value, label }) => (values.includes(value) ? label : []));
+    const labels = own && !parameter.dynamic ? own : values.map(parameter.sanitize);
+    return labels.join('\n') || 'Nothing selected.';
+  }
+
   private labels(): string {
     const { parameter } = this;
     const options =
@@ -195,6 +233,10 @@ export class TemplateParameterValue extends TemplateHostObject {
       .map((value) => parameter.sanitize(options.find((option) => option.value === value)?.label ?? value))
       .join(',');
   }
+}
+
+function quoteShellWord(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'"'"'`)}'`;
 }
 
 /** Sanitises the result of a string method: a string, or a list or tuple of strings. */

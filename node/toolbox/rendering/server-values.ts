@@ -40,6 +40,17 @@ class DataTablesValue extends PyObject {
   }
 }
 
+/** Creates `$__get_data_table_entry__`, which returns a column of the first row that has a value in another column. */
+export function createTableEntryLookup({ tables }: ToolParameterDataLookup): PyValue {
+  const signature = 'table_name query_attr query_val return_attr';
+  return defineBuiltin('get_data_table_entry', signature, (given, meter) => {
+    const [name = '', column = '', value, wanted = ''] = given.map((one) => str(one ?? null));
+    const { columns, rows = [] } = tables?.table(name) ?? {};
+    meter.step(Math.floor(rows.length / 100));
+    return rows.find((row) => row[columns?.get(column) ?? -1] === value)?.[columns?.get(wanted) ?? -1] ?? null;
+  });
+}
+
 /** Creates the `$__app__` stub. `encode_id` returns ids unchanged, and the URL is empty, like `$__galaxy_url__`. */
 export function createGalaxyAppStub({ tables }: ToolParameterDataLookup): PyValue {
   return new FixedObject('app', {

@@ -7,8 +7,17 @@
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { attributeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
+import { collectIterable } from '../cheetah/iterate.js';
 import { str } from '../cheetah/template.js';
-import { isTruthy, PyCallable, type PyValue, TemplateHostObject } from '../cheetah/values.js';
+import {
+  isTruthy,
+  PyCallable,
+  PyDict,
+  PyTuple,
+  type PyValue,
+  type TemplateEvaluationMeter,
+  TemplateHostObject,
+} from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import {
   passThroughParameterSanitizer,
@@ -16,7 +25,8 @@ import {
   type ToolParameterSanitizer,
 } from '../parameters/sanitizer.js';
 import type { ToolInputDataset } from '../tool.js';
-import { createInputMetadata, TemplateMetadata } from './template-metadata.js';
+import { describeStagedFile, getFileEnding, listIndexFiles, type StagedFileSource } from './staged-file.js';
+import { createInputMetadata, jsonToPyValue, TemplateMetadata } from './template-metadata.js';
 
 export { jsonToPyValue } from './template-metadata.js';
 
@@ -50,6 +60,30 @@ export class TemplateInputDataset extends TemplateHostObject {
 
   text(): string {
     return this.path;
+  }
+
+  /** Templates compare datasets by identity, as in Galaxy, and filters by their record. */
+  override comparable(other: PyValue): PyValue {
+    return other instanceof TemplateInputDataset && this.path === '' ? this.dataset.record.id : this;
+  }
+
+  override loopItems(): null {
+    return null;
+  }
+
+  get file(): StagedFileSource {
+    const metadataPath = (name: string) => this.files.metadataPath?.(this.dataset.record.id, name);
+    return { path: this.path, extension: this.clean(this.extension), metadataPath };
+  }
+
+  /** Describes the dataset's files for staging, below the folders named by `outer`. */
+  stage(invalid: PyValue | undefined, meter: TemplateEvaluationMeter, outer: readonly string[] = []) {
+    const characters = invalid === undefined ? undefined : collectIterable(invalid, meter).map((one) => str(one));
+    return describeStagedFile(
+      this.file,
+      [...outer, this.clean(this.identifier ?? this.dataset.record.name)],
+      characters,
+    );
   }
 
   private raw(): TemplateInputDataset {
@@ -91,8 +125,15 @@ export class TemplateInputDataset extends TemplateHostObject {
         return content?.createdFrom === undefined ? null : this.sanitized(content.createdFrom);
       case 'ext':
       case 'extension':
-      case 'file_ext':
         return this.clean(this.extension);
+      case 'file_ext':
+        return getFileEnding(this.clean(this.extension));
+      case 'get_staging_path':
+        return defineBuiltin(name, 'invalid_chars?', ([invalid], meter) => this.stage(invalid, meter).staging_path);
+      case 'serialize':
+        return defineBuiltin(name, 'invalid_chars?', ([invalid], meter) => jsonToPyValue(this.stage(invalid, meter)));
+      case 'all_metadata_files':
+        return listIndexFiles(this.file).map((file) => new PyTuple(file));
       case 'name':
       case 'display_name':
         return this.sanitized(record.name);
@@ -109,7 +150,7 @@ export class TemplateInputDataset extends TemplateHostObject {
       case 'element_identifier':
         return this.sanitized(this.identifier ?? record.name);
       case 'name_and_ext':
-        return `${this.clean(this.identifier ?? record.name)}.${this.clean(this.extension)}`;
+        return `${this.clean(this.identifier ?? record.name)}.${getFileEnding(this.clean(this.extension))}`;
       case 'hid':
         return hid;
       case 'id':
@@ -242,14 +283,21 @@ function isOfType(extension: string, accepts: DatatypeMatcher): PyCallable {
 /** An optional dataset that was not given: false, and `None` as text. */
 export class TemplateUnsetDataset extends TemplateHostObject {
   readonly typeName = 'NoneDataset';
+  /** `isAttribute` marks the stand-in for one of its attributes, which acts like the text "None". */
+  constructor(private readonly isAttribute = false) {
+    super();
+  }
   text(): string {
     return 'None';
+  }
+  override comparable(): PyValue {
+    return this.isAttribute ? 'None' : this;
   }
   isOfGroup(_group: string): boolean {
     return false;
   }
   override truth(): boolean {
-    return false;
+    return this.isAttribute;
   }
   attribute(name: string): PyValue | undefined {
     switch (name) {
@@ -265,14 +313,18 @@ export class TemplateUnsetDataset extends TemplateHostObject {
         return new TemplateMetadata({}, sanitizeDatasetName);
       case 'dataset':
         return this;
+      case 'serialize':
+        return defineBuiltin(name, 'invalid_chars?', () => new PyDict());
+      case 'all_metadata_files':
+        return [];
       case 'is_collection':
       case 'has_data':
         return false;
       case 'is_of_type':
         return new PyCallable('is_of_type', () => false);
       default:
-        // Any other attribute returns this object again, so that chained access on an absent dataset does not fail.
-        return this;
+        // Any other attribute is absent too, so that chained access on an absent dataset does not fail.
+        return new TemplateUnsetDataset(true);
     }
   }
 }
@@ -281,7 +333,7 @@ export class TemplateUnsetDataset extends TemplateHostObject {
 export class TemplateOutputDataset extends TemplateHostObject {
   readonly typeName = 'DatasetFilenameWrapper';
   constructor(
-    private readonly output: { name: string; label: string; extension: string },
+    private readonly output: { name: string; label: string; extension: string; genomeBuild?: string | undefined },
     private readonly path: string,
     private readonly accepts: DatatypeMatcher,
   ) {
@@ -296,6 +348,10 @@ export class TemplateOutputDataset extends TemplateHostObject {
       case 'extension':
       case 'file_ext':
         return this.output.extension;
+      case 'dbkey':
+        return sanitizeDatasetName(this.output.genomeBuild ?? '?');
+      case 'datatype':
+        return new DatatypeValue(this.output.extension, sanitizeDatasetName, undefined);
       case 'is_collection':
         return false;
       case 'id':
@@ -335,9 +391,15 @@ export class TemplateUserObject extends TemplateHostObject {
     return this.user !== undefined;
   }
   attribute(name: 'email' | 'username' | 'id'): string;
-  attribute(name: string): string | undefined;
-  attribute(name: string): string | undefined {
+  attribute(name: string): PyValue | undefined;
+  attribute(name: string): PyValue | undefined {
     switch (name) {
+      case 'extra_preferences': {
+        // A node has no such preferences, and Galaxy gives None for each one that is not set.
+        const preferences = new PyDict();
+        preferences.missing = () => null;
+        return preferences;
+      }
       case 'email':
         return toShellSafe(this.user?.email);
       case 'username':

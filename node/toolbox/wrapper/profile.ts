@@ -117,8 +117,8 @@ export function resolveToolProfileBehaviour(
 
 function pythonOf(written: string | undefined, otherwise: 2 | 3, spot: WrapperSourcePosition): 2 | 3 {
   if (written === undefined) return otherwise;
-  const major = /^\s*([23])(?:\.\d+)*\s*$/.exec(written)?.[1];
+  const major = /^\s*v?(\d+)(?:\.\d+)*\s*$/.exec(written)?.[1];
   if (major === undefined)
     throw invalidWrapperError(`python_template_version="${written}" is not a valid Python version`, spot);
-  return major === '2' ? 2 : 3;
+  return Number(major) < 3 ? 2 : 3;
 }

@@ -10,6 +10,7 @@ import {
   TemplateError,
 } from '../cheetah/template.js';
 import { translateTemplateErrors, type WrapperSourcePosition } from '../errors.js';
+import { addShortNames } from './short-names.js';
 import { getTextLineLocation, getTextWithLocation, type XmlElement } from './wrapper-xml.js';
 
 export interface ToolTemplateCompileOptions {
@@ -51,7 +52,17 @@ export function compileElementExpression(given: XmlElement, check: boolean): Eva
 
 function template(compile: () => CompiledCheetahTemplate, where: LineMapper, check: boolean): CompiledCheetahTemplate {
   const use = lazily(compile, where, check);
-  return { render: (names, limits) => use((compiled) => compiled.render(names, limits)) };
+  return {
+    render: (names, limits) =>
+      use((compiled) => {
+        try {
+          return compiled.render(names, limits);
+        } catch (error) {
+          if (!(error instanceof TemplateError) || error.pythonType !== 'NotFound') throw error;
+          return compiled.render(addShortNames(names), limits);
+        }
+      }),
+  };
 }
 
 /**

@@ -149,6 +149,12 @@ function parseMetadata(
   };
 }
 
+function listFilterTexts(outputs: XmlElement | undefined): string[] {
+  return childElements(outputs).flatMap((child) =>
+    child.name === 'filter' ? elementText(child) : listFilterTexts(child),
+  );
+}
+
 function parseBody(
   { root, templates }: MacroExpandedToolXml,
   command: XmlElement | undefined,
@@ -164,6 +170,7 @@ function parseBody(
     inputs: parseInputs(childElement(root, 'inputs'), {
       sanitize: parseXmlBoolean(options?.attributes.sanitize, true),
       takesFailed: root.attributes.tool_type === 'node',
+      filterWords: new Set(listFilterTexts(childElement(root, 'outputs')).join(' ').match(/\w+/g)),
       check,
       rules,
     }),

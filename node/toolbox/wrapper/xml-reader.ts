@@ -139,7 +139,8 @@ class Reader {
     }
     // Drop whitespace between elements: it is insignificant and would double the size of the tree.
     const next = source[to + 1];
-    const between = next !== '!' && !(next === '/' && parent.children.length === 0);
+    const last = parent.children.at(-1);
+    const between = next !== '!' && !(next === '/' && (last === undefined || 'text' in last));
     if (between && !/\S/.test(raw)) {
       this.moveTo(to);
       return;

@@ -254,7 +254,10 @@ export class WorkflowStepRunner {
     signal: AbortSignal,
   ): { context: ToolParameterDataLookup; values: WorkflowStepDatasetValueReader } {
     const { blobs, bringBlob } = this.deps;
-    const context = createToolParameterDataLookup(view, record.history, this.deps, { pausesOnFailedInputs: true });
+    const context = {
+      ...createToolParameterDataLookup(view, record.history, this.deps, { pausesOnFailedInputs: true }),
+      isWorkflowStep: true,
+    };
     return {
       context,
       values: new WorkflowStepDatasetValueReader(

@@ -151,10 +151,11 @@ describe('sources of options', () => {
       from_data_table: 'rows of a data table of the node',
       from_dataset: "lines of a user's dataset",
       from_file: 'lines of a file in `tool-data`',
+      meta_file_key: 'offers no options, because the node has no such metadata files; a request can give any value',
       from_url:
         'JSON from a server, with `<postprocess_expression>`; under the address rules of uploads, cached for ten minutes; fetched once for all users, so `$__user__` is None',
     },
-    ['from_parameter', 'meta_file_key', 'transform_lines'],
+    ['from_parameter', 'transform_lines'],
     (name) => parseDynamicOptions(xml(`<options ${name}="a"/>`)),
   );
 });

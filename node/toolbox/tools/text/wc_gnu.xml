@@ -23,7 +23,7 @@ ${flags[$name]}
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="txt" label="Text file"/>
-    <param name="options" type="select" multiple="true" display="checkboxes" label="Desired values">
+    <param name="options" type="select" multiple="true" validate_empty="true" display="checkboxes" label="Desired values">
       <option value="lines" selected="true">Line count</option>
       <option value="words" selected="true">Word count</option>
       <option value="characters" selected="true">Character count</option>

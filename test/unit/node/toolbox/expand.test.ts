@@ -265,7 +265,7 @@ describe('validation errors are reported per parameter', () => {
     ['t', { b: 'maybe' }, { b: 'The value must be true or false, not “maybe”.' }],
     ['t', { one: 'c' }, { one: '“c” is not a valid option. Choose from: “A”, “B”.' }],
     ['t', { some: ['a', 'z'] }, { some: '“z” is not a valid option. Choose from: “A”, “B”.' }],
-    ['t', { colour: 'red' }, { colour: '“red” is not a colour: write it as #rrggbb.' }],
+    ['t', { colour: 7 }, { colour: '“7” is not a colour: write it as #rrggbb.' }],
     ['t', { word: { a: 1 } }, { word: 'The value must be text.' }],
     ['t', { s: { c: { sel: true, inner: 'q' } } }, { 's|c|inner': '“q” is not a whole number.' }],
     ['t', { s: { r: [{}, {}, {}] } }, { 's|r': 'Too many entries: the maximum is 2.' }],

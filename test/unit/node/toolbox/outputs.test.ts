@@ -106,7 +106,7 @@ describe('formats', () => {
   it('change with a parameter or with a dataset', () => {
     expect(extension({ a: hda(1) }, 'changed')).toBe('txt');
     expect(extension({ a: hda(1), kind: 'csv' }, 'changed')).toBe('csv');
-    expect(extension({ a: hda(1), kind: 'csv', 'c|mode': 'long', 'c|b': hda(2) }, 'changed')).toBe('json');
+    expect(extension({ a: hda(1), 'c|mode': 'long', 'c|b': hda(2) }, 'changed')).toBe('json');
     expect(extension({ a: hda(1) }, 'by_dataset')).toBe('interval');
     expect(extension({ a: hda(2) }, 'by_dataset')).toBe('tabular');
   });

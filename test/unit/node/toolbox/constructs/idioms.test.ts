@@ -58,7 +58,7 @@ describe('names', () => {
     const fixture = { data: [{ name: 'a|b' }] };
     const given = { t: 'x|y', in: hdaRef(1) };
     const command = '$t $t.unsanitized $in.name $in.name.unsanitized $in.unsanitized.name $in.ext.unsanitized';
-    expect(await renderTestCommand({ command, inputs }, given, fixture)).toBe('xXy x|y aXb a|b a|b txt');
+    expect(await renderTestCommand({ command, inputs }, given, fixture)).toBe('xXy x|y aXpipeXb a|b a|b txt');
   });
 
   it('colours are #rrggbb, or three numbers', async () => {

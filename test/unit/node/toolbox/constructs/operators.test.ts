@@ -68,7 +68,7 @@ describe('operators in templates', () => {
       "'p' in $m",
       "'p' in str($m).split(',')",
       "$s in ['yes', 'maybe']",
-      "'a' in $t",
+      "'a' in str($t)",
       "'p' in $m.value",
       "$s not in ['no']",
     ]) {

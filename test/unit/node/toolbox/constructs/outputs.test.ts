@@ -343,7 +343,7 @@ describe('outputs', () => {
     const inputs = `${KIND}<section name="s" title="S"><param name="deep" type="select"><option value="no">N</option><option value="yes">Y</option></param></section>`;
     expect(await formats(outputs, inputs)).toEqual(['bam']);
     expect(await formats(outputs, inputs, { kind: 'sam' })).toEqual(['sam']);
-    expect(await formats(outputs, inputs, { kind: 'sam', s: { deep: 'yes' } })).toEqual(['txt']);
+    expect(await formats(outputs, inputs, { s: { deep: 'yes' } })).toEqual(['txt']);
     const byData =
       '<data name="out" format="txt"><change_format><when input_dataset="in" attribute="ext" value="bed" format="interval"/></change_format></data>';
     expect(await formats(byData, DATA, { in: hdaRef(1) }, { data: [{ extension: 'bed' }] })).toEqual(['interval']);

@@ -215,9 +215,11 @@ describe('params', () => {
   it('param color (20 tools)', async () => {
     const inputs =
       '<param name="c" type="color" value="#aa00Bb"><sanitizer><valid initial="string.letters,string.digits"><add value="#"/></valid></sanitizer></param>';
-    expect(await renderTestCommand({ inputs, command: command("'$c' '${str($c)[1:]}'") })).toBe("x '#aa00Bb' 'aa00Bb'");
+    expect(await renderTestCommand({ inputs, command: command("'$c' '${str($c)[1:]}'") })).toBe("x '#aa00bb' 'aa00bb'");
+    const escaped = await renderTestCommand({ inputs, command: command("'$c'") }, { c: "#aabbcc' x" });
+    expect(escaped).toBe("x '#aabbcc__sq__Xx'");
     for (const c of ['red', '#abc', '#12345g', "#aabbcc' x"])
-      expect(await getErrors(inputs, { c })).toContain('not a colour');
+      expect(await getErrors('<param name="c" type="color" rgb="true"/>', { c })).toContain('not a colour');
   });
 
   it('param color without the # sign', async () => {
@@ -273,7 +275,7 @@ describe('params', () => {
         'select',
         '<option value="a">A</option><validator type="no_options" message="none"/>',
         null,
-        'rejected',
+        'accepted',
         'optional="true"',
       ],
       ['hidden', '<validator type="regex">x</validator>', 'y', 'rejected'],

@@ -1,0 +1,165 @@
+/** Rules by which Galaxy 24.2 builds a job. The expected values are Galaxy's, unless a title says otherwise. */
+import { describe, expect, it } from 'vitest';
+import { sanitizeDatasetName } from '../../../../../node/toolbox/parameters/sanitizer.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import {
+  createFixtureContext,
+  getRequestErrors,
+  hdaRef,
+  renderTestCommand,
+  runForOutput,
+  type ToolFixture,
+  withDataTables,
+  withTool,
+} from '../../../../fixtures/node/toolbox/constructs/construct.js';
+
+const options = (...values: string[]) =>
+  values
+    .map(
+      (one) => `<option value="${one.replace('!', '')}" selected="${one.endsWith('!')}">${one.toUpperCase()}</option>`,
+    )
+    .join('');
+const select = (attributes: string, ...values: string[]) =>
+  `<param name="x" type="select" ${attributes}>${options(...values)}</param>`;
+const param = (type: string, attributes = '') => `<param name="x" type="${type}" ${attributes}/>`;
+const SEVERAL = param('data', 'multiple="true" optional="true"');
+
+const render = (command: string, inputs: string, given: JsonObject = {}, fixture: ToolFixture = {}) =>
+  renderTestCommand({ command, inputs }, given, fixture);
+const plan = (outputs: string, inputs: string, given: JsonObject = {}, fixture: ToolFixture = {}) =>
+  withTool({ inputs, outputs, command: 'x' }, async ({ toolbox, tool, expand }) => {
+    const [job = { state: {}, inputs: {} }] = expand(given, fixture).jobs;
+    return toolbox.outputPlan(tool, job, createFixtureContext(fixture)).outputs;
+  });
+
+describe('defaults', () => {
+  it.each([
+    [select('', 'a', 'b!', 'c!'), 'b'],
+    [select('value="b"', 'a', 'b'), 'a'],
+    [select('multiple="true"', 'a', 'b!', 'a!'), 'a,b'],
+    [param('boolean', 'value="true"'), 'false'],
+    [param('color', 'value="#AABBCC"'), '#aabbcc'],
+    [param('color', 'value="blue"'), 'blue'],
+    [`<param name="x" type="select" optional="true">${options('a')}<validator type="no_options"/></param>`, 'None'],
+    [param('data_column', 'force_select="false"'), 'None'],
+  ])('of %s', async (inputs, expected) => expect(await render('$x', inputs)).toBe(expected));
+
+  it('of earlier releases apply where a request would otherwise be rejected', async () => {
+    expect(await render('$x', select('multiple="true" optional="false" value="b"', 'a', 'b'))).toBe('b');
+    const cases = '<when value="a"><param name="n" type="integer"/></when><when value="b"/>';
+    const inputs = `<conditional name="c">${select('value="b"', 'a', 'b')}${cases}</conditional>`;
+    expect([await render('$c.x', inputs), await render('$c.x', inputs, { 'c|n': 1 })]).toEqual(['b', 'a']);
+    expect(await getRequestErrors({ command: 'x', inputs }, { 'c|x': 'a' })).toHaveProperty(['c|n']);
+  });
+});
+
+describe('a parameter in a template', () => {
+  it.each([
+    [param('integer', 'value="0"'), '[$x == "0", $x == 0, $x in ["0"]]', '[False, True, False]'],
+    [param('integer', 'optional="true"'), '[$x == "", $x == None]', '[True, True]'],
+    [param('text', 'value="1"'), '[$x == 1, $x == "1"]', '[False, True]'],
+    [select('', '1'), '[$x == 1, $x == "1", "1" == $x]', '[False, True, True]'],
+    [select('optional="true"', 'a'), '[$x == None, $x == "None", $x == ""]', '[False, True, True]'],
+    [param('data', 'optional="true"'), '[$x == "None", str($x) == "None", $x.blurb == "None"]', '[False, True, True]'],
+    [param('text', 'value="wt ko"'), '["-".join($x), "wt" in $x]', "['wt ko', False]"],
+    [select('', 'a'), '$x.get_display_text()', 'A'],
+    [param('text', 'value="a b"'), '$x.get_display_text()', "'a b'"],
+    [param('text', 'value="a"'), '"x" in $searchList[2]', 'True'],
+  ])('%s: %s', async (inputs, expression, expected) =>
+    expect(await render(`#echo ${expression}`, inputs)).toBe(expected),
+  );
+
+  it('is not iterable if it is one dataset', async () => {
+    const command = '#echo hasattr($x, "__iter__")';
+    const printed = [param('data'), SEVERAL].map((inputs) => render(command, inputs, { x: hdaRef(1) }, { data: [''] }));
+    expect(await Promise.all(printed)).toEqual(['False', 'True']);
+  });
+
+  it('lists its paths in a file, and its staging paths', async () => {
+    const fixture = { data: [{ name: '.a/b', extension: 'vcf_bgzip' }, ''] };
+    const command = `wc -w < '$x.paths_as_file' > '$out'; echo '$x[0].get_staging_path()' '$x.serialize[0].ext' >> '$out'`;
+    expect(await runForOutput({ command, inputs: SEVERAL }, { x: [hdaRef(1), hdaRef(2)] }, fixture)).toBe(
+      '2\na_b.vcf.gz vcf.gz\n',
+    );
+  });
+});
+
+describe('names', () => {
+  const nested = (outer: string, inner: string, name: string) =>
+    `<section name="${outer}"><conditional name="${inner}"><param name="${name}" type="select">${options('a')}</param><when value="a"/></conditional></section>`;
+
+  it.each([
+    ['$s.x', nested('s', 'c', 'x'), 'a'],
+    ['$x', nested('s', 'x', 'x'), 'a'],
+    ['$tool.c.x', nested('tool', 'c', 'x'), 'a'],
+    ['$tool', nested('s', 'c', 'tool'), 'a'],
+    ['$c.range $range', nested('s', 'c', 'range'), 'a a'],
+    ['$varExists("x") #echo len($range(2))', nested('s', 'range', 'x'), 'False 2'],
+  ])('%s', async (command, inputs, expected) => expect(await render(command, inputs)).toBe(expected));
+
+  it('take the genome build from the first input that has one', async () => {
+    const { dataset } = createFixtureContext({ data: ['', ''] });
+    const withBuild: typeof dataset = (id) => {
+      const found = dataset(id);
+      return found?.hid === 2 ? { ...found, record: { ...found.record, genomeBuild: 'mm9' } } : found;
+    };
+    const fixture = { data: ['', ''], context: { dataset: withBuild } };
+    expect(await render('$dbkey $out.dbkey', SEVERAL, { x: [hdaRef(1), hdaRef(2)] }, fixture)).toBe('mm9 mm9');
+  });
+
+  it('include the lookup in a data table', async () => {
+    const tables = withDataTables({ genomes: { columns: ['value', 'path'], rows: [['mm9', '/g']] } });
+    expect(await render("$__get_data_table_entry__('genomes', 'value', 'mm9', 'path')", '', {}, tables)).toBe('/g');
+  });
+});
+
+describe('sample names, which Galaxy does not escape,', () => {
+  it('keep their letters and stay distinct', () => {
+    for (const name of ['Müller', 'Mo\u0308ller', '样本一', 'проба_2']) expect(sanitizeDatasetName(name)).toBe(name);
+    const escaped = Array.from('X&;$%|~`\\\'"#[\n\u00a0\u202e🙂', (char) => sanitizeDatasetName(`a${char}b`));
+    expect(new Set(escaped).size).toBe(escaped.length);
+    expect(escaped.join('')).toMatch(/^\w+$/);
+  });
+
+  it('stay distinct from a name that looks escaped', async () => {
+    const fixture = { data: [{ name: 'a[b' }, { name: 'a__ob__b' }] };
+    const command = '#echo " ".join([str($one.element_identifier) for $one in $x])';
+    expect(await render(command, SEVERAL, { x: [hdaRef(1), hdaRef(2)] }, fixture)).toBe('a__ob__b_ a__ob__b');
+  });
+});
+
+describe('outputs', () => {
+  const filtered = (filter: string) => `<data name="out" format="txt"><filter>${filter}</filter></data>`;
+
+  it.each([
+    [param('text'), 'x is None'],
+    [param('integer', 'optional="true"'), "x == ''"],
+    [SEVERAL, 'x is None'],
+  ])('are filtered by the empty value of %s', async (inputs, filter) => {
+    expect(await plan(filtered(filter), inputs)).toHaveLength(1);
+    expect(await plan(filtered(`not (${filter})`), inputs)).toHaveLength(0);
+  });
+
+  it('of a workflow see an empty number as None, and stay planned when the job starts', async () => {
+    const count = async (context: NonNullable<ToolFixture['context']>) =>
+      (await plan(filtered('x is None'), param('float', 'optional="true"'), {}, { context })).length;
+    const contexts = [{}, { isWorkflowStep: true }, { recordedOutputs: new Set(['out']) }];
+    expect(await Promise.all(contexts.map(count))).toEqual([0, 1, 1]);
+  });
+
+  it('take the first format that fits', async () => {
+    const rules =
+      '<when input_dataset="d" attribute="columns" value="3" format="bed"/><when input="x" value="a" format="gff"/>';
+    const outputs = `<data name="out" format="txt"><change_format>${rules}</change_format></data>`;
+    const inputs = `${select('', 'a')}<param name="d" type="data"/>`;
+    const formats = [3, 4].map((columns) =>
+      plan(outputs, inputs, { d: hdaRef(1) }, { data: [{ metadata: { columns } }] }),
+    );
+    expect((await Promise.all(formats)).flat().map(({ extension }) => extension)).toEqual(['bed', 'gff']);
+  });
+});
+
+it('a configuration file keeps the white space after its CDATA section', async () => {
+  const before = '<configfiles><configfile name="list"><![CDATA[a]]>\n</configfile></configfiles>';
+  expect(await runForOutput({ before, command: "cat '$list' > '$out'" })).toBe('a\n');
+});
