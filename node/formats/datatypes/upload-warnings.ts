@@ -25,6 +25,8 @@ const NUMBERS_MIN = 2;
 const ODD_MAX = 2;
 const QUOTED = /^\s*"[^"]*"\s*$/;
 const DECIMAL_COMMA = /^\s*[+-]?\d+,\d+\s*$/;
+/** A number such as 3,400 or 1,250,000, whose commas may separate thousands. */
+const GROUPED_DIGITS = /^\s*[+-]?[1-9]\d{0,2}(?:,\d{3})+(?:\.\d+)?\s*$/;
 const TOTAL = /^\s*(?:(?:grand|sub)[ -]?)?total:?\s*$/i;
 
 export function getUploadWarnings(given: UploadedTextSample): string[] {
@@ -119,8 +121,10 @@ function mostFrequent(numbers: readonly number[]): number {
 
 interface Column {
   numbers: number;
-  /** The column's first number that has a decimal comma. */
+  /** The column's first number whose comma can only be a decimal comma. */
   comma?: { row: number; field: string };
+  /** The column's first number whose commas may separate thousands. */
+  grouped?: { row: number; field: string };
   words: number;
   odd: { row: number; field: string }[];
 }
@@ -145,7 +149,8 @@ function checkNumericColumns({ text, truncated, extension }: UploadedTextSample)
       const column = columns[index] ?? { numbers: 0, words: 0, odd: [] };
       columns[index] = column;
       const type = detectTableCellType(field, delimiter);
-      if (type === 'list' && DECIMAL_COMMA.test(field)) column.comma ??= { row, field };
+      if (type === 'list' && GROUPED_DIGITS.test(field)) column.grouped ??= { row, field };
+      else if (type === 'list' && DECIMAL_COMMA.test(field)) column.comma ??= { row, field };
       else if (type === 'list' || type === 'str') column.words += 1;
       if (type === 'int' || type === 'float') column.numbers += 1;
       else if (type !== undefined && column.odd.length <= ODD_MAX) column.odd.push({ row, field });
@@ -180,6 +185,13 @@ function checkNumericColumns({ text, truncated, extension }: UploadedTextSample)
   if (comma !== undefined) {
     return [
       `${columnLabel(decimal)} has decimal commas, such as ${quote(comma.field)} in row ${comma.row}, which tools do not read as numbers. Save the file with decimal points and upload it again.`,
+    ];
+  }
+  const ambiguous = columns.findIndex((column) => column?.grouped !== undefined && column.words === 0);
+  const grouped = columns[ambiguous]?.grouped;
+  if (grouped !== undefined) {
+    return [
+      `${columnLabel(ambiguous)} has numbers with commas, such as ${quote(grouped.field)} in row ${grouped.row}, which tools do not read as numbers. If the commas separate thousands, save the file without them; if they are decimal commas, save it with decimal points. Then upload it again.`,
     ];
   }
   const odd = columns[found]?.odd[0];

@@ -10,6 +10,8 @@ describe('upload warnings report', () => {
     ['a separator that no tool reads', 'txt', 'a;b\n1;2\n3;4\n', '2 columns are separated by semicolons'],
     ['a line that is not a table row', 'txt', `Plate 7\ngene\tscore\n${ROWS}`, 'line 1 ("Plate 7") does not'],
     ['a row of units', 'tabular', `gene\tscore\n\tmg/l\n${ROWS}`, 'Column 2 ("score") is treated as text'],
+    ['a thousands separator', 'tabular', `gene\tscore\n${ROWS}ALK\t3,400\n`, 'If the commas separate thousands'],
+    ['an undoubted decimal comma', 'tabular', `gene\tscore\nRET\t3,400\n${ROWS}ALK\t0,125\n`, 'has decimal commas'],
     ['a decimal comma', 'tabular', `gene\tscore\n${ROWS}ALK\t1,5\n`, 'decimal commas, such as "1,5" in row 6'],
     ['quotes around every field', 'tabular', '"gene"\t"score"\n"MYC"\t"1"\n', 'values are in quotes'],
     ['an error of a spreadsheet', 'csv', 'gene,score\na,1\nb,2\nc,#N/A\n', 'because of "#N/A" in row 4'],
