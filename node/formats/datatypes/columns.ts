@@ -41,17 +41,24 @@ export function detectColumnMetadata(text: string, truncated: boolean, form: Del
   const seen = new ColumnTypeTracker(delimiter);
   let first: ColumnTypeTracker | undefined;
   let names: string[] | undefined;
+  /** The fields of a first line that starts like a comment. */
+  let marked: string[] | undefined;
   let columns = 0;
   let rows = 0;
   for (const { fields, line, isFirst, isCut } of iterateTableRows(text, truncated, form)) {
     if (fields === undefined) {
+      if (isFirst && form.header === 'always') marked = splitFields(line, delimiter);
       if (names === undefined && !line.startsWith('##')) names = splitFields(line.slice(1), delimiter);
       continue;
     }
     // Ignore a truncated last line, unless it is the only row.
     if (isCut && rows > 0) break;
     columns = Math.max(columns, fields.length);
-    if (rows === 0 && isHeader(fields, isFirst, form)) {
+    if (rows === 0 && marked?.length === fields.length) {
+      // A first line that is as wide as the table is its header, even if it starts with `#`.
+      names = marked;
+      seen.add(fields);
+    } else if (rows === 0 && isHeader(fields, isFirst, form)) {
       first = new ColumnTypeTracker(delimiter);
       first.add(fields);
       if (form.header === 'always') names = fields;
@@ -59,12 +66,15 @@ export function detectColumnMetadata(text: string, truncated: boolean, form: Del
     rows += 1;
     if (rows > ROWS_MAX) break;
   }
+  if (rows === 0 && marked !== undefined) [names, columns] = [marked, marked.length];
+  // R writes no name for a table's first column.
+  const hasNames = form.header === 'always' || names?.length === columns;
   const types = Array.from({ length: Math.min(columns, COLUMNS_MAX) }, (_, i) => seen.at(i) ?? first?.at(i) ?? 'str');
   return {
     columns,
     column_types: types,
     delimiter,
-    ...(names?.length === columns && columns <= COLUMNS_MAX
+    ...(names && hasNames && columns <= COLUMNS_MAX
       ? { column_names: names.map((name) => name.trim().slice(0, COLUMN_NAME_CHARS)) }
       : {}),
   };

@@ -15,6 +15,9 @@ import { type DelimitedTextFormat, detectColumnMetadata } from './columns.js';
 import type { DatasetFileInspectionResult, FileLineCountingLimits } from './datatypes.js';
 import { detectIntervalColumns } from './interval-columns.js';
 import { LineCounter, type LineCounts } from './line-counts.js';
+import { getCountsBelowHeader } from './metadata/line-readers.js';
+import { detectBinaryMetadata, detectTextMetadata } from './metadata/metadata.js';
+import { stripCompressionSuffix } from './metadata-names.js';
 import {
   COMPRESSION_HEAD_BYTES,
   detectCompression,
@@ -30,6 +33,8 @@ import {
   transcodeToUtf8,
 } from './text-encoding.js';
 import { parseVcfHeaderMetadata } from './vcf-header.js';
+
+export { stripCompressionSuffix };
 
 export const DEFAULT_FILE_INSPECTION_LIMITS: FileLineCountingLimits = {
   countedBytesMax: 16 * 1024 ** 3,
@@ -72,7 +77,8 @@ export async function inspectFile(
   const prefix = await readStart(file, packing, PREFIX_BYTES);
   const form = prefix && detectTextEncoding(prefix.bytes);
   if (!prefix || !form || !(is('txt') || packing || extension === 'data')) {
-    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata: {} };
+    const metadata = await detectBinaryMetadata(file, kind.lineage);
+    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata };
   }
   const text = decodeFileStartAsText(prefix.bytes);
   const table = tableForm(is, text);
@@ -92,16 +98,15 @@ export async function inspectFile(
     const rows = more ? decodeFileStartAsText(more.bytes) : text;
     Object.assign(metadata, detectColumnMetadata(rows, more?.truncated ?? false, table));
   }
+  if (is('csv') || is('tsv')) Object.assign(metadata, getCountsBelowHeader(metadata));
+  if (is('sra_manifest.tabular')) metadata.comment_lines = 1;
+  const bytesMax = Math.min(options.decompressedBytesMax, packing === 'bzip2' ? BZIP2_COUNTED_BYTES : Infinity);
+  Object.assign(metadata, await detectTextMetadata({ file, packing, form, bytesMax }, kind.lineage, metadata));
   if (is('vcf')) Object.assign(metadata, parseVcfHeaderMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
   else if (is('interval')) Object.assign(metadata, detectIntervalColumns(text));
   const blurb = counts ? blurbOf(base, is, counts) : formatGalaxySize(size);
   return { extension, state: 'ok', peek: peekOf(text), blurb, metadata, ...(fault ? { fault } : {}) };
-}
-
-/** Removes the compression suffix from a datatype, if any: `bed.gz` becomes `bed`. */
-export function stripCompressionSuffix(extension: string): string {
-  return extension.replace(/(?<=.)(?:\.gz|\.bz2|_bgzip)$/, '');
 }
 
 /** Detects compression from the content, because the datatype may claim a compression that the file does not have. */
@@ -124,7 +129,7 @@ function tableForm(is: (type: string) => boolean, text: string): DelimitedTextFo
   if (is('sam')) return { delimiter: '\t', comment: /^@/, header: 'never' };
   if (is('interval')) return { delimiter: '\t', comment: /^(?:#|track\b|browser\b)/, header: 'never' };
   if (is('gff') || is('vcf')) return { delimiter: '\t', comment: /^#/, header: 'never' };
-  if (is('tsv')) return { delimiter: '\t', comment: /^#/, header: 'always' };
+  if (is('tsv') || is('sra_manifest.tabular')) return { delimiter: '\t', comment: /^#/, header: 'always' };
   return is('tabular') ? { delimiter: '\t', comment: /^#/, header: 'perhaps' } : undefined;
 }
 

@@ -2,7 +2,8 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
-import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getMetadataFields, isMetadataSet } from '../../formats/datatypes/metadata-names.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { invalidWrapperError } from '../errors.js';
 import type { ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
@@ -80,6 +81,10 @@ function required(given: XmlElement, name: string): string {
 }
 
 function metadatum(dataset: ToolInputDataset, name: string): JsonValue | undefined {
+  return storedMetadatum(dataset, name) ?? getMetadataFields(getEffectiveExtension(dataset))[name]?.default;
+}
+
+function storedMetadatum(dataset: ToolInputDataset, name: string): JsonValue | undefined {
   if (name === 'dbkey') return getEffectiveGenomeBuild(dataset);
   // Some metadata, such as an index, is stored as a file.
   const file = dataset.content?.files.find(({ role, path }) => role === 'metadata' && path === name);
@@ -103,8 +108,10 @@ function metadataRule(given: XmlElement): { passes: DatasetPredicate; otherwise:
   const skip = new Set(names(given.attributes.skip));
   const check = names(given.attributes.check).filter((name) => !skip.has(name));
   const hasMetadata = (dataset: ToolInputDataset, name: string) => {
-    const value = metadatum(dataset, name);
-    return value !== undefined && !(name === 'dbkey' && value === '?');
+    const value = storedMetadatum(dataset, name);
+    if (value !== undefined) return !(name === 'dbkey' && value === '?');
+    const field = getMetadataFields(getEffectiveExtension(dataset))[name];
+    return isMetadataSet(field, field?.default);
   };
   return {
     passes: (dataset) => check.every((name) => hasMetadata(dataset, name)),

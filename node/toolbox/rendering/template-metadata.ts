@@ -2,10 +2,16 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
+import {
+  getMetadataFields,
+  isMetadataSet,
+  type MetadataFields,
+  withMetadataDefaults,
+} from '../../formats/datatypes/metadata-names.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { PyCallable, PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
-import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { passThroughParameterSanitizer, type ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import type { ToolInputDataset } from '../tool.js';
 
@@ -16,52 +22,99 @@ export function jsonToPyValue(value: JsonValue): PyValue {
   return new PyDict(Object.entries(value).map(([key, item]): [PyValue, PyValue] => [key, jsonToPyValue(item)]));
 }
 
-/** Names of the metadata that are files, which tools need as local paths. */
-const METADATA_FILES: ReadonlySet<string> = new Set([
-  'bam_index',
-  'bam_csi_index',
-  'bcf_index',
-  'cram_index',
-  'tabix_index',
-  'bai',
-]);
+/** Python's `None` as a command gets it from Galaxy's wrappers, which print it. */
+class PrintedNone extends TemplateHostObject {
+  readonly typeName = 'NoneType';
+  text(): string {
+    return 'None';
+  }
+  override truth(): boolean {
+    return false;
+  }
+  override plain(other?: PyValue): PyValue {
+    return other === null ? null : this.text();
+  }
+  attribute(): undefined {}
+}
 
+/**
+ * A command gets each field as Galaxy prints it, in sanitised text. Without a sanitiser, as in filters and through
+ * `unsanitized`, the fields keep their types.
+ */
 export class TemplateMetadata extends TemplateHostObject {
   readonly typeName = 'MetadataCollection';
+  private readonly values: JsonObject;
+  private readonly fields: MetadataFields;
+
   constructor(
-    private readonly values: JsonObject,
+    private readonly given: JsonObject,
     private readonly clean: ToolParameterSanitizer,
+    extension = 'data',
     private readonly file: (name: string) => string | undefined = () => undefined,
   ) {
     super();
+    this.values = withMetadataDefaults(extension, { dbkey: '?', ...given });
+    this.fields = getMetadataFields(extension);
   }
+
   text(): string {
     return '';
   }
+
+  override iterate(): string[] {
+    return this.names().map(this.clean);
+  }
+
   attribute(name: string): PyValue {
+    switch (name) {
+      case 'element_is_set':
+        return defineBuiltin(name, 'name', ([key = '']) => this.isSet(str(key)));
+      case 'get':
+        // As in Galaxy, every name has a value, so the default is never used.
+        return defineBuiltin(name, 'key default?', ([key = '']) => this.field(str(key)));
+      case 'get_stored':
+        // Not Galaxy's. The bundled converters detect the columns of a dataset that stores none.
+        return defineBuiltin(name, 'key', ([key = '']) =>
+          Object.hasOwn(this.given, str(key)) ? this.field(str(key)) : '',
+        );
+      case 'items':
+        return defineBuiltin(name, '', () =>
+          this.names().map((key) => new PyTuple([this.clean(key), this.field(key)])),
+        );
+      default:
+        return this.field(name);
+    }
+  }
+
+  private names(): string[] {
+    return [...new Set([...Object.keys(this.values), ...Object.keys(this.fields)])];
+  }
+
+  private stored(name: string): JsonValue {
+    // A metadata file without a local path is None, even if the record has a value for it.
+    const isFile = this.fields[name]?.prints === 'file' || name.endsWith('_index');
+    return (!isFile && Object.hasOwn(this.values, name) ? this.values[name] : null) ?? null;
+  }
+
+  private isSet(name: string): boolean {
+    const value = this.file(name) ?? this.stored(name);
+    return isMetadataSet(name === 'dbkey' ? { noValue: '?' } : this.fields[name], value);
+  }
+
+  private field(name: string): PyValue {
     const path = this.file(name);
     if (path !== undefined) return path;
-    if (name === 'element_is_set') {
-      return new PyCallable('element_is_set', ({ positional: [one] }) => {
-        const key = one === undefined ? '' : str(one);
-        return Object.hasOwn(this.values, key) || this.file(key) !== undefined;
-      });
+    if (this.clean === passThroughParameterSanitizer) return jsonToPyValue(this.stored(name));
+    const field = this.fields[name];
+    const value = this.stored(name) ?? field?.noValue ?? null;
+    if (value === null) return field === undefined || field.prints === 'file' ? new PrintedNone() : 'None';
+    if (field?.prints === 'json' && typeof value === 'object' && !Array.isArray(value)) {
+      // Galaxy leaves JSON as it is, but its names come from the user's file.
+      const pairs = Object.entries(value).map((pair) => pair.map((one) => JSON.stringify(this.clean(String(one)))));
+      return `{${pairs.map((pair) => pair.join(': ')).join(', ')}}`;
     }
-    if (name === 'items') {
-      return defineBuiltin(name, '', () =>
-        Object.keys(this.values).map((key) => new PyTuple([this.clean(key), this.attribute(key)])),
-      );
-    }
-    // A metadata file without a local path is None, even if the record has a value for it.
-    if (METADATA_FILES.has(name) || !Object.hasOwn(this.values, name)) return null;
-    const value = this.values[name] ?? null;
-    // Lists print as Galaxy prints them: joined by commas.
-    if (Array.isArray(value)) return this.clean(value.map((item) => String(item ?? '')).join(','));
-    if (typeof value === 'string') return this.clean(value);
-    // As in Galaxy, commands get numeric metadata as strings; filters and labels get the number.
-    return typeof value === 'number' && this.clean !== passThroughParameterSanitizer
-      ? String(value)
-      : jsonToPyValue(value);
+    const isJoined = Array.isArray(value) && (field === undefined || field.prints === 'joined');
+    return this.clean(isJoined ? value.map((item) => String(item ?? '')).join(',') : str(jsonToPyValue(value)));
   }
 }
 
@@ -72,5 +125,5 @@ export function createInputMetadata(
   file: (name: string) => string | undefined,
 ): TemplateMetadata {
   const values = { ...getMergedMetadata(dataset.content, dataset.record), dbkey: getEffectiveGenomeBuild(dataset) };
-  return new TemplateMetadata(values, clean, file);
+  return new TemplateMetadata(values, clean, getEffectiveExtension(dataset), file);
 }

@@ -369,7 +369,7 @@ export class TemplateOutputDataset extends TemplateHostObject {
       case 'dataset':
         return this;
       case 'metadata':
-        return new TemplateMetadata({ dbkey: '?' }, sanitizeDatasetName);
+        return new TemplateMetadata({ dbkey: '?' }, sanitizeDatasetName, this.output.extension);
       case 'is_of_type':
         return isOfType(this.output.extension, this.accepts);
       default:

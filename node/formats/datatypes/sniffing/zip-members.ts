@@ -5,8 +5,8 @@ import type { SniffedArchiveEntry } from './sample.js';
 
 const MEMBERS_MAX = 1000;
 const TEXT_BYTES_MAX = 64 * 1024;
-/** The metadata files at the top of a QIIME 2 archive. */
-const METADATA_MEMBER = /^[^/]+\/(?:VERSION|metadata\.yaml)$/;
+/** The metadata files at the top of a QIIME 2 or SearchGUI archive. */
+const METADATA_MEMBER = /^[^/]+\/(?:VERSION|metadata\.yaml)$|^searchgui\.properties$/;
 
 /** Lists a zip archive's members. Returns an empty list if it cannot be opened. */
 export async function listZipMembers(file: string): Promise<SniffedArchiveEntry[]> {

@@ -12,7 +12,7 @@
     <edam_operation>operation_3436</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-$__table_program__ join '$input1' '$out_file1' '$parameters' '$input2' '$input1.metadata.columns' '$input2.metadata.columns'
+$__table_program__ join '$input1' '$out_file1' '$parameters' '$input2' '${input1.metadata.columns or 0}' '${input2.metadata.columns or 0}'
   ]]></command>
   <configfiles>
     <inputs name="parameters"/>

@@ -1,5 +1,5 @@
 <macros>
-  <token name="@INTERVAL_COLUMNS@">'$input1.metadata.chromCol' '$input1.metadata.startCol' '$input1.metadata.endCol' '$input1.metadata.strandCol' '$input1.metadata.nameCol'</token>
+  <token name="@INTERVAL_COLUMNS@">'$input1.metadata.get_stored("chromCol")' '$input1.metadata.get_stored("startCol")' '$input1.metadata.get_stored("endCol")' '$input1.metadata.get_stored("strandCol")' '$input1.metadata.get_stored("nameCol")'</token>
   <token name="@SORT_ITEMS@">LC_ALL=C sort -S 128M -T . -k1,1 -k2,2n -o items items</token>
   <!-- The bgzip and tabix converters share this step, so that the index fits the compressed file. -->
   <token name="@SORT_RECORDS@"><![CDATA[

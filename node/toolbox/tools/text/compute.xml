@@ -36,7 +36,7 @@ $__table_program__ compute '$input' '$out_file1' '$parameters' '$column_types'
   ]]></command>
   <configfiles>
     <inputs name="parameters"/>
-    <configfile name="column_types">$input.metadata.column_types</configfile>
+    <configfile name="column_types">${input.metadata.column_types or ''}</configfile>
   </configfiles>
   <inputs>
     <param name="input" type="data" format="tabular" label="Input file"/>

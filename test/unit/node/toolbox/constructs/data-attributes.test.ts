@@ -85,10 +85,24 @@ describe('attributes in templates', () => {
     const command = `x $in.metadata.columns '$in.metadata.column_types' $in.metadata.dbkey '$in.metadata.bam_index' '$in.metadata.nothing'
       #if $in.metadata.columns == "3"# three #end if# #if int($in.metadata.columns) > 2# more #end if# #if $in.metadata.bam_index# indexed #end if# \${$in.metadata.columns + "c"}`;
     const metadata = { columns: 3, column_types: ['str', 'int'], dbkey: 'hg38' };
-    // Unknown metadata renders as an empty string and is false in conditions.
+    // Unknown metadata renders as None, as in Galaxy, and is false in conditions.
     expect(
       await renderTestCommand({ inputs: DATA, command }, { in: hdaRef(1) }, { data: [{ extension: 'bed', metadata }] }),
-    ).toBe("x 3 'str,int' hg38 '' '' three more 3c");
+    ).toBe("x 3 'str,int' hg38 'None' 'None' three more 3c");
+  });
+
+  it.each([
+    ['bed', {}, '$m.chromCol,$m.startCol,$m.endCol,$m.strandCol,$m.nameCol,$m.get("columns", 7)', '1,2,3,0,0,0'],
+    ['bed', { strandCol: 0 }, '$m.element_is_set("strandCol") $m.element_is_set("endCol")', 'False True'],
+    ['gff_tabix.gz', {}, '$m.startCol $m.tabix_index #echo $m.other == None#', '4 None True'],
+    ['fastqsanger.gz', {}, '$m.sequences', '0'],
+    ['maf', { species: ['mm9', 'hg18'] }, '$m.species', 'mm9,hg18'],
+    ['csv', { column_names: ['a', 'b'] }, '$m.column_names', '__ob____sq__a__sq__, __sq__b__sq____cb__'],
+    ['csv', { column_names: ['a', 'Run'] }, '$in.unsanitized.metadata.column_names.index("Run")', '1'],
+    ['gff', { attribute_types: { 'a;': 'int' } }, '$m.attribute_types', '{"aX": "int"}'],
+  ])('metadata of %s %j prints as in Galaxy: %s', async (extension, metadata, text, printed) => {
+    const tool = { inputs: '<param name="in" type="data" format="data"/>', command: `#set $m = $in.metadata\n${text}` };
+    expect(await renderTestCommand(tool, { in: hdaRef(1) }, { data: [{ extension, metadata }] })).toBe(printed);
   });
 
   it('data attribute .files_path (131 tools)', async () => {
