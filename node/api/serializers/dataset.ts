@@ -143,7 +143,7 @@ export function renderDatasetPeek(peek: string, facts: Pick<ComputedDatasetState
   const columns = facts.metadata.columns;
   const isTable = typeof columns === 'number' && columns > 1;
   const delimiter = typeof facts.metadata.delimiter === 'string' ? facts.metadata.delimiter : '\t';
-  const rows = isTable ? [numberedHeader(columns)] : [];
+  const rows = isTable ? [numberedHeader(columns, facts.metadata)] : [];
   for (const line of lines) {
     if (!isTable || line.startsWith('#')) {
       rows.push(`<tr><td${isTable ? ` colspan="100%"` : ''}>${escapeHtml(line)}</td></tr>`);
@@ -157,7 +157,13 @@ export function renderDatasetPeek(peek: string, facts: Pick<ComputedDatasetState
 
 const PEEK_COLUMNS_MAX = 100;
 
-function numberedHeader(columns: number): string {
-  const cells = Array.from({ length: Math.min(columns, PEEK_COLUMNS_MAX) }, (_, index) => `<th>${index + 1}</th>`);
+const INTERVAL_TITLES = { chromCol: 'Chrom', startCol: 'Start', endCol: 'End', strandCol: 'Strand', nameCol: 'Name' };
+
+/** Numbers the columns, and names those that tools read from an interval file. */
+function numberedHeader(columns: number, metadata: ComputedDatasetState['metadata']): string {
+  const cells = Array.from({ length: Math.min(columns, PEEK_COLUMNS_MAX) }, (_, index) => {
+    const title = Object.entries(INTERVAL_TITLES).find(([name]) => metadata[name] === index + 1)?.[1];
+    return `<th>${index + 1}${title ? `.${title}` : ''}</th>`;
+  });
   return `<tr>${cells.join('')}</tr>`;
 }

@@ -74,6 +74,13 @@ const CLOSED_LEAKS: ReplayException[] = [
 const WRONG_RESULTS: ReplayException[] = [
   {
     reason: 'the old result was wrong',
+    releases: [...EARLY, '0.3.0'],
+    request: /^(GET|POST|PUT|DELETE) /,
+    changes: [/.*\.peek was "<table [^>]*><tr><th>1<\/th>.* and is "<table [^>]*><tr><th>1\.Chrom<\/th>.*/],
+    note: 'The preview of an interval file did not show which columns tools read.',
+  },
+  {
+    reason: 'the old result was wrong',
     releases: EARLY,
     request: /^GET \/api\/datatypes\/sniffers$/,
     changes: [/the body lacks "galaxy\.datatypes\.[\w.]+"/],

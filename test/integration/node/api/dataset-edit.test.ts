@@ -269,6 +269,7 @@ describe('interval column assignments', () => {
     const changed = await shown();
     expect(changed).toMatchObject({ metadata_chromCol: 4, metadata_startCol: 2, metadata_comment_lines: 7 });
     expect(changed).not.toHaveProperty('metadata_nameCol');
+    expect(changed.peek).toContain('<th>1</th><th>2.Start</th><th>3.End</th><th>4.Chrom</th>');
     expect((await set('attributes', { chromCol: '5' })).body.message).toBe('chromCol must be a column from 1 to 4.');
     expect((await set('attributes', { chromCol: '1; rm' })).body.message).toBe('chromCol must be a whole number.');
     expect((await set('attributes', { startCol: null })).body.message).toBe('startCol must be set.');
