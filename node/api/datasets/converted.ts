@@ -4,7 +4,7 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
@@ -60,37 +60,57 @@ export async function findOrStartConversion(
   failedSince?: number,
 ): Promise<ComputedDatasetState> {
   // Derive the job id before any await, so that concurrent requests share one job.
-  const job = nextJobId(view, facts.id, to);
+  const job = listJobIds(view, facts, to).at(-1) as string;
   const known = (await listConversions(deps, view, facts, failedSince)).findLast(({ extension }) => extension === to);
   const found = known ?? (await convert(deps, request, view, facts, { to, job }));
   if (!deps.histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
   return found;
 }
 
-/** Lists a dataset's conversions, oldest first, except deleted ones and those that failed before `failedSince`. */
+/**
+ * Lists a dataset's conversions, oldest first, except deleted ones, those that an edit has outdated and those that
+ * failed before `failedSince`.
+ */
 async function listConversions(
   { datasets, toolbox }: Pick<ApiDeps, 'datasets' | 'toolbox'>,
   view: AccountView,
-  { id, extension }: ComputedDatasetState,
+  facts: ComputedDatasetState,
   failedSince = Number.POSITIVE_INFINITY,
 ): Promise<ComputedDatasetState[]> {
+  const { id, extension } = facts;
   const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
   const usesDataset = ({ inputs, cancelled }: JobRecord) =>
     !cancelled &&
     Object.values(inputs)
       .flat()
       .some((one) => one.id === id);
-  return (await findJobsByTool(view, tools, usesDataset)).reverse().flatMap(({ outputs }) => {
-    const output = datasets.find(view, Object.values(outputs)[0] ?? '');
-    return output && !output.deleted && (output.state !== 'error' || output.updatedAt > failedSince) ? [output] : [];
+  return (await findJobsByTool(view, tools, usesDataset)).reverse().flatMap((job) => {
+    const output = datasets.find(view, Object.values(job.outputs)[0] ?? '');
+    if (output === undefined || output.deleted || !isCurrent(view, facts, job, output)) return [];
+    return output.state !== 'error' || output.updatedAt > failedSince ? [output] : [];
   });
 }
 
-function nextJobId(view: AccountView, dataset: string, to: string): string {
-  for (let before = 0; ; before++) {
-    const id = deriveEntityId(dataset, 'converted', to, before);
-    if (view.get('job', id) === undefined) return id;
-  }
+function wasEdited({ record }: ComputedDatasetState): boolean {
+  return record.inspected !== undefined || Object.keys(record.metadata).length > 0;
+}
+
+/** Whether a conversion was made from the dataset's present datatype and metadata. */
+function isCurrent(view: AccountView, source: ComputedDatasetState, job: JobRecord, output: ComputedDatasetState) {
+  // A bigWig file contains its genome build's chromosome lengths.
+  if (output.extension === 'bigwig' && output.genomeBuild !== source.genomeBuild) return false;
+  if (!wasEdited(source) || job.createdAt > getLastChangeTime(source.record)) return true;
+  return listJobIds(view, source, output.extension).includes(job.id);
+}
+
+/** Returns the ids of the jobs that were requested for the dataset as it is now, followed by the next free id. */
+function listJobIds(view: AccountView, source: ComputedDatasetState, to: string): string[] {
+  const fields = Object.entries(source.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
+  const edits = wasEdited(source) ? [source.extension, JSON.stringify(fields)] : [];
+  const ids: string[] = [];
+  do ids.push(deriveEntityId(source.id, 'converted', to, ids.length, ...edits));
+  while (view.get('job', ids.at(-1) as string) !== undefined);
+  return ids;
 }
 
 async function convert(

@@ -52,7 +52,7 @@ it('lists all converters and those suitable for a collection, and runs one over 
   expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
 });
 
-it('converts a dataset to another datatype once and reuses the result', async () => {
+it('converts a dataset to another datatype once, and again after an edit', async () => {
   writeFileSync(
     join(folder, 'csv_to_tabular.xml'),
     `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
@@ -76,6 +76,14 @@ it('converts a dataset to another datatype once and reuses the result', async ()
   const job = (await ana.get(`/api/datasets/${converted.body.id}`)).body.creating_job;
   await jobs.finish(ana.account, job, {}, { message: 'It is no table.' });
   expect((await ana.get(`${url}/tabular`)).body.id).not.toBe(converted.body.id);
+  const getId = async () => (await ana.get(`${url}/tabular`)).body.id;
+  const before = await getId();
+  await ana.put(`/api/histories/${history}/contents/${id}`, { metadata: { comment_lines: 3 } });
+  expect((await ana.get(url)).body).toEqual({});
+  const edited = await getId();
+  expect(edited).not.toBe(before);
+  await ana.put(`/api/histories/${history}/contents/${id}`, { name: 'renamed' });
+  expect(await getId()).toBe(edited);
   expect(await ana.get(`${url}/bam`)).toMatchObject({
     status: 400,
     body: { err_msg: expect.stringContaining('the available conversions are tabular') },
