@@ -45,6 +45,7 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['fasta', 'bowtie_base_index', 'CONVERTER_fasta_to_bowtie_base_index', 'asked'],
   ['fasta', 'bowtie_color_index', 'CONVERTER_fasta_to_bowtie_color_index', 'asked'],
   ['fasta', 'fai', 'CONVERTER_fasta_to_fai'],
+  ['fasta', 'twobit', 'CONVERTER_fasta_to_2bit', 'asked'],
   ['interval', 'bed', 'CONVERTER_interval_to_bed_0'],
   ['interval', 'bedstrict', 'CONVERTER_interval_to_bedstrict_0'],
   ['interval', 'bed6', 'CONVERTER_interval_to_bed6_0'],
@@ -78,6 +79,7 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['gff', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
   ['vcf', 'bigwig', 'CONVERTER_bed_gff_or_vcf_to_bigwig_0', 'asked'],
   ['bed', 'fli', 'CONVERTER_bed_to_fli_0', 'asked'],
+  ['mothur.ref.taxonomy', 'mothur.seq.taxonomy', 'CONVERTER_ref_to_seq_taxomony', 'asked'],
   ['parquet', 'csv', 'CONVERTER_parquet_to_csv', 'asked'],
 ];
 

@@ -18,6 +18,7 @@ import { LineWriter } from './lines.js';
 import { randomLines } from './random-lines.js';
 import { runSortTool } from './sort.js';
 import { runSummaryStatisticsTool } from './summary.js';
+import { fastaToTwoBit } from './two-bit.js';
 import { checkChromosomes, readChromosomeLengths, wiggleToBedGraph } from './wiggle.js';
 
 /** Runs a command and returns its report for the user. */
@@ -46,6 +47,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return runComputeColumnsTool(input, out, parameters(), columnTypes());
     case 'convert':
       return convertDelimiters(input, out, parameters());
+    case 'fasta-to-2bit':
+      return fastaToTwoBit(input, out);
     case 'filter':
       return runFilterTool(input, out, parameters(), columnTypes());
     case 'gff-to-bed':

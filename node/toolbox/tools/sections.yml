@@ -136,6 +136,8 @@
       CONVERTER_bed_to_fli_0,
       CONVERTER_bed_gff_or_vcf_to_bigwig_0,
       CONVERTER_parquet_to_csv,
+      CONVERTER_fasta_to_2bit,
+      CONVERTER_ref_to_seq_taxomony,
     ]
 - id: test
   name: Test Tools

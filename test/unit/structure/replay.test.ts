@@ -227,7 +227,7 @@ it.each([
 });
 
 /** Bundled tools that no release has yet. The next release records their cases. */
-const UNRELEASED_TOOLS: string[] = [];
+const UNRELEASED_TOOLS: string[] = ['CONVERTER_fasta_to_2bit', 'CONVERTER_ref_to_seq_taxomony'];
 
 it('every bundled tool has a case, and a recorded run that the node accepted', () => {
   const cases = parseToolCases(readProjectFile('test/data/tool-cases.txt')).map(({ toolId }) => toolId);
