@@ -12,6 +12,7 @@ import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
 import { DatasetChecksumService } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
+import { MetadataRefresher } from '../data/datasets/metadata-refresher.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
 import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
@@ -150,6 +151,7 @@ export function createInstitutionLibraryMirror(
 }
 
 interface HistoryServicesDeps {
+  refresher?: MetadataRefresher;
   sharing: ReturnType<typeof createShareableItemDeps>;
   datatypes: ToolServices['datatypes'];
   activity: UnloggedJobStateChangeTracker;
@@ -157,9 +159,23 @@ interface HistoryServicesDeps {
   bringBlob: FetchAccountBlob;
 }
 
+function createLinkedFileReader({ live, key, options }: NodeCore): LinkedDatasetFileReader {
+  return new LinkedDatasetFileReader(
+    live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] })),
+  );
+}
+
+export function createMetadataRefresher(core: NodeCore, deps: Pick<HistoryServicesDeps, 'datatypes' | 'bringBlob'>) {
+  const { log, blobs, lifecycle } = core;
+  const { clock, logger } = core.runtime;
+  const datatypes = createThreadedFileInspector({ datatypes: deps.datatypes, clock });
+  const links = createLinkedFileReader(core);
+  return lifecycle.add('metadata', new MetadataRefresher({ ...deps, log, blobs, datatypes, links, clock, logger }));
+}
+
 /** Builds the services for histories, datasets, collections and uploads. */
 export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps) {
-  const { options, live, lifecycle, folder, key, store, ids, log, blobs, neighbours, guests: leases } = core;
+  const { options, live, lifecycle, folder, store, ids, log, blobs, neighbours, guests: leases } = core;
   const { clock, random, logger } = core.runtime;
   const { sharing, datatypes, activity, unwanted, bringBlob } = deps;
   const whenHere = (account: string) => neighbours.homes.whenHere(account);
@@ -176,11 +192,10 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     activity,
     unwanted,
     blobs,
-    links: new LinkedDatasetFileReader(
-      live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] })),
-    ),
+    links: createLinkedFileReader(core),
     datatypes: createThreadedFileInspector({ datatypes, clock }),
     bringBlob,
+    refresher: deps.refresher,
   });
   const collections = new DatasetCollectionService({ log, changes, ids, clock, activity, unwanted });
   const checksums = lifecycle.add('checksums', new DatasetChecksumService({ log, datasets, clock, logger }));

@@ -3,6 +3,7 @@
 import { deriveEntityId } from '../../protocol/wire/ids.js';
 import { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
 import type { LiveJobStates } from '../data/datasets/item-info.js';
+import type { MetadataRefresher } from '../data/datasets/metadata-refresher.js';
 import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
 import { JOB_HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
@@ -27,6 +28,7 @@ export async function createJobManager(
   core: NodeCore,
   tools: ToolServices,
   fetchBlob: NetworkDataReplicationClient['bringBlob'] = (...request) => core.neighbours.now.bringBlob(...request),
+  refresher?: MetadataRefresher,
 ): Promise<JobManager> {
   const { options, live, lifecycle, folder, key, store, ids, log, blobs, accounts, membership, neighbours } = core;
   const { clock, logger } = core.runtime;
@@ -68,6 +70,7 @@ export async function createJobManager(
         capabilities: tools.capabilities,
         isolation,
         datatypes: createThreadedFileInspector({ datatypes: tools.datatypes, clock }),
+        refresher,
         dataManagers,
         toolCredentials: accounts.toolCredentials,
         secrets: core.secrets,

@@ -26,6 +26,7 @@ import {
   createBlobMaintenance,
   createHistoryServices,
   createInstitutionLibraryMirror,
+  createMetadataRefresher,
   createShareableItemDeps,
   type FetchAccountBlob,
 } from './data-services.js';
@@ -59,7 +60,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const usage = lifecycle.add('usage tables', createNodeUsageStatisticsService(core));
   const tools = await createToolServices(core);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
-  const jobs = await createJobManager(core, tools, fetchBlob);
+  const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
+  const jobs = await createJobManager(core, tools, fetchBlob, refresher);
   const notices = (): JobEmailNotifier => accountServices.notices;
   const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
     jobs,
@@ -71,7 +73,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const { mail, notifications } = accountServices;
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   const sharing = createShareableItemDeps(core);
-  const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
+  const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
   lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases, store, logger: runtime.logger }));

@@ -64,7 +64,8 @@ import { JobSubmitter } from './submit/submitter.js';
 /** Programs written against 0.2.0 omit the guards, so each is checked for at run time. */
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
-    Pick<CollectionOperationRunnerDeps, 'datatypes'> {
+    Pick<CollectionOperationRunnerDeps, 'datatypes'>,
+    Pick<JobTrackerDeps, 'refresher'> {
   log: AccountLog;
   store: KeyValueStore;
   leases: AccountLogWriteLeaseSource;

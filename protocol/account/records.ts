@@ -116,7 +116,8 @@ export function getOriginalDatasetContent(
   outcomeOf: (job: string) => JobRecord['outcome'],
 ): DatasetContent | undefined {
   const { content, job, output, made } = dataset;
-  if (content) return withMoreFiles(content, dataset, made);
+  // Content that no run discovered has the lowest rank, under which an index may have been added later.
+  if (content) return withMoreFiles(content, dataset, made ?? { epoch: 0, attempt: 0 });
   if (job === undefined || output === undefined) return undefined;
   const outcome = outcomeOf(job);
   const decided = outcome?.outputs[output];

@@ -307,11 +307,9 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const history = view.get('history', id);
     if (history) await preloadToolFormDataOptions(view, history, deps);
     await toolbox.loadChoices?.(tool);
-    const form = toolbox.form(
-      tool,
-      createToolParameterDataLookup(view, id, deps),
-      await buildRerunParams(owner, record, view, id),
-    );
+    const state = await buildRerunParams(owner, record, view, id);
+    await deps.datasets.refreshMetadata(view, state);
+    const form = toolbox.form(tool, createToolParameterDataLookup(view, id, deps), state);
     const remap = id === record.history && getJobRemapOption(view, record);
     if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
       const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));

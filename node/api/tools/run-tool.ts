@@ -85,6 +85,7 @@ export async function runTool(
     inputs,
     tool.inputs,
   );
+  await deps.datasets.refreshMetadata(caller.view, resolved.inputs);
   const result = await submitToolRun(deps, caller, {
     id: reply.request.id,
     history,

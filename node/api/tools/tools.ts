@@ -345,11 +345,10 @@ async function buildForm(
   const inputs = landing ? landing.state : parseJsonField(body.inputs ?? {}, 'inputs');
   if (history) await preloadToolFormDataOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
-  const form = toolbox.form(
-    tool,
-    createToolParameterDataLookup(view, history?.id ?? '', deps),
-    parseRequestInput(inputsSchema, inputs),
-  );
+  const state = parseRequestInput(inputsSchema, inputs);
+  const build = () => toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps), state);
+  let form = build();
+  if (await deps.datasets.refreshMetadata(view, form.inputs ?? null)) form = build();
   return tool.dataSource ? withAbsoluteReturnUrls(deps, request, tool, form) : form;
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { getPrimaryFile, type LogEntryPayload, type RecomputedMetadata } from '../../../protocol/account/entries.js';
-import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -48,6 +48,7 @@ import {
 } from './item-info.js';
 import { listHistoryItems } from './listing.js';
 import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryItems } from './long-lists.js';
+import type { MetadataRefresher } from './metadata-refresher.js';
 
 export interface DatasetsDeps extends DatasetReaderDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -57,6 +58,7 @@ export interface DatasetsDeps extends DatasetReaderDeps {
   activity: LiveJobStates;
   unwanted: HistoryItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
+  refresher?: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected'> | undefined;
 }
 
 export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
@@ -75,7 +77,7 @@ export class Datasets {
 
   /** Returns a copy of this service that writes to a substitute log, such as a data library's. */
   through(log: DatasetsDeps['log']): Datasets {
-    return new Datasets({ ...this.deps, log, changes: undefined });
+    return new Datasets({ ...this.deps, log, changes: undefined, refresher: undefined });
   }
 
   facts(view: AccountView, record: DatasetRecord): ComputedDatasetState {
@@ -166,6 +168,11 @@ export class Datasets {
     return this.write(account, id, {}, await inspectDatasetFile(this.deps, file, facts.extension, validates));
   }
 
+  /** Updates outdated metadata of the data that a tool's state or form selects. Returns whether there was any. */
+  async refreshMetadata(view: AccountView, selection: JsonValue): Promise<boolean> {
+    return (await this.deps.refresher?.refreshSelected(view, selection)) ?? false;
+  }
+
   /**
    * Fetches a blob that belongs to no dataset, such as a long job log or a custom build's chromosome lengths.
    * @throws `datasets/elsewhere`
@@ -195,6 +202,7 @@ export class Datasets {
     });
     if (change.deleted && this.deps.activity.isStrictGalaxy)
       this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
+    if (inspected) await this.deps.refresher?.indexAfterEdit(view, [id]);
     return this.get(view, id);
   }
 
@@ -314,6 +322,8 @@ export class Datasets {
     const deletes =
       action.operation === 'update' ? action.change.deleted : ['delete', 'purge'].includes(action.operation);
     if (deletes) this.deps.unwanted.deleted(account, items);
+    if (inspected.size > 0)
+      await this.deps.refresher?.indexAfterEdit(await this.deps.log.view(account), inspected.keys());
     return { successes: items.length - errors.length, errors };
   }
 

@@ -41,6 +41,8 @@ export type JobSchedulingDecision =
       sizes?: ReadonlyMap<string, number> | undefined;
       /** Datatype conversions that the job needs and that have not been submitted yet. */
       convert?: readonly JobInputConversion[];
+      /** Ids of the inputs whose metadata must be refreshed first. */
+      refresh?: readonly string[];
     };
 
 export interface JobSchedulingContext extends JobInputReadinessContext {
@@ -116,6 +118,7 @@ export function decideJobScheduling(
         blobs: [],
         missingInputs: ready.missingInputs,
         ...(ready.convert?.length ? { convert: ready.convert } : {}),
+        ...(ready.refresh ? { refresh: ready.refresh } : {}),
       };
     default:
       return { in: ready.is, reason: ready.reason, jobs: ready.jobs, blobs: [], missingInputs: ready.missingInputs };

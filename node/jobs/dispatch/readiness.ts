@@ -23,8 +23,12 @@ import {
 } from '../submit/conversions.js';
 import { findRemoteLinkedInput } from '../submit/refusals.js';
 
-/** `convert` lists the conversions that a waiting job needs and that have not been submitted. */
-export type JobInputReadiness = InputReadiness & { convert?: (InputConversionStatus & { is: 'absent' })[] };
+export type JobInputReadiness = InputReadiness & {
+  /** The conversions that a waiting job needs and that have not been submitted. */
+  convert?: (InputConversionStatus & { is: 'absent' })[];
+  /** Ids of the inputs whose metadata must be refreshed first. */
+  refresh?: string[];
+};
 
 export interface JobInputReadinessContext {
   /** PeerId of this node. */
@@ -35,6 +39,8 @@ export interface JobInputReadinessContext {
   whyPaused?(job: string): string | undefined;
   /** Returns the datatype conversions that the job needs. Called once all inputs have finished. */
   conversions?(job: JobRecord): InputConversionStatus[];
+  /** Whether an input lacks metadata. Called once all input files are on this node. */
+  isOutdated?(dataset: DatasetRecord): boolean;
 }
 
 const LIST_MAX = 3;
@@ -102,7 +108,8 @@ export function checkInputReadiness(
   if (unconverted) return unconverted;
   const lengthsOf = createCustomGenomeLengthsLookup(view);
   const sizes = new Map<string, number>();
-  const absent = listJobInputDatasets(view, job, createConvertedInputLookup(conversions)).flatMap(({ dataset }) => {
+  const inputs = listJobInputDatasets(view, job, createConvertedInputLookup(conversions));
+  const absent = inputs.flatMap(({ dataset }) => {
     if (dataset === undefined) return [];
     const content = getDatasetContent(view, dataset);
     // Fetch a custom build's chromosome lengths too, or a tool would treat the build as having no chromosomes.
@@ -125,7 +132,10 @@ export function checkInputReadiness(
       sizes,
     };
   }
-  return { is: 'ready' };
+  const outdated = inputs.flatMap(({ dataset }) => (dataset && context.isOutdated?.(dataset) ? [dataset] : []));
+  if (outdated.length === 0) return { is: 'ready' };
+  const reason = `waiting for the metadata of ${list(outdated, false)}`;
+  return { is: 'waiting', reason, jobs: [], refresh: outdated.map(({ id }) => id) };
 }
 
 /** Like `checkCollectionOpReadiness`, but also waits for the downloads of the deferred inputs that the operation reads. */

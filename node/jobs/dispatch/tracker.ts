@@ -12,6 +12,7 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
+import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { JobWaitExplainer } from '../queue/queue-status.js';
 import type { RemoteJob } from '../queue/tracked.js';
@@ -35,6 +36,7 @@ export interface JobTrackerDeps extends JobDispatcherDeps {
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
+  refresher?: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
   /** Called when this node is done with a job that ran in a lent slot, with or without an outcome. */
   onLoanEnded?: (account: string) => void;
   /** Called when this node abandons a job of an account whose home is another node. */
@@ -258,6 +260,7 @@ export class JobTracker {
       this.move(item, 'elsewhere', decision.reason);
     } else {
       if (decision.convert) this.conversions.submitFor(item);
+      if (decision.refresh) this.refreshInputs(item, decision.refresh);
       this.waiters.wait(item.job, 'job', decision.jobs);
       this.waiters.wait(item.job, 'blob', decision.blobs);
       this.waiters.wait(item.job, 'dataset', decision.missingInputs ?? []);
@@ -325,6 +328,8 @@ export class JobTracker {
       isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
       whyPaused: (upstream) => this.table.get(upstream)?.reason,
+      // A lent job's inputs were refreshed by its home node.
+      isOutdated: (dataset) => item.note.loan === undefined && this.deps.refresher?.isOutdated(view, dataset) === true,
       lackOf: (job) => this.needs.lackOf(view, job),
       conversions: (job) => {
         const { toolbox, blobs, tables, programs, capabilities } = this.deps;
@@ -423,9 +428,17 @@ export class JobTracker {
     });
   }
 
-  private retry(name: string, job: string, attempt: () => Promise<void>): void {
+  private retry(name: string, job: string, attempt: (signal: AbortSignal) => Promise<void>): void {
     const { background, clock } = this.deps;
     background.retry(name, { clock, retryMs: this.options.retryMs, details: { job }, attempt });
+  }
+
+  private refreshInputs({ account, job }: TrackedJob, datasets: readonly string[]): void {
+    this.retry('re-evaluating a waiting job', job, async (signal) => {
+      if (this.table.has(job) && this.isHome(account))
+        await this.deps.refresher?.refreshForJob(account, datasets, signal);
+      this.wake([job]);
+    });
   }
 
   wake(jobs: Iterable<string>): void {

@@ -1,0 +1,259 @@
+/**
+ * Brings existing datasets up to date when a form or job needs them: it detects the metadata that they lack, and indexes
+ * those that became BAM files through an edit (decision 106). The user's edits are stored separately and stay.
+ */
+import { Readable } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
+import { createDraftEntry, type DatasetContent, getPrimaryFile } from '../../../protocol/account/entries.js';
+import type { DraftLogEntry, JsonValue } from '../../../protocol/account/entry.js';
+import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { buildBamIndex } from '../../formats/datatypes/bam-index.js';
+import { detectExtraFileMetadata } from '../../formats/datatypes/metadata/extra-file-metadata.js';
+import { getDatatypeLineage } from '../../formats/datatypes/metadata-names.js';
+import { findCollectionElementById, iterateCollectionDatasets } from '../collections/traversal.js';
+import { buildFileListDrafts } from './content-files.js';
+import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
+import { type DatasetFileOnDisk, type DatasetInspectionDeps, inspectDatasetFile } from './inspection.js';
+import { hasOutdatedMetadata, repairMetadata } from './outdated-metadata.js';
+
+export interface MetadataRefresherDeps extends DatasetContentReaderDeps, DatasetInspectionDeps {
+  log: Pick<AccountLog, 'append' | 'view'>;
+  blobs: DatasetContentReaderDeps['blobs'] & Pick<BlobStore, 'put'>;
+  logger: Logger;
+}
+
+type Repair = 'metadata' | 'index';
+
+interface Subject {
+  record: DatasetRecord;
+  content: DatasetContent;
+  extension: string;
+  /** Identifies the dataset together with its file and datatype. */
+  key: string;
+}
+
+/** How long a request waits. It then continues with the stored metadata, and its jobs wait instead. */
+const REQUEST_WAIT_MS = 15_000;
+/** A request fetches a file from another node only up to this size. */
+const FETCH_BYTES_MAX = 64 * 1024 ** 2;
+const INDEXING_MS_MAX = 60 * 60 * 1000;
+/** A small crafted BAM file can need a large index, so an index may exceed its file only by this much. */
+const INDEX_SPARE_BYTES = 16 * 1024 ** 2;
+const ATTEMPTS_REMEMBERED_MAX = 100_000;
+
+export class MetadataRefresher {
+  private readonly files: DatasetContentReader;
+  private readonly stopping = new AbortController();
+  /** One lock for each kind of repair, so that a long indexing delays no inspection. */
+  private readonly locks = new KeyedMutex();
+  private readonly running = new Map<string, Promise<void>>();
+  /** Repairs that did not help, for example on a malformed file. They are repeated only after a restart. */
+  private readonly attempted = new Set<string>();
+
+  constructor(private readonly deps: MetadataRefresherDeps) {
+    this.files = new DatasetContentReader(deps);
+  }
+
+  async start(): Promise<void> {}
+
+  async stop(): Promise<void> {
+    this.stopping.abort();
+    await Promise.allSettled(this.running.values());
+  }
+
+  /** Whether a job must call `refreshForJob` before it reads the dataset. */
+  isOutdated(view: AccountView, record: DatasetRecord): boolean {
+    return this.listRepairs(subjectOf(view, record)).length > 0;
+  }
+
+  /**
+   * Refreshes datasets whose files are on this node.
+   * @throws If a result cannot be stored
+   */
+  async refreshForJob(account: string, ids: readonly string[], signal: AbortSignal): Promise<void> {
+    const view = await this.deps.log.view(account);
+    for (const id of ids) {
+      const subject = subjectOf(view, view.get('dataset', id));
+      for (const repair of this.listRepairs(subject))
+        if (subject) await raceWithAbortSignal(this.begin(account, subject, repair), signal);
+    }
+  }
+
+  /**
+   * Refreshes the metadata of the datasets and collections that a tool's state or form selects. Never rejects.
+   * @returns Whether any was outdated
+   */
+  async refreshSelected(view: AccountView, selection: JsonValue): Promise<boolean> {
+    const { account } = view;
+    const outdated: Subject[] = [];
+    await new EventLoopYielder('checking metadata').each(iterateSelectedDatasets(view, selection), (record) => {
+      const subject = subjectOf(view, record);
+      if (subject && this.listRepairs(subject).includes('metadata')) outdated.push(subject);
+    });
+    if (outdated.length === 0) return false;
+    await this.withinRequest(async (signal) => {
+      for (const subject of outdated) {
+        signal.throwIfAborted();
+        if (await this.fetchIfSmall(account, subject, signal)) await this.begin(account, subject, 'metadata');
+      }
+    });
+    return true;
+  }
+
+  /** Indexes the BAM files among the datasets that lack an index. Indexing continues after the request's wait. */
+  async indexAfterEdit(view: AccountView, ids: Iterable<string>): Promise<void> {
+    const local = [...ids].flatMap((id) => {
+      const subject = subjectOf(view, view.get('dataset', id));
+      const file = getPrimaryFile(subject?.content);
+      return subject && lacksIndex(subject) && file && (file.linked || this.deps.blobs.has(file.id)) ? [subject] : [];
+    });
+    if (local.length > 0)
+      await this.withinRequest(() => Promise.all(local.map((subject) => this.begin(view.account, subject, 'index'))));
+  }
+
+  private listRepairs(subject: Subject | undefined): Repair[] {
+    if (subject === undefined) return [];
+    const { content, extension, key } = subject;
+    const repairs: Repair[] = hasOutdatedMetadata(extension, content) ? ['metadata'] : [];
+    // A file that was created as BAM has had its chance of an index.
+    if (content.extension !== extension && lacksIndex(subject)) repairs.push('index');
+    return repairs.filter((repair) => !this.attempted.has(`${repair} ${key}`));
+  }
+
+  private async withinRequest(work: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
+    await runWithTimeout(this.deps.clock, REQUEST_WAIT_MS, this.stopping.signal, (signal) =>
+      raceWithAbortSignal(work(signal), signal),
+    ).catch((error: unknown) =>
+      this.deps.logger.info({ reason: describeError(error) }, 'answered a request before its metadata was refreshed'),
+    );
+  }
+
+  private async fetchIfSmall(account: string, { content, record }: Subject, signal: AbortSignal): Promise<boolean> {
+    const file = getPrimaryFile(content);
+    if (file === undefined || (file.size > FETCH_BYTES_MAX && !file.linked && !this.deps.blobs.has(file.id)))
+      return false;
+    // Extra files may hold metadata too, and only a job fetches them.
+    if (content.files.some(({ role, blob }) => role === 'extra' && !this.deps.blobs.has(blob))) return false;
+    const fetching = this.files.bring(file, { account, name: record.name, ms: REQUEST_WAIT_MS, signal });
+    return (await fetching.catch(() => undefined)) !== undefined;
+  }
+
+  /** Starts a repair, or joins the one that is under way. */
+  private begin(account: string, subject: Subject, repair: Repair): Promise<void> {
+    const key = `${repair} ${subject.key}`;
+    const work =
+      this.running.get(key) ??
+      this.locks.take(repair, () => this.repair(account, subject, repair)).finally(() => this.running.delete(key));
+    this.running.set(key, work);
+    return work;
+  }
+
+  private async repair(account: string, subject: Subject, repair: Repair): Promise<void> {
+    this.stopping.signal.throwIfAborted();
+    const { id, name } = subject.record;
+    const file = await this.files.here(getPrimaryFile(subject.content), name);
+    const toDrafts = file && (await (repair === 'index' ? this.index(subject) : this.inspect(subject, file)));
+    this.stopping.signal.throwIfAborted();
+    if (toDrafts) {
+      const { view } = await this.deps.log.append(account, (now) => {
+        // The dataset may have been edited or purged while its file was read.
+        const current = subjectOf(now, now.get('dataset', id));
+        return current?.key === subject.key ? toDrafts(current, now) : [];
+      });
+      if (!this.listRepairs(subjectOf(view, view.get('dataset', id))).includes(repair)) return;
+    }
+    this.attempted.add(`${repair} ${subject.key}`);
+    const [oldest = ''] = this.attempted;
+    if (this.attempted.size > ATTEMPTS_REMEMBERED_MAX) this.attempted.delete(oldest);
+  }
+
+  private async inspect(subject: Subject, file: DatasetFileOnDisk) {
+    const found = await inspectDatasetFile(this.deps, file, subject.extension).catch(this.warnAbout(subject));
+    if (found === undefined) return undefined;
+    const { blobs } = this.deps;
+    const extra = subject.content.files.flatMap(({ role, path, blob }) =>
+      role === 'extra' && blobs.has(blob) ? [{ path, file: blobs.path(blob) }] : [],
+    );
+    const detected = { ...found.metadata, ...(await detectExtraFileMetadata(subject.extension, extra)) };
+    return ({ record, content, extension }: Subject): DraftLogEntry[] => {
+      const metadata = repairMetadata(extension, content, detected);
+      if (isDeepStrictEqual(metadata, content.metadata)) return [];
+      const { peek, blurb, validation } = content;
+      // The result applies while the record has this extension, which is `auto` for many uploads.
+      const inspected = { extension: record.extension, blob: file.id, peek, blurb, metadata };
+      return [createDraftEntry('dataset.updated', { id: record.id, inspected: { ...inspected, validation } })];
+    };
+  }
+
+  private async index(subject: Subject) {
+    const { clock, blobs } = this.deps;
+    const file = getPrimaryFile(subject.content);
+    if (file === undefined) return undefined;
+    const bytes = await runWithTimeout(clock, INDEXING_MS_MAX, this.stopping.signal, (signal) =>
+      buildBamIndex(untilAborted(this.files.read(file, subject.record.name), signal)),
+    ).catch(this.warnAbout(subject));
+    if (bytes === undefined || bytes.length > file.size + INDEX_SPARE_BYTES) return undefined;
+    const { blob, size } = await blobs.put(Readable.from([bytes]));
+    return (current: Subject, view: AccountView): DraftLogEntry[] => {
+      const { id, content, made, job = '' } = current.record;
+      // Added files count only if they name the run that the content came from.
+      const { epoch = 0, attempt = 0 } = (content ? made : view.get('job', job)?.outcome) ?? {};
+      const files = [{ role: 'metadata' as const, path: 'bam_index', blob, size }];
+      return lacksIndex(current) ? buildFileListDrafts(id, files, { epoch, attempt }) : [];
+    };
+  }
+
+  private warnAbout({ record }: Subject): (error: unknown) => undefined {
+    return (error) => {
+      this.stopping.signal.throwIfAborted();
+      this.deps.logger.warn({ dataset: record.id, reason: describeError(error) }, 'failed to refresh metadata');
+    };
+  }
+}
+
+/** Returns undefined for a dataset that has no file to read. */
+function subjectOf(view: AccountView, record: DatasetRecord | undefined): Subject | undefined {
+  const content = record && !record.purged ? getDatasetContent(view, record) : undefined;
+  if (record === undefined || content?.state !== 'ok') return undefined;
+  if (content.size === 0 && !content.files.some(({ role }) => role === 'extra')) return undefined;
+  const extension = ['', 'auto', '_sniff_'].includes(record.extension) ? content.extension : record.extension;
+  const file = getPrimaryFile(content);
+  return file && { record, content, extension, key: `${view.account} ${record.id} ${file.id} ${extension}` };
+}
+
+function lacksIndex({ record, content, extension }: Subject): boolean {
+  // The index would replace the first part of a long file list.
+  if (record.moreFiles?.length || !getDatatypeLineage(extension).includes('bam')) return false;
+  return !content.files.some(({ role, path }) => role === 'metadata' && path.startsWith('bam_'));
+}
+
+/** Yields the datasets to which `{src, id}` objects refer. A form's `options` are offered, not selected. */
+function* iterateSelectedDatasets(view: AccountView, value: JsonValue | undefined): Generator<DatasetRecord> {
+  if (typeof value !== 'object' || value === null) return;
+  if (Array.isArray(value) || typeof value.id !== 'string' || typeof value.src !== 'string') {
+    for (const [key, inner] of Object.entries(value))
+      if (key !== 'options' || !('model_class' in value)) yield* iterateSelectedDatasets(view, inner);
+    return;
+  }
+  const { id, src } = value;
+  const { dataset, collection } =
+    src === 'dce'
+      ? (findCollectionElementById(view, id)?.place ?? {})
+      : { dataset: view.get('dataset', id), collection: view.get('collection', id) };
+  if (dataset) yield dataset;
+  else if (collection) yield* iterateCollectionDatasets(view, collection);
+}
+
+async function* untilAborted(source: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  for await (const chunk of source) {
+    signal.throwIfAborted();
+    yield chunk;
+  }
+}

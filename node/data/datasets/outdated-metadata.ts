@@ -1,0 +1,50 @@
+/**
+ * Decides whether a dataset's metadata must be detected again, and how the result combines with what is stored. Stored
+ * values may have come from a user or a tool, so only those that an earlier release detected wrongly are replaced.
+ */
+import type { DatasetContent } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { getDatatypeLineage, getMetadataFields } from '../../formats/datatypes/metadata-names.js';
+
+type StoredContent = Pick<DatasetContent, 'metadata' | 'peek'>;
+
+export function hasOutdatedMetadata(extension: string, content: StoredContent): boolean {
+  if (lacksExpectedField(extension, content)) return true;
+  return hasHeaderLine(extension) && (content.metadata.comment_lines !== 1 || hasSkippedHeader(content));
+}
+
+/** Returns the stored metadata, completed and corrected from a new inspection of the same file. */
+export function repairMetadata(extension: string, content: StoredContent, detected: JsonObject): JsonObject {
+  const stored = content.metadata;
+  // Another delimiter means that the stored columns were detected for another datatype.
+  if (stored.delimiter !== undefined && (detected.delimiter ?? stored.delimiter) !== stored.delimiter)
+    return { ...stored, ...detected };
+  const replaced = ['data_lines'];
+  if (hasHeaderLine(extension) && hasSkippedHeader(content)) replaced.push('column_names', 'column_types');
+  // A copy stores its original's edits as if they were detected. Detected counts add up to the number of lines.
+  const sumOf = ({ data_lines: rows, comment_lines: comments }: JsonObject) => Number(rows) + Number(comments);
+  const isUncertain = detected.data_lines === undefined || lacksExpectedField(extension, content);
+  if (sumOf(stored) === sumOf(detected) || (isUncertain && stored.comment_lines === 0)) replaced.push('comment_lines');
+  const corrected = Object.entries(detected).filter(([name]) => replaced.includes(name));
+  const repaired = { ...detected, ...stored, ...Object.fromEntries(corrected) };
+  // A file that is too large to count again keeps its total.
+  if (detected.data_lines === undefined && hasHeaderLine(extension) && Number.isFinite(sumOf(stored)))
+    repaired.data_lines = sumOf(stored) - Number(repaired.comment_lines);
+  return repaired;
+}
+
+function lacksExpectedField(extension: string, { metadata }: StoredContent): boolean {
+  return Object.entries(getMetadataFields(extension)).some(([name, field]) => field.isExpected && !(name in metadata));
+}
+
+function hasHeaderLine(extension: string): boolean {
+  return getDatatypeLineage(extension).some((type) => type === 'csv' || type === 'tsv');
+}
+
+/** Whether the column names come from the row below a first line that starts with `#`. */
+function hasSkippedHeader({ peek, metadata: { column_names: names } }: StoredContent): boolean {
+  const [name] = Array.isArray(names) ? names : [];
+  if (!peek.startsWith('#') || typeof name !== 'string' || name.startsWith('#')) return false;
+  const row = peek.split('\n').find((line) => line.trim() !== '' && !line.startsWith('#'));
+  return row === undefined || row.replace(/^[\s"]+/, '').startsWith(name);
+}

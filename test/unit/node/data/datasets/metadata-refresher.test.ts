@@ -1,0 +1,133 @@
+/** Tests how datasets that an earlier release stored, or that were edited, are brought up to date. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { afterEach, expect, it } from 'vitest';
+import { MetadataRefresher } from '../../../../../node/data/datasets/metadata-refresher.js';
+import { hasOutdatedMetadata, repairMetadata } from '../../../../../node/data/datasets/outdated-metadata.js';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import { type DatasetRecord, getDatasetContent, getMergedMetadata } from '../../../../../protocol/account/records.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { packageRoot } from '../../../../../protocol/runtime/package.js';
+import {
+  ANNA_ACCOUNT_ID as ANNA,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+
+afterEach(removeJobFixtures);
+
+async function openFixture() {
+  const node = await JobManagerFixture.create();
+  node.deps.refresher = {
+    isOutdated: (...given) => refresher.isOutdated(...given),
+    refreshForJob: (...given) => refresher.refreshForJob(...given),
+  };
+  const { log, blobs } = await node.open();
+  const deps = { log, blobs, datatypes: createDatatypes(), clock: systemClock, logger: silentLogger };
+  const refresher: MetadataRefresher = new MetadataRefresher(deps);
+  const view = await node.view();
+  const edit = (id: string, change: JsonObject) =>
+    log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id, ...change } }]);
+  async function store(bytes: string | Buffer, extension: string, metadata: JsonObject = {}) {
+    const { blob, size } = await blobs.put(Readable.from([Buffer.from(bytes)]));
+    const files = [{ role: 'primary', path: '', blob, size }];
+    const content = { state: 'ok', extension, files, size, peek: '', blurb: '', info: '', metadata };
+    const id = nextId();
+    const names = { id, history: JOB_HISTORY_ID, hid: 1, uuid: id, createdAt: 1, name: 'old', extension: 'auto' };
+    await log.append(ANNA, () => [{ type: 'dataset.created', payload: { ...names, content } }]);
+    return id;
+  }
+  function read(id: string) {
+    const record = view.get('dataset', id) as DatasetRecord;
+    const content = getDatasetContent(view, record);
+    return { metadata: getMergedMetadata(content, record), files: content?.files ?? [] };
+  }
+  async function queueJobOn(input: string) {
+    const { job } = await node.submit('true', { input });
+    await node.until(async () => view.get('job', job)?.attempts[1]);
+  }
+  return { node, refresher, view, store, edit, read, queueJobOn };
+}
+
+it("a job starts only after its input's metadata was corrected, and the user's edit stays", async () => {
+  const { store, edit, read, queueJobOn } = await openFixture();
+  const [plain, edited] = [
+    await store('gene\tn\na\t1\nb\t2\n', 'tsv', {
+      data_lines: 3,
+      comment_lines: 0,
+      column_names: ['set', 'by a tool'],
+    }),
+    await store('gene\tn\na\t1\nb\t2\n', 'tsv', { data_lines: 3, comment_lines: 0 }),
+  ];
+  await edit(edited, { metadata: { comment_lines: 2 } });
+  await queueJobOn(plain);
+  expect(read(plain).metadata).toMatchObject({ data_lines: 2, comment_lines: 1, column_names: ['set', 'by a tool'] });
+  expect(read(edited).metadata.data_lines).toBe(3);
+  await queueJobOn(edited);
+  expect(read(edited).metadata).toMatchObject({ data_lines: 2, comment_lines: 2 });
+});
+
+it('a job does not wait for metadata that cannot be detected', async () => {
+  const { store, read, queueJobOn } = await openFixture();
+  const id = await store('\0not an image', 'png');
+  await queueJobOn(id);
+  expect(read(id).metadata).toEqual({});
+});
+
+it('a form refreshes the dataset that it selects, and not those that it only offers', async () => {
+  const { refresher, view, store, read } = await openFixture();
+  const shared = () => store('label\tGroup\tnumOtus\n0.03\tsoil\t0\n', 'mothur.shared', { data_lines: 2 });
+  const [selected, offered] = [await shared(), await shared()];
+  const options = { hda: [{ src: 'hda', id: offered }] };
+  const form = [{ model_class: 'DataToolParameter', options, value: { values: [{ src: 'hda', id: selected }] } }];
+  expect(await refresher.refreshSelected(view, form)).toBe(true);
+  expect(read(selected).metadata).toMatchObject({ labels: ['0.03'], groups: ['soil'], data_lines: 1 });
+  expect(read(offered).metadata).toEqual({ data_lines: 2 });
+  expect(await refresher.refreshSelected(view, form)).toBe(false);
+});
+
+it('a file that becomes BAM gets an index after the edit, or else before a job', async () => {
+  const { node, refresher, view, store, edit, read, queueJobOn } = await openFixture();
+  const bam = readFileSync(join(packageRoot(), 'node/toolbox/tools/test-data/one.bam'));
+  const [first, second] = [await store(bam, 'unsorted.bam'), await store(bam, 'unsorted.bam')];
+  for (const id of [first, second]) await edit(id, { extension: 'bam' });
+  await refresher.indexAfterEdit(view, [first]);
+  const [, index] = read(first).files;
+  expect(index).toMatchObject({ role: 'metadata', path: 'bam_index' });
+  expect(readFileSync(node.blobs.path(index?.blob ?? '')).toString('latin1', 0, 4)).toBe('BAI\x01');
+  await queueJobOn(second);
+  expect(read(second).files[1]).toEqual(index);
+});
+
+it.each<[what: string, peek: string, stored: JsonObject, detected: JsonObject, repaired: JsonObject]>([
+  [
+    'a header that was taken for a comment',
+    '#id\tko\ng1\t641',
+    { data_lines: 1, comment_lines: 1, column_names: ['g1', '641'] },
+    { data_lines: 1, comment_lines: 1, column_names: ['#id', 'ko'] },
+    { column_names: ['#id', 'ko'] },
+  ],
+  [
+    "a copy with its original's edit",
+    'id',
+    { data_lines: 4, comment_lines: 0 },
+    { data_lines: 4, comment_lines: 1 },
+    { data_lines: 4, comment_lines: 0 },
+  ],
+  [
+    'a file that is too large to count',
+    'id',
+    { data_lines: 5, comment_lines: 0 },
+    { comment_lines: 1 },
+    { data_lines: 4, comment_lines: 1 },
+  ],
+])('repairs a table with %s', (_what, peek, metadata, detected, repaired) => {
+  expect(hasOutdatedMetadata('tsv', { peek, metadata })).toBe(true);
+  expect(hasOutdatedMetadata('tsv', { peek, metadata: detected })).toBe(false);
+  expect(repairMetadata('tsv', { peek, metadata }, detected)).toMatchObject(repaired);
+});
