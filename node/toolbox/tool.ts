@@ -259,7 +259,7 @@ export interface ToolParameterDataLookup {
   pausesOnFailedInputs?: boolean;
   /** Set in workflows, where Galaxy's output filters see an empty number as None instead of ''. */
   isWorkflowStep?: boolean;
-  /** The outputs of a job that is about to run. Its filters were applied at submission, and cannot remove them now. */
+  /** The outputs of a job that is about to run. Its filters were applied at submission, and are not evaluated again. */
   recordedOutputs?: ReadonlySet<string>;
   /** Returns the history and tool that a dataset came from, according to the user's own records. */
   origin?(dataset: DatasetRecord): Record<'historyName' | 'tool' | 'toolVersion', string | undefined>;

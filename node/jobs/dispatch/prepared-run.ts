@@ -171,12 +171,12 @@ export async function prepareJobRun(
     const [parameter] = createParameterFinder(tool.inputs, expanded.state)(path);
     throw new Error(`The input data is not valid for the parameter ${formatParameterName(path, parameter)}. ${reason}`);
   }
-  const recordedOutputs = new Set(Object.keys({ ...job.outputs, ...job.outputCollections }));
-  const plan = toolbox.outputPlan(tool, expanded, { ...context, recordedOutputs });
-  const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const recordedNames = new Map(
     Object.keys(job.outputs).map((name) => [migrateLegacyToolOutputName(tool, name), name]),
   );
+  const recordedOutputs = new Set([...recordedNames.keys(), ...Object.keys(job.outputCollections ?? {})]);
+  const plan = toolbox.outputPlan(tool, expanded, { ...context, recordedOutputs });
+  const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const files: Parameters<Toolbox['prepare']>[3] = {
     inputPath: (dataset) => {
       const blob = inputBlobs[dataset];

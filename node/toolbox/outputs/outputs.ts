@@ -98,20 +98,17 @@ class Planner {
    * output is worse than an empty one.
    */
   keeps(output: CompiledToolOutputDefinition, name = output.name): boolean {
-    const isKept =
-      this.deps.context.recordedOutputs?.has(name) ||
-      output.filterExpressions.every((filter) => {
-        try {
-          return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
-        } catch (error) {
-          rethrowLimitError(error);
-          this.deps.log.debug(
-            { tool: this.tool.id, output: output.name, error },
-            'failed to evaluate an output filter',
-          );
-          return true;
-        }
-      });
+    const { recordedOutputs } = this.deps.context;
+    const isKept = output.filterExpressions.every((filter) => {
+      if (recordedOutputs) return recordedOutputs.has(name);
+      try {
+        return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
+      } catch (error) {
+        rethrowLimitError(error);
+        this.deps.log.debug({ tool: this.tool.id, output: output.name, error }, 'failed to evaluate an output filter');
+        return true;
+      }
+    });
     if (isKept && output.refusal) throw output.refusal;
     return isKept;
   }

@@ -202,8 +202,8 @@ function checkType(
       if (typeof given === 'string' && /^#?[0-9a-fA-F]{6}$/.test(given)) return { value: given };
       if ((given === null || given === '') && parameter.optional) return { value: null };
       // Programs know colours by name too, but only digits can be converted.
-      if (typeof given === 'string' && !parseXmlBoolean(parameter.attributes.rgb, false))
-        return checkText(parameter, given);
+      if (typeof given === 'string' && /^#?\w{1,64}$/.test(given) && !parseXmlBoolean(parameter.attributes.rgb, false))
+        return { value: given };
       return { wrong: `${quoteValueForMessage(given)} is not a colour: write it as #rrggbb.` };
     case 'genomebuild':
       return checkBuild(parameter, given);

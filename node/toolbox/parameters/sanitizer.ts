@@ -64,6 +64,9 @@ export const defaultToolParameterSanitizer: ToolParameterSanitizer = build(
   INVALID,
 );
 
+/** Sanitises names for bundled tools, whose results keep the sample names that earlier releases wrote. */
+export const sanitizeBundledToolName = build(new Set(`${ALLOWED}@`), new Map(ESCAPE_TOKENS), INVALID);
+
 /** What names may not contain. Unlike parameters, they keep `@`, and the letters and digits of every script. */
 const UNSAFE_IN_NAMES = /[^\p{L}\p{M}\p{N} \-=_.()/+*^,:?!@]/gu;
 const NAME_TOKENS: ReadonlyMap<string, string> = new Map([

@@ -10,6 +10,7 @@ import { decodeFloatFromJson } from '../parameters/python-number.js';
 import {
   createJobNameSanitizer,
   passThroughParameterSanitizer,
+  sanitizeBundledToolName,
   sanitizeDatasetName,
   type ToolParameterSanitizer,
 } from '../parameters/sanitizer.js';
@@ -59,8 +60,8 @@ export function buildTemplateVariables(
   deps: ToolTemplateVariableDeps,
   options: ToolTemplateVariableOptions,
 ): Map<string, PyValue> {
-  const clean =
-    options.purpose === 'command' ? createJobNameSanitizer(() => builder.sampleNames) : passThroughParameterSanitizer;
+  const sanitize = tool.bundled ? sanitizeBundledToolName : createJobNameSanitizer(() => builder.sampleNames);
+  const clean = options.purpose === 'command' ? sanitize : passThroughParameterSanitizer;
   const builder: Builder = new Builder(deps, options, clean);
   const parameters = builder.group(tool.inputs, job.state);
   const numbered =

@@ -64,7 +64,7 @@ describe('a text parameter', () => {
   it("a dataset's name cannot break out either", async () => {
     const data = [{ text: '', name: "'; touch owned; echo '$(id)" }];
     const result = await runTool(toolbox, 't', { input: { src: 'hda', id: fakeDatasetId(1) } }, data);
-    expect(result.outputs.out?.split('|')[5]).toBe('__sq__X touch ownedX echo __sq__X(id)');
+    expect(result.outputs.out?.split('|')[5]).toBe('__sq__XsemiX touch ownedXsemiX echo __sq__XdollarX(id)');
   });
 
   it('contains only allowed characters after sanitizing, for any input', () => {

@@ -140,11 +140,12 @@ describe('outputs', () => {
     expect(await plan(filtered(`not (${filter})`), inputs)).toHaveLength(0);
   });
 
-  it('of a workflow see an empty number as None, and stay planned when the job starts', async () => {
+  it('of a workflow see an empty number as None, and stay as planned when the job starts', async () => {
     const count = async (context: NonNullable<ToolFixture['context']>) =>
       (await plan(filtered('x is None'), param('float', 'optional="true"'), {}, { context })).length;
     const contexts = [{}, { isWorkflowStep: true }, { recordedOutputs: new Set(['out']) }];
     expect(await Promise.all(contexts.map(count))).toEqual([0, 1, 1]);
+    expect(await count({ isWorkflowStep: true, recordedOutputs: new Set() })).toBe(0);
   });
 
   it('take the first format that fits', async () => {

@@ -216,8 +216,7 @@ describe('params', () => {
     const inputs =
       '<param name="c" type="color" value="#aa00Bb"><sanitizer><valid initial="string.letters,string.digits"><add value="#"/></valid></sanitizer></param>';
     expect(await renderTestCommand({ inputs, command: command("'$c' '${str($c)[1:]}'") })).toBe("x '#aa00bb' 'aa00bb'");
-    const escaped = await renderTestCommand({ inputs, command: command("'$c'") }, { c: "#aabbcc' x" });
-    expect(escaped).toBe("x '#aabbcc__sq__Xx'");
+    expect(await getErrors(inputs, { c: "#aabbcc' x" })).toContain('not a colour');
     for (const c of ['red', '#abc', '#12345g', "#aabbcc' x"])
       expect(await getErrors('<param name="c" type="color" rgb="true"/>', { c })).toContain('not a colour');
   });
