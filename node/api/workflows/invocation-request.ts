@@ -112,9 +112,12 @@ export async function prepareInvocations(
   const blanked = await blankForeignStepIds(caller.view, authored, isShared);
   // A batch multiplies its runs by the workflow's steps.
   const slices = new EventLoopYielder('preparing the runs of a workflow');
+  for (const run of runs) await checkDataInputs(deps, caller, definition, run);
+  await deps.datasets.refreshMetadata(
+    caller.view,
+    runs.map(({ inputs }) => inputs),
+  );
   for (const run of runs) {
-    await checkDataInputs(deps, caller, definition, run);
-    await deps.datasets.refreshMetadata(caller.view, run.inputs);
     if (blanked !== definition) {
       const inputs = Object.entries(run.inputs).map(([index, value]) => [index, { kind: 'value', value }]);
       const steps = getStepStatesBeforeRun(blanked, { ...run, inputs: Object.fromEntries(inputs) });

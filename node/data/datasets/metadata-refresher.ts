@@ -46,6 +46,8 @@ const FETCH_BYTES_MAX = 64 * 1024 ** 2;
 const INDEXING_MS_MAX = 60 * 60 * 1000;
 /** A small crafted BAM file can need a large index, so an index may exceed its file only by this much. */
 const INDEX_SPARE_BYTES = 16 * 1024 ** 2;
+/** Reading a file can fail for a passing reason, such as a busy machine. */
+const ATTEMPTS_MAX = 3;
 const ATTEMPTS_REMEMBERED_MAX = 100_000;
 
 export class MetadataRefresher {
@@ -54,8 +56,8 @@ export class MetadataRefresher {
   /** One lock for each kind of repair, so that a long indexing delays no inspection. */
   private readonly locks = new KeyedMutex();
   private readonly running = new Map<string, Promise<void>>();
-  /** Repairs that did not help, for example on a malformed file. They are repeated only after a restart. */
-  private readonly attempted = new Set<string>();
+  /** How often each repair has not helped, for example on a malformed file. A restart resets the counts. */
+  private readonly attempts = new Map<string, number>();
 
   constructor(private readonly deps: MetadataRefresherDeps) {
     this.files = new DatasetContentReader(deps);
@@ -124,7 +126,7 @@ export class MetadataRefresher {
     const repairs: Repair[] = hasOutdatedMetadata(extension, content) ? ['metadata'] : [];
     // A file that was created as BAM has had its chance of an index.
     if (content.extension !== extension && lacksIndex(subject)) repairs.push('index');
-    return repairs.filter((repair) => !this.attempted.has(`${repair} ${key}`));
+    return repairs.filter((repair) => (this.attempts.get(`${repair} ${key}`) ?? 0) < ATTEMPTS_MAX);
   }
 
   private async withinRequest(work: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
@@ -169,9 +171,10 @@ export class MetadataRefresher {
       });
       if (!this.listRepairs(subjectOf(view, view.get('dataset', id))).includes(repair)) return;
     }
-    this.attempted.add(`${repair} ${subject.key}`);
-    const [oldest = ''] = this.attempted;
-    if (this.attempted.size > ATTEMPTS_REMEMBERED_MAX) this.attempted.delete(oldest);
+    const key = `${repair} ${subject.key}`;
+    this.attempts.set(key, toDrafts ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
+    const [oldest = ''] = this.attempts.keys();
+    if (this.attempts.size > ATTEMPTS_REMEMBERED_MAX) this.attempts.delete(oldest);
   }
 
   private async inspect(subject: Subject, file: DatasetFileOnDisk) {

@@ -108,7 +108,7 @@ export function getDeferredUploadOptions(
   if (content?.deferred === undefined || extension === undefined) return content?.deferred;
   // An uploaded collection's elements record the datatype that was guessed from the name.
   const isGuess = extension === content.extension && GENERIC_TYPES.test(extension);
-  return isGuess ? content.deferred : { ...content.deferred, extension };
+  return isGuess || isAutoDetectExtension(extension) ? content.deferred : { ...content.deferred, extension };
 }
 
 /** Returns the upload item that downloads a deferred dataset, or undefined if the dataset is not deferred. */

@@ -33,7 +33,7 @@ import {
   type ResolvedWorkflowInvocation,
   resolveInvocation,
 } from './progress.js';
-import { findMissingWorkflowOutputs, getStepReadiness } from './step-readiness.js';
+import { findMissingWorkflowOutputs, getStepReadiness, selectAwaitedJobs } from './step-readiness.js';
 import {
   buildMissingRequirementNotification,
   getStepPlanningRequirements,
@@ -63,11 +63,6 @@ const RETRY_MS = 5_000;
 const DETAILS_CHARS_MAX = 8000;
 /** Maximum number of messages that the schema of `invocation.ended` allows. */
 const MESSAGES_MAX = 100;
-/**
- * Maximum number of jobs whose success wakes a waiting step. The step needs all its jobs, and each pass reads them all,
- * so a pass for every job of a long list would cost the square of its length. Any failure also wakes it.
- */
-const AWAITED_JOBS_MAX = 20;
 
 interface ActiveInvocation {
   account: string;
@@ -294,7 +289,7 @@ export class InvocationScheduler implements LifecycleService {
       if (next.is === 'failed' || next.is === 'cancelled') return this.end(one, next.is, [next.message]);
       one.lacks.get(step)?.unwatch();
       one.lacks.delete(step);
-      if (next.is === 'waiting') for (const job of next.jobs.slice(-AWAITED_JOBS_MAX)) one.jobs.add(job);
+      if (next.is === 'waiting') for (const job of selectAwaitedJobs(invocation.view, next.jobs)) one.jobs.add(job);
       if (next.is === 'ready') {
         const isRun = await this.run(one, invocation, step, next.connected, signal);
         if (!isRun) return;
@@ -406,7 +401,7 @@ export class InvocationScheduler implements LifecycleService {
       one.lacks.delete(step);
       const next = getStepReadiness(invocation, step, this.deps.steps.takesValue(invocation, step));
       if (next.is === 'ready') await this.run(one, invocation, step, next.connected, signal);
-      if (next.is === 'waiting') for (const job of next.jobs.slice(-AWAITED_JOBS_MAX)) one.jobs.add(job);
+      if (next.is === 'waiting') for (const job of selectAwaitedJobs(invocation.view, next.jobs)) one.jobs.add(job);
       if (one.isCrowded || one.lacks.has(step) || one.jobs.size > 0) return false;
       // Try a replanned step only once. The invocation already has its final state and cannot fail, so a failing step
       // would be retried forever.

@@ -193,6 +193,17 @@ function checkStepFinished(
   return { is: 'failed', message: { reason: 'job_failed', job_id: failed, ...steps } };
 }
 
+const AWAITED_JOBS_MAX = 20;
+
+/**
+ * Returns the jobs whose success wakes a waiting step; any failure also does. The step needs all its jobs, and each pass
+ * reads them all, so a pass for every job of a long list would cost the square of its length.
+ */
+export function selectAwaitedJobs(view: AccountView, jobs: readonly string[]): string[] {
+  const unfinished = jobs.filter((id) => view.get('job', id)?.outcome === undefined);
+  return (unfinished.length > 0 ? unfinished : jobs).slice(-AWAITED_JOBS_MAX);
+}
+
 /** Checks whether enough is known about an input to plan jobs: a collection's elements, a value, or a datatype. */
 function checkInputKnown(
   { view }: ResolvedWorkflowInvocation,
