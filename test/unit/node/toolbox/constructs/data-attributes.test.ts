@@ -99,7 +99,7 @@ describe('attributes in templates', () => {
     ['maf', { species: ['mm9', 'hg18'] }, '$m.species', 'mm9,hg18'],
     ['csv', { column_names: ['a', 'b'] }, '$m.column_names', '__ob____sq__a__sq__, __sq__b__sq____cb__'],
     ['csv', { column_names: ['a', 'Run'] }, '$in.unsanitized.metadata.column_names.index("Run")', '1'],
-    ['gff', { attribute_types: { 'a;': 'int' } }, '$m.attribute_types', '{"aX": "int"}'],
+    ['gff', { attribute_types: { 'a;': 'int' } }, '$m.attribute_types', '{"aXsemiX": "int"}'],
   ])('metadata of %s %j prints as in Galaxy: %s', async (extension, metadata, text, printed) => {
     const tool = { inputs: '<param name="in" type="data" format="data"/>', command: `#set $m = $in.metadata\n${text}` };
     expect(await renderTestCommand(tool, { in: hdaRef(1) }, { data: [{ extension, metadata }] })).toBe(printed);
