@@ -107,7 +107,8 @@ export class TemplateMetadata extends TemplateHostObject {
     if (this.clean === passThroughParameterSanitizer) return jsonToPyValue(this.stored(name));
     const field = this.fields[name];
     const value = this.stored(name) ?? field?.noValue ?? null;
-    if (value === null) return field === undefined || field.prints === 'file' ? new PrintedNone() : 'None';
+    // A field that the datatype does not have is Python's None, which a template prints as nothing.
+    if (value === null) return field === undefined ? null : field.prints === 'file' ? new PrintedNone() : 'None';
     if (field?.prints === 'json' && typeof value === 'object' && !Array.isArray(value)) {
       // Galaxy leaves JSON as it is, but its names come from the user's file.
       const pairs = Object.entries(value).map((pair) => pair.map((one) => JSON.stringify(this.clean(String(one)))));

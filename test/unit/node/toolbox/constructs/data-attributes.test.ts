@@ -85,10 +85,10 @@ describe('attributes in templates', () => {
     const command = `x $in.metadata.columns '$in.metadata.column_types' $in.metadata.dbkey '$in.metadata.bam_index' '$in.metadata.nothing'
       #if $in.metadata.columns == "3"# three #end if# #if int($in.metadata.columns) > 2# more #end if# #if $in.metadata.bam_index# indexed #end if# \${$in.metadata.columns + "c"}`;
     const metadata = { columns: 3, column_types: ['str', 'int'], dbkey: 'hg38' };
-    // Unknown metadata renders as None, as in Galaxy, and is false in conditions.
+    // Unknown metadata prints nothing, as in Galaxy, and is false in conditions.
     expect(
       await renderTestCommand({ inputs: DATA, command }, { in: hdaRef(1) }, { data: [{ extension: 'bed', metadata }] }),
-    ).toBe("x 3 'str,int' hg38 'None' 'None' three more 3c");
+    ).toBe("x 3 'str,int' hg38 '' '' three more 3c");
   });
 
   it.each([
