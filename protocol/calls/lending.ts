@@ -72,39 +72,56 @@ export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
  * A lender's rejection and its scope: `busy` (retry shortly), `tool` (all jobs of this tool), `job` (this job) or
  * `node` (all the caller's jobs).
  */
-const refusal = z.object({ of: z.enum(['busy', 'tool', 'job', 'node']), reason: shortTextSchema });
-export type LendingRejection = z.output<typeof refusal>;
+export const lendingRejectionSchema = z.object({
+  of: z.enum(['busy', 'tool', 'job', 'node']),
+  reason: shortTextSchema,
+});
+export type LendingRejection = z.output<typeof lendingRejectionSchema>;
+
+/** What the home node's routing rules give a job. Null means no limit. Nodes up to 0.3.0 neither send nor read it. */
+export const jobResourcesSchema = z.object({
+  cores: z.number().positive().max(100_000),
+  memoryMb: z.number().positive().nullable(),
+  gpus: z.number().nonnegative().max(10_000),
+  walltimeMs: z.number().positive().nullable(),
+  outputBytesMax: z.number().nonnegative().nullable(),
+});
+export type JobResources = z.output<typeof jobResourcesSchema>;
 
 /** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
 const toolDigest = z.string().max(64).optional();
 
-const slotRequest = z.object({
+export const slotRequestSchema = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
   toolDigest,
   toolCode: toolCodeDigestSchema.optional(),
   references: requiredDataTableRowsSchema.optional(),
+  resources: jobResourcesSchema.optional(),
   files: z
     .array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }))
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
 });
-export type JobSlotAvailabilityRequest = z.output<typeof slotRequest>;
+export type JobSlotAvailabilityRequest = z.output<typeof slotRequestSchema>;
 
-const slotResponse = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative(), toolDigest })]);
+const slotResponse = z.union([
+  z.object({ refusal: lendingRejectionSchema }),
+  z.object({ lackingBytes: z.number().nonnegative(), toolDigest }),
+]);
 export type JobSlotAvailabilityResponse = z.output<typeof slotResponse>;
 
 /** Asks a peer, without commitment, whether it would accept such a job now and how many input bytes it lacks. */
 export const queryJobSlotAvailabilityCall = defineCall({
   protocol: 'lending',
   name: 'slot',
-  request: slotRequest,
+  request: slotRequestSchema,
   response: slotResponse,
 });
 
 const attemptRef = z.object({ account: entityId, job: entityId, attempt: z.number().int().positive() });
 export type LentJobAttemptRef = z.output<typeof attemptRef>;
 
-const offer = z.object({
+export const jobOfferSchema = z.object({
   account: entityId,
   /** The lease that proves that the caller is the account's home, and in which epoch. */
   lease: signedTokenSchema,
@@ -116,15 +133,16 @@ const offer = z.object({
    */
   isUnchecked: z.boolean().optional(),
   toolDigest,
+  resources: jobResourcesSchema.optional(),
 });
-export type JobOfferToLender = z.output<typeof offer>;
+export type JobOfferToLender = z.output<typeof jobOfferSchema>;
 
 /** Asks a peer to run a job. Unless it rejects the job, the peer has fsynced it before responding. */
 export const offerJobCall = defineCall({
   protocol: 'lending',
   name: 'offer',
-  request: offer,
-  response: z.object({ refusal: refusal.optional() }),
+  request: jobOfferSchema,
+  response: z.object({ refusal: lendingRejectionSchema.optional() }),
 });
 
 /** Tells the lender to cancel a job attempt. */

@@ -23,6 +23,8 @@ export const LIBP2P_PROTOCOLS = {
   bundles: '/galaxy/bundles/1',
   lending: '/galaxy/lending/1',
   standby: '/galaxy/standby/1',
+  volunteer: '/galaxy/volunteer/1',
+  volunteerFiles: '/galaxy/volunteer-files/1',
 } as const;
 
 export type ProtocolName = keyof typeof LIBP2P_PROTOCOLS;
@@ -174,6 +176,20 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
     outboundStreamsMax: 8,
     deadlineMs: 10_000,
     callsPerMinuteMax: 6_000,
+  },
+  volunteer: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 16,
+    outboundStreamsMax: 8,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 12_000,
+  },
+  volunteerFiles: {
+    messageBytesMax: 1 * KiB,
+    inboundStreamsMax: 32,
+    outboundStreamsMax: 32,
+    deadlineMs: 60_000,
+    callsPerMinuteMax: 600_000,
   },
 };
 

@@ -3,7 +3,7 @@
  * account. The lender never reads the account log, of which it has at most a stale copy.
  */
 import type { AccountRecordKind, AccountRecordsByKind, AccountView } from '../../../protocol/account/records.js';
-import type { LentJobAccountData } from '../../../protocol/calls/lending.js';
+import type { JobResources, LentJobAccountData } from '../../../protocol/calls/lending.js';
 import { DATATYPE_CONVERTER_OUTPUT_NAME } from '../../toolbox/conversions.js';
 
 export interface AcceptedLentJob {
@@ -16,6 +16,7 @@ export interface AcceptedLentJob {
   /** When the lender accepted the job, in Unix milliseconds. */
   acceptedAt: number;
   records: LentJobAccountData;
+  resources?: JobResources | undefined;
 }
 
 /** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */

@@ -1,0 +1,152 @@
+/**
+ * `/galaxy/volunteer/1`, between a volunteer and the node that sponsors it. All calls are idempotent. See
+ * docs/design/protocol/volunteer.md.
+ */
+
+import { z } from 'zod';
+import { logEntrySchemas } from '../account/entries.js';
+import { defineCall } from '../wire/rpc.js';
+import { jobOfferSchema, lendingRejectionSchema, slotRequestSchema } from './lending.js';
+import { entityId, shortTextSchema, version } from './shapes.js';
+
+/** The path, below a node's web address, at which volunteers open their WebSocket. */
+export const VOLUNTEER_SOCKET_PATH = '/api/network/volunteer';
+/** A volunteer reports this often, and also as soon as its offer changes. */
+export const VOLUNTEER_REPORT_INTERVAL_MS = 3000;
+export const VOLUNTEER_SLOTS_MAX = 1024;
+/** Maximum number of files that a volunteer reports. It names those that it used last. */
+export const VOLUNTEER_REPORTED_FILES_MAX = 10_000;
+
+export const volunteerNameSchema = z.string().regex(/^[\p{L}\p{N}][\p{L}\p{N} ._-]{0,63}$/u);
+
+const runRef = z.object({ job: entityId, attempt: z.number().int().positive() });
+export type VolunteerRunRef = z.output<typeof runRef>;
+const runRefs = z.array(runRef).max(4 * VOLUNTEER_SLOTS_MAX);
+const refusalResponse = z.object({ refusal: lendingRejectionSchema.optional() });
+
+/** From a volunteer: redeems an invitation. The sponsor may change the name to make it unique. */
+export const enrolVolunteerCall = defineCall({
+  protocol: 'volunteer',
+  name: 'enrol',
+  request: z.object({ secret: z.string().max(128), name: volunteerNameSchema }),
+  response: z.object({ name: volunteerNameSchema }),
+});
+
+const report = z.object({
+  release: version,
+  /** Why the volunteer takes no new jobs, as a clause: "its owner has paused it". Absent if it takes them. */
+  pause: shortTextSchema.optional(),
+  /** The cores and memory that its owner allows for all jobs together. */
+  slots: z.number().int().min(1).max(VOLUNTEER_SLOTS_MAX),
+  memoryMb: z.number().positive(),
+  /** Space for further inputs, counting the files that it could drop. */
+  roomBytes: z.number().nonnegative(),
+  /** Every job that it has accepted and whose result the sponsor has not acknowledged. */
+  runs: runRefs,
+  /** All files that it has. Sent in the first report of a connection, and after it has dropped files. */
+  files: z.array(z.string().max(128)).max(VOLUNTEER_REPORTED_FILES_MAX).optional(),
+  /** Changes when it has installed something or failed to, so that the sponsor asks about rejected tools again. */
+  toolsRevision: z.number().int().nonnegative(),
+});
+export type VolunteerReport = z.output<typeof report>;
+
+export const volunteerStandingSchema = z.enum(['active', 'suspended', 'revoked']);
+export type VolunteerStanding = z.output<typeof volunteerStandingSchema>;
+
+const reportResponse = z.object({
+  standing: volunteerStandingSchema,
+  /** Why it gets no jobs, as a clause. */
+  reason: shortTextSchema.optional(),
+  /** The reported runs that are no longer wanted. */
+  obsolete: runRefs,
+  /** When this changes, the volunteer deletes every user's file that none of its current runs needs. */
+  filesRevision: z.number().int().nonnegative(),
+  given: z.object({ jobs: z.number().nonnegative(), coreSeconds: z.number().nonnegative() }),
+});
+export type VolunteerReportResponse = z.output<typeof reportResponse>;
+
+/** From a volunteer: its heartbeat. */
+export const reportVolunteerCall = defineCall({
+  protocol: 'volunteer',
+  name: 'report',
+  request: report,
+  response: reportResponse,
+});
+
+/**
+ * From a volunteer: a run's outcome. The sponsor reads the files over `/galaxy/volunteer-files/1`, and sets `isDone`
+ * once it has stored them or does not want them. Until then, the volunteer keeps them and repeats the call at once.
+ */
+export const volunteerResultCall = defineCall({
+  protocol: 'volunteer',
+  name: 'result',
+  request: z.object({
+    outcome: logEntrySchemas['job.outcome'],
+    /** The volunteer's own folders, which a check ignores wherever they appear in an output. */
+    folders: z.array(z.string().startsWith('/').min(4).max(1024)).max(16),
+  }),
+  response: z.object({ isDone: z.boolean() }),
+});
+
+/** From a volunteer: it will not finish a job that it accepted. */
+export const volunteerGaveUpCall = defineCall({
+  protocol: 'volunteer',
+  name: 'gave-up',
+  request: z.object({ job: entityId, reason: shortTextSchema }),
+  response: z.object({}),
+});
+
+const jobKind = slotRequestSchema.omit({ files: true });
+export type VolunteerJobKind = z.output<typeof jobKind>;
+
+/**
+ * From the sponsor: whether the volunteer could run such a job, given a free slot. It names no user's data. A volunteer
+ * that lacks the tool, its programs or reference data starts to install them, and rejects with the scope `tool`.
+ */
+export const probeVolunteerCall = defineCall({
+  protocol: 'volunteer',
+  name: 'probe',
+  request: jobKind,
+  response: refusalResponse,
+});
+
+const assignment = jobOfferSchema.omit({ lease: true, isUnchecked: true }).required({ resources: true });
+export type VolunteerAssignment = z.output<typeof assignment>;
+
+/** From the sponsor: a job to run with exactly the given resources. Unless it rejects, the volunteer has fsynced it. */
+export const assignVolunteerJobCall = defineCall({
+  protocol: 'volunteer',
+  name: 'assign',
+  request: assignment,
+  response: refusalResponse,
+});
+
+/** From the sponsor: kills a run. */
+export const recallVolunteerJobCall = defineCall({
+  protocol: 'volunteer',
+  name: 'recall',
+  request: runRef,
+  response: z.object({}),
+});
+
+/** From the sponsor: a part of a running job's console output. `text` is absent if the job is not running. */
+export const readVolunteerConsoleCall = defineCall({
+  protocol: 'volunteer',
+  name: 'console',
+  request: z.object({
+    job: entityId,
+    log: z.enum(['stdout', 'stderr']),
+    position: z.number().int().nonnegative(),
+    length: z
+      .number()
+      .int()
+      .nonnegative()
+      .max(128 * 1024),
+  }),
+  response: z.object({
+    text: z
+      .string()
+      .max(256 * 1024)
+      .optional(),
+  }),
+});
