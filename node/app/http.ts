@@ -3,11 +3,14 @@
  * Called by node.ts.
  */
 
+import { VOLUNTEER_SOCKET_PATH } from '../../protocol/calls/volunteer.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
+import { refuseUpgrade } from '../../protocol/runtime/http/web-sockets.js';
 import { outgoingFetch } from '../../protocol/runtime/outgoing/client.js';
 import { listUserStorageSummaries } from '../accounts/user-summary.js';
 import { type RequestStartListener, trackActiveRequests } from '../api/http/active-requests.js';
 import { HttpRequestSideEffectTracker } from '../api/http/effects.js';
+import { type PeerSocketAcceptor, peerSocketRoute } from '../api/http/upgrades.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
 import { ticketSignInRoutes } from '../api/site/enter.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
@@ -42,6 +45,8 @@ export interface NodeHttpServerDeps {
   onRequest: RequestStartListener;
   /** Validates an option's value, saves it durably in the configuration file and applies it to `core.options`. */
   setOption: NodeCore['live']['set'];
+  /** Takes volunteers' WebSockets once the node has started. The requests are not authenticated. */
+  acceptVolunteer?: PeerSocketAcceptor;
 }
 
 /** Creates the HTTP server, which the caller must start and stop. The web adapter is added to the core's lifecycle. */
@@ -105,6 +110,11 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         dataPlacementRoutes(domain.userPlacement),
         enforceDataPlacementOnProxies(core.placement),
         trackActiveRequests(deps.onRequest),
+        peerSocketRoute(VOLUNTEER_SOCKET_PATH, async (request, socket, head) => {
+          await deps.opening;
+          if (deps.acceptVolunteer === undefined) refuseUpgrade(socket, 404);
+          else await deps.acceptVolunteer(request, socket, head);
+        }),
       ],
     },
   );

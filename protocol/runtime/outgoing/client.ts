@@ -4,9 +4,10 @@
  * This file is the HTTP client. The proxy libraries choose a tunnel's target from the URL, but downloads must be able to
  * tunnel to an address that they have checked, and FTP needs the bare tunnel.
  */
+import { once } from 'node:events';
 import http, { type ClientRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import https from 'node:https';
-import { isIP, isIPv6, type LookupFunction, type Socket } from 'node:net';
+import { connect as connectTcp, isIP, isIPv6, type LookupFunction, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { extendConnectionAttempts } from './connection-attempts.js';
@@ -109,6 +110,27 @@ export const outgoingFetch: typeof fetch = async (input, init) => {
   if (!hasBody) response.resume();
   return new Response(hasBody ? (Readable.toWeb(response) as ReadableStream) : null, { status, statusText, headers });
 };
+
+/**
+ * Connects to a URL's server, with TLS for https. If the proxy variables name a proxy, the socket is a tunnel, and only
+ * the proxy resolves the host's name.
+ * @throws `ForwardProxyError`, or the socket's error
+ */
+export async function connectToServer(url: URL, signal: AbortSignal): Promise<Socket> {
+  const [proxy, host, port] = [selectProxy(url), getBareHostname(url), getUrlPort(url)];
+  let socket = proxy === undefined ? connectTcp({ host, port }) : await openProxyTunnel(proxy, host, port, signal);
+  try {
+    if (proxy === undefined) await once(socket, 'connect', { signal });
+    socket.setNoDelay();
+    if (url.protocol !== 'https:') return socket;
+    socket = connectTls({ socket, host, servername: serverNameOf(host) });
+    await once(socket, 'secureConnect', { signal });
+    return socket;
+  } catch (error) {
+    socket.on('error', () => {}).destroy();
+    throw error;
+  }
+}
 
 /**
  * Opens a TCP connection through a proxy with CONNECT.

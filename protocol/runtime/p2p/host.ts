@@ -3,6 +3,8 @@
  * layers use. libp2p-host.ts implements them, and tests may use an in-memory host.
  * A `P2pByteStream` has backpressure in both directions, which libp2p's own helpers lack for receiving.
  */
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
 import type { Clock } from '../clock.js';
 
 /** A custom DHT protocol id, so that nodes never join other libp2p networks. */
@@ -132,11 +134,16 @@ export interface P2pHost {
   /** Returns this host's multiaddrs, including the /p2p/ suffix. */
   addresses(): string[];
   /**
-   * Connects to a peer if necessary. `addresses` may be empty for a known peer. Resolves only after the peer has
-   * admitted this node.
+   * Connects to a peer if necessary. `addresses` may be empty for a known peer. TCP addresses are preferred to those
+   * from `toWebSocketAddress`. Resolves only after the peer has admitted this node.
    * @throws `host/unreachable`, `host/refused`, `host/stopped`
    */
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void>;
+  /**
+   * Takes over a WebSocket upgrade from a web server, as an inbound connection that must pass the gate like any other.
+   * Responds with status 503 unless the host is running. `clientAddress` is the IP address behind a trusted proxy.
+   */
+  acceptWebSocket?(request: IncomingMessage, socket: Duplex, head: Buffer, clientAddress?: string): void;
   disconnect(peer: string): Promise<void>;
   connectedPeers(): string[];
   isConnected(peer: string): boolean;

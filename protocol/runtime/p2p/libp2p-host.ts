@@ -3,17 +3,19 @@
  * node. A libp2p dial succeeds even if the peer then rejects this node, so `connect` also waits for a response.
  */
 import { createHash } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from '../clock.js';
 import { asError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
+import { refuseUpgrade } from '../http/web-sockets.js';
 import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { Listeners } from '../waiting/listeners.js';
 import { TlsFastChannelTransport } from './channel-sockets.js';
-import { findFirstResponsiveAddress, type TcpAddress } from './first-to-answer.js';
+import { DIAL_MS } from './first-route.js';
 import type {
   ConcurrentP2pStreamLimits,
   DhtOperationCounts,
@@ -25,6 +27,7 @@ import type {
   P2pHostStats,
 } from './host.js';
 import { p2pHostErrors } from './host-errors.js';
+import { Libp2pDialler } from './libp2p-dialler.js';
 import {
   createLibp2pNode,
   enableTopicScoring,
@@ -35,6 +38,7 @@ import {
   routingTableSize,
   toGossipsubResult,
 } from './libp2p-node.js';
+import { completeWebSocketUpgrade } from './libp2p-web-socket.js';
 import { toP2pListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
 import { type ResizableYamuxStream, YamuxReceiveWindowSizer } from './receive-windows.js';
@@ -45,7 +49,6 @@ const SHA2_256 = 0x12;
 /** The protocol opened after a dial to confirm that the peer's connection gate admitted this node. */
 const ADMITTED_PROBE = '/ipfs/ping/1.0.0';
 const OUTBOUND_STREAMS_MAX = 4096;
-const DIAL_MS = 15_000;
 const STOP_WAIT_MS = 5000;
 /** Time allowed for a peer to close its side of a stream after the handler has finished. */
 const LINGER_MS = 30_000;
@@ -97,6 +100,7 @@ class Libp2pHost implements P2pHost {
   private readonly topicCounts = new Map<string, GossipTopicCounters>();
   private readonly dhtCounts: DhtOperationCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
   private readonly windows: YamuxReceiveWindowSizer;
+  private readonly dialler: Libp2pDialler;
   private running = false;
   private stopping: Promise<void> | undefined;
 
@@ -110,6 +114,7 @@ class Libp2pHost implements P2pHost {
     this.peerId = deps.key.peerId;
     this.clock = deps.clock;
     this.windows = new YamuxReceiveWindowSizer(deps.clock);
+    this.dialler = new Libp2pDialler(node, deps.clock);
     node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
     node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
@@ -140,6 +145,7 @@ class Libp2pHost implements P2pHost {
 
   private async stopNow(): Promise<void> {
     this.running = false;
+    this.dialler.stop();
     this.lanes?.stop();
     for (const stream of [...this.open]) stream.abort(new Error('the host is stopping'));
     await this.node.stop();
@@ -168,14 +174,14 @@ class Libp2pHost implements P2pHost {
     if (!this.running) throw p2pHostErrors('stopped');
     if (this.isConnected(peer)) return;
     if (!this.deps.gate.admits(peer)) throw p2pHostErrors('not-admitted', { peer });
-    const targets = addresses.map((address) => toPeerMultiaddr(peer, address));
+    const routes = this.dialler.listRoutes(peer, addresses);
     // Abort half-closed connections, which libp2p would otherwise reuse.
     for (const connection of this.node.getConnections(peerIdFromString(peer))) {
       if (!isUsable(connection)) connection.abort(new Error('half closed'));
     }
     let connection: Connection;
     try {
-      connection = await this.dialOneOf(peer, targets, signal);
+      connection = await raceWithAbortSignal(this.dialler.dial(routes), signal);
     } catch (cause) {
       throw this.unreachable(peer, cause, signal);
     }
@@ -191,27 +197,9 @@ class Libp2pHost implements P2pHost {
     }
   }
 
-  /** Dials the first responsive address, and tries the others if it does not lead to the peer. */
-  private async dialOneOf(peer: string, targets: readonly Multiaddr[], signal: AbortSignal): Promise<Connection> {
-    const left = new Map(targets.map((target) => [target.toString(), target]));
-    const failures: unknown[] = [];
-    try {
-      while (left.size > 1) {
-        const addresses = [...left.values()].flatMap((target) => toTcpAddress(target) ?? []);
-        if (addresses.length < left.size) break;
-        const { target } = await findFirstResponsiveAddress(addresses, this.deps.clock, signal);
-        try {
-          return await this.node.dial(target, { signal });
-        } catch (cause) {
-          signal.throwIfAborted();
-          failures.push(cause);
-          left.delete(target.toString());
-        }
-      }
-      return await this.node.dial(left.size > 0 ? [...left.values()] : peerIdFromString(peer), { signal });
-    } catch (cause) {
-      throw failures.length === 0 ? cause : new AggregateError([...failures, cause]);
-    }
+  acceptWebSocket(request: IncomingMessage, socket: Duplex, head: Buffer, clientAddress?: string): void {
+    if (!this.running) refuseUpgrade(socket, 503);
+    else completeWebSocketUpgrade({ request, socket, head }, clientAddress, (raw) => this.dialler.accept(raw));
   }
 
   async disconnect(peer: string): Promise<void> {
@@ -416,26 +404,6 @@ class Libp2pHost implements P2pHost {
 function isUsable(connection: Connection): boolean {
   const { muxer } = connection as unknown as { muxer?: { status: string } };
   return connection.status === 'open' && muxer?.status === 'open';
-}
-
-function toPeerMultiaddr(peer: string, address: string): Multiaddr {
-  try {
-    const parsed = multiaddr(address);
-    const named = parsed.getComponents().findLast((component) => component.name === 'p2p')?.value;
-    if (named === undefined) return parsed.encapsulate(`/p2p/${peer}`);
-    if (named === peer) return parsed;
-  } catch (cause) {
-    throw p2pHostErrors('bad-address', { address, peer }, { cause });
-  }
-  throw p2pHostErrors('bad-address', { address, peer });
-}
-
-/** Returns a multiaddr's TCP host and port, or undefined if libp2p must resolve it first. */
-function toTcpAddress(target: Multiaddr): (TcpAddress & { target: Multiaddr }) | undefined {
-  const [name, tcp] = target.getComponents();
-  if (name?.value === undefined || tcp?.name !== 'tcp' || !/^(ip4|ip6|dns|dns4|dns6)$/.test(name.name))
-    return undefined;
-  return { host: name.value, port: Number(tcp.value), target };
 }
 
 function isTimeout(reason: unknown): boolean {

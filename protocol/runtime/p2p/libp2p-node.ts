@@ -1,6 +1,6 @@
 /**
  * Configures the js-libp2p node behind a `Host`: TCP, Noise and yamux, plus gossipsub and a private Kademlia DHT for
- * members. Only this file and libp2p-host.ts import libp2p.
+ * members. Only the files named libp2p-* import libp2p.
  * All hosts use the same yamux windows, because differing initial windows reset streams, as do windows larger than
  * libp2p's read buffer. Peers are admitted by PeerId before multiplexing, because per-protocol middleware breaks gossip
  * after a reconnect.
@@ -11,7 +11,14 @@ import { noise } from '@chainsafe/libp2p-noise';
 import { type GossipSub, gossipsub } from '@libp2p/gossipsub';
 import type { PeerScoreParams, TopicScoreParams } from '@libp2p/gossipsub/score';
 import { identify } from '@libp2p/identify';
-import type { ComponentLogger, Libp2p, PrivateKey, ServiceMap } from '@libp2p/interface';
+import type {
+  ComponentLogger,
+  Libp2p,
+  Logger as Libp2pLogger,
+  PrivateKey,
+  ServiceMap,
+  Upgrader,
+} from '@libp2p/interface';
 import { type KadDHT, kadDHT, passthroughMapper } from '@libp2p/kad-dht';
 import { ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
@@ -99,9 +106,12 @@ const TOPIC_SCORE: TopicScoreParams = {
 
 /** A no-op logger for libp2p, whose output is verbose and includes peers' data. Problems still surface as errors. */
 const silent = Object.assign(() => {}, { error: () => {}, trace: () => {}, enabled: false, newScope: () => silent });
+export const silentLibp2pLogger: Libp2pLogger = silent;
 const silentComponents: ComponentLogger = { forComponent: () => silent };
 
 export interface Libp2pServices extends ServiceMap {
+  /** Gives access to the upgrader, which adds encryption and multiplexing to a connection. */
+  internals: { upgrader: Upgrader };
   gossip?: GossipSub;
   dht?: KadDHT;
 }
@@ -170,6 +180,7 @@ function sharedTcp(sort: InboundSocketRouter): ReturnType<typeof tcp> {
 
 function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Libp2pServices> {
   const services = {
+    internals: ({ upgrader }: { upgrader: Upgrader }) => ({ upgrader }),
     identify: identify(),
     ping: ping({ maxInboundStreams: 16, maxOutboundStreams: 16 }),
     ...(options.gossip ? { gossip: gossipsub(gossipOptions()) } : {}),

@@ -144,6 +144,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['libp2p', ['protocol/runtime/p2p/libp2p-']],
   ['@chainsafe/*', ['protocol/runtime/p2p/libp2p-']],
   ['@multiformats/*', ['protocol/runtime/p2p/libp2p-']],
+  ['ws', ['protocol/runtime/p2p/libp2p-web-socket.ts']],
   ['pino', ['protocol/runtime/logging/logger.ts']],
   ['prom-client', ['protocol/ops/monitor/metrics.ts']],
   ['@duckdb/*', ['protocol/ops/usage/engine-']],

@@ -1,0 +1,71 @@
+/**
+ * Routes an HTTP server's WebSocket upgrades by path. An `upgrade` listener receives all upgrade requests, and some
+ * clients offer HTTP/2 on every request. Those that match no route are handed back without the Upgrade header.
+ */
+import { type IncomingMessage, type Server, STATUS_CODES } from 'node:http';
+import type { Duplex } from 'node:stream';
+
+/** Takes over an upgrade's socket. `head` holds the bytes that followed the request. */
+export type WebSocketUpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+
+interface WebSocketRoute {
+  matches: (path: string) => boolean;
+  handle: WebSocketUpgradeHandler;
+}
+
+/** The part of a Fastify instance that is used here. */
+interface WebApp {
+  server: Server;
+  addHook(name: 'preClose', hook: () => Promise<void>): unknown;
+}
+
+const routesByServer = new WeakMap<Server, WebSocketRoute[]>();
+
+/**
+ * Adds a route, whose sockets are closed when the server stops. Call it before the connection limits and the proxy
+ * secret are enforced, because they watch upgrades only if the server has a route.
+ */
+export function addWebSocketRoute(app: WebApp, route: WebSocketRoute): void {
+  const routes = routesByServer.get(app.server) ?? listenForUpgrades(app);
+  routesByServer.set(app.server, routes);
+  routes.push(route);
+}
+
+/** Responds to an upgrade request with an error status, and closes the socket. */
+export function refuseUpgrade(socket: Duplex, status: number): void {
+  socket.on('error', () => socket.destroy());
+  const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`;
+  socket.end(head, () => socket.destroy());
+}
+
+function listenForUpgrades(app: WebApp): WebSocketRoute[] {
+  const routes: WebSocketRoute[] = [];
+  const sockets = new Set<Duplex>();
+  let isClosing = false;
+  app.server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+    const isWebSocket = request.method === 'GET' && request.headers.upgrade?.toLowerCase() === 'websocket';
+    const [path = ''] = (request.url ?? '').split('?');
+    const route = isWebSocket ? routes.find(({ matches }) => matches(path)) : undefined;
+    if (route === undefined) {
+      socket.unshift(Buffer.concat([withoutOffer(request), head]));
+      app.server.emit('connection', socket);
+    } else if (isClosing) refuseUpgrade(socket, 503);
+    else {
+      sockets.add(socket);
+      socket.on('error', () => socket.destroy()).once('close', () => sockets.delete(socket));
+      route.handle(request, socket, head);
+    }
+  });
+  app.addHook('preClose', async () => {
+    isClosing = true;
+    for (const socket of sockets) socket.destroy();
+  });
+  return routes;
+}
+
+function withoutOffer({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
+  const lines = rawHeaders.flatMap((name, at) =>
+    at % 2 === 1 || name.toLowerCase() === 'upgrade' ? [] : [`${name}: ${rawHeaders[at + 1]}\r\n`],
+  );
+  return Buffer.from(`${method} ${url} HTTP/${httpVersion}\r\n${lines.join('')}\r\n`, 'latin1');
+}
