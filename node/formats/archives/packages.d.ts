@@ -6,6 +6,7 @@ declare module 'yauzl' {
   export interface Entry {
     fileName: string;
     uncompressedSize: number;
+    crc32: number;
     isEncrypted(): boolean;
     canDecodeFileData(): boolean;
   }
@@ -19,6 +20,16 @@ declare module 'yauzl' {
 
   export function openPromise(path: string, options?: { autoClose?: boolean }): Promise<ZipFile>;
   export function fromBufferPromise(bytes: Buffer, options?: { autoClose?: boolean }): Promise<ZipFile>;
+
+  export class RandomAccessReader {
+    /** Streams the range from `start` to `end` (exclusive). */
+    _readStreamForRange: (start: number, end: number) => Readable;
+  }
+  export function fromRandomAccessReaderPromise(
+    reader: RandomAccessReader,
+    size: number,
+    options?: { autoClose?: boolean },
+  ): Promise<ZipFile>;
 }
 
 declare module 'tar-stream/headers.js' {

@@ -10,108 +10,35 @@
  * because it may not be the home node.
  */
 
-import { z } from 'zod';
-import {
-  createDraftEntry,
-  datasetContentFileSchema,
-  datasetContentSchema,
-  type JobOutcome,
-} from '../../../protocol/account/entries.js';
+import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
-import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { buildElementTree, buildElementTreeDrafts } from '../../data/collections/collection-drafts.js';
 import { buildFileListDrafts, splitLongFileLists } from '../../data/datasets/content-files.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
-import { jobErrors } from '../errors.js';
+import type { DiscoveredCollectionElement, DiscoveredOutputList } from '../rules/discovered-format.js';
 import { inputNameTags } from '../rules/name-tags.js';
 
-/** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
-export const DISCOVERED_DATASETS_MAX = 10_000;
-/** Maximum number of extra files across all outputs of one job. */
-export const EXTRA_FILES_PER_JOB_MAX = 10_000;
-/** Maximum number of files in one dataset: its extra files, its primary file and its index. */
-const FILES_MAX = EXTRA_FILES_PER_JOB_MAX + 2;
-/** Maximum size of the list of discovered outputs, including dataset descriptions. */
-export const DISCOVERED_OUTPUT_LIST_BYTES_MAX = 64 * 2 ** 20;
-/** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */
-export const DISCOVERED_COLLECTION_DEPTH_MAX = 4;
-
-const key = z.string().min(1).max(4096);
-
-export const discoveredDatasetSchema = z.object({
-  /** Identifies the dataset within its job, in the form `output/designation`. */
-  key,
-  name: z.string().max(1024),
-  extension: z.string().max(255),
-  genomeBuild: z.string().max(255).optional(),
-  visible: z.boolean(),
-  /** The dataset's own tags, in addition to those inherited from the job's inputs. */
-  tags: z.array(z.string().max(255)).max(200).optional(),
-  /** The dataset's content. Files that do not fit in one log entry are written as separate entries. */
-  content: datasetContentSchema.extend({ files: z.array(datasetContentFileSchema).max(FILES_MAX) }),
-});
-
-export const discoveredCollectionElementSchema = z.object({
-  /** Element identifiers from the outermost list to the innermost. */
-  identifiers: z.array(z.string().max(1024)).min(1).max(DISCOVERED_COLLECTION_DEPTH_MAX),
-  /** The key of the element's dataset among the run's discovered datasets. */
-  key,
-});
-
-export const discoveredOutputListSchema = z.object({
-  version: z.literal(1),
-  datasets: z.array(discoveredDatasetSchema).max(DISCOVERED_DATASETS_MAX),
-  /** Collection elements, by output name. */
-  collections: z.record(z.string(), z.array(discoveredCollectionElementSchema).max(DISCOVERED_DATASETS_MAX)),
-  /** Extra files of the declared outputs, by output name. */
-  files: z.record(z.string(), z.array(datasetContentFileSchema).max(EXTRA_FILES_PER_JOB_MAX)),
-  /** Dataset names and genome builds that the tool provided, by output name. */
-  said: z.record(z.string(), z.object({ name: z.string().max(255), genomeBuild: z.string().max(255) }).partial()),
-});
-
-export type DiscoveredDataset = z.output<typeof discoveredDatasetSchema>;
-export type DiscoveredCollectionElement = z.output<typeof discoveredCollectionElementSchema>;
-export type DiscoveredOutputList = z.output<typeof discoveredOutputListSchema>;
+export {
+  DISCOVERED_COLLECTION_DEPTH_MAX,
+  DISCOVERED_DATASETS_MAX,
+  DISCOVERED_OUTPUT_LIST_BYTES_MAX,
+  type DiscoveredCollectionElement,
+  type DiscoveredDataset,
+  type DiscoveredOutputList,
+  discoveredCollectionElementSchema,
+  discoveredDatasetSchema,
+  discoveredOutputListSchema,
+  EXTRA_FILES_PER_JOB_MAX,
+  readDiscoveredOutputList,
+} from '../rules/discovered-format.js';
 
 export function isDiscoveredOutputListEmpty(list: DiscoveredOutputList): boolean {
   const { datasets, collections, files, said } = list;
   return datasets.length === 0 && [collections, files, said].every((one) => Object.keys(one).length === 0);
-}
-
-/**
- * Reads an outcome's list of discovered outputs, if it has one. The blob must be local.
- * @throws `jobs/bad-outcome`
- */
-export async function readDiscoveredOutputList(
-  blobs: Pick<BlobStore, 'read'>,
-  outcome: Pick<JobOutcome, 'found'>,
-): Promise<DiscoveredOutputList | undefined> {
-  if (outcome.found === undefined) return undefined;
-  if (outcome.found.size > DISCOVERED_OUTPUT_LIST_BYTES_MAX)
-    throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of blobs.read(outcome.found.blob)) {
-    length += chunk.length;
-    if (length > DISCOVERED_OUTPUT_LIST_BYTES_MAX)
-      throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
-    chunks.push(chunk);
-  }
-  let read: unknown;
-  try {
-    read = JSON.parse(Buffer.concat(chunks).toString('utf8'));
-  } catch {
-    throw jobErrors('bad-outcome', { reason: 'its list of files is not valid JSON' });
-  }
-  const { data, problem } = validateWithSchema(discoveredOutputListSchema, read);
-  if (problem !== undefined)
-    throw jobErrors('bad-outcome', { reason: formatSchemaProblem(problem, 'its list of files') });
-  return data;
 }
 
 /**

@@ -158,6 +158,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
     'yauzl',
     [
       'node/formats/archives/zip.ts',
+      'node/formats/comparison/unpack.ts',
       'node/data/workbooks/xlsx-parts.ts',
       'node/formats/datatypes/sniffing/zip-members.ts',
     ],
@@ -249,6 +250,7 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
       'node/data/bulk/changes.ts',
       'node/formats/datatypes/sniffing/sample.ts',
       'node/formats/datatypes/upload-warnings.ts',
+      'node/jobs/rules/discovered-format.ts',
       'node/toolbox/parameters/dataset-validator.ts',
       'node/workflows/invocations/when.ts',
       'node/workflows/read.ts',
@@ -258,13 +260,18 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
   [
     'StepLimitedRegex',
     /\bRegExp\(/,
-    ['node/formats/datatypes/sniffing/markup.ts', 'node/toolbox/parameters/parameter-schema.ts'],
+    [
+      'node/formats/comparison/run-traces.ts',
+      'node/formats/datatypes/sniffing/markup.ts',
+      'node/jobs/rules/volunteer-limits.ts',
+      'node/toolbox/parameters/parameter-schema.ts',
+    ],
   ],
   ['validateWithSchema', /\.error\??\.issues\b/, []],
   [
     'decompressFile',
     /\b(?:(?:gunzip|inflate|inflateRaw|unzip)Sync|create(?:Gunzip|Inflate|InflateRaw|Unzip))\(/,
-    ['node/formats/archives/decompress.ts', 'node/workflows/versions.ts'],
+    ['node/formats/archives/decompress.ts', 'node/formats/comparison/unpack.ts', 'node/workflows/versions.ts'],
   ],
   [
     'readForm or request.body',
