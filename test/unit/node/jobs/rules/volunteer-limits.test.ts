@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest';
+import { checkJobFitsVolunteer } from '../../../../../node/jobs/rules/volunteer-limits.js';
+import type { Tool } from '../../../../../node/toolbox/tool.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import type { JobRecord } from '../../../../../protocol/account/records.js';
+
+function check(command: string, params: JsonObject = {}, packages: string[] = []) {
+  const requirements = packages.map((name) => ({ name, version: undefined, type: 'package' }));
+  return checkJobFitsVolunteer({ action: 'command', requirements } as Tool, { params } as JobRecord, command);
+}
+
+it.each([
+  ['mkdir x && /usr/bin/curl -o x "$A"', 'the tool uses curl'],
+  ['(fasterq-dump SRR1)', 'the tool uses fasterq-dump'],
+  ['blastn -db nt -remote', 'the tool uses -remote'],
+  ['Rscript run.R\ndownload.file(address, "x")', 'the tool uses download.file'],
+  ['tabix ftp://example.org/a.vcf.gz 1:1-2', 'the command has a URL'],
+])('a job with the command %j stays at a node', (command, reason) => {
+  expect(check(command)).toBe(`${reason}, and jobs on volunteers have no network`);
+});
+
+it('a URL in a nested parameter, or a package for downloads, keeps a job at a node', () => {
+  expect(check('run', { list: [{ from: 'see HTTPS://example.org' }] })).toMatch(/^a parameter has a URL/);
+  expect(check('python fetch.py', {}, ['python', 'entrez-direct'])).toMatch(/^the tool uses entrez-direct/);
+});
+
+it.each([
+  "bwa mem ref.fa 'curl.fq' --no-prefetch | samtools sort",
+  '# See https://example.org, or use wget to get it.\nsort x',
+  'echo \'<svg xmlns="http://www.w3.org/2000/svg">\' file:///ref.fa',
+])('a job with the command %j fits a volunteer', (command) => {
+  expect(check(command, { name: 'curl' }, ['samtools'])).toBeUndefined();
+});
