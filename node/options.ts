@@ -277,6 +277,11 @@ export const NODE_OPTIONS = {
     null,
     'Maximum number of slots lent to other nodes at a time. null: half of jobs.slots, and at least one.',
   ),
+  'jobs.keepFromVolunteers': defineLiveOption(
+    z.array(z.string().max(255)).max(1000),
+    [],
+    "Ids of tools whose jobs this node's users never run on volunteers, such as tools that need a network or a licence. A Tool Shed id may omit the version.",
+  ),
   'jobs.queueMax': defineLiveOption(
     z.number().int().min(1),
     100_000,
@@ -500,6 +505,11 @@ export const NODE_OPTIONS = {
     z.array(z.string()).nullable(),
     null,
     "Other institutions that may store this institution's user data (whatever the home node) and the replicas that this node sends. The repository is always allowed. null: all.",
+  ),
+  'replication.mayUseVolunteersOf': defineLiveOption(
+    z.array(z.string().max(200)).max(200).nullable(),
+    null,
+    "Other institutions whose volunteers may run this institution's jobs and read its users' datasets (whatever the home node). null: those that the institution's other nodes list, or else none.",
   ),
   'hosting.institutions': defineLiveOption(
     z.array(z.string().max(200)).max(1000).nullable(),

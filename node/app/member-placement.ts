@@ -108,9 +108,13 @@ export function createDataPlacementServices(
       maySendTo: options['replication.maySendTo'],
       mayHoldFrom: options['replication.mayHoldFrom'],
       hosts: options['hosting.institutions'],
+      volunteersOf: options['replication.mayUseVolunteersOf'],
     })),
   );
-  live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
+  live.onChange(
+    ['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions', 'replication.mayUseVolunteersOf'],
+    () => ownRule.publish(),
+  );
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],

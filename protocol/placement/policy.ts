@@ -195,8 +195,24 @@ export class DataPlacementPolicy {
    * apply until a remaining node signs its own.
    */
   maySendTo(institution: string | undefined): InstitutionAllowList {
+    return this.combineLists(institution, (peer) => this.rules.nodes.get(peer)?.maySendTo ?? null);
+  }
+
+  /**
+   * Returns the other institutions whose volunteers may see an institution's data. The lists combine as in `maySendTo`,
+   * but there is no consent without a list, and a revoked node gives none.
+   */
+  trustedVolunteerSponsors(institution: string | undefined): readonly string[] {
+    const listOf = (peer: string) =>
+      this.network?.statusOf(peer)?.state === 'revoked' ? null : (this.rules.nodes.get(peer)?.volunteersOf ?? null);
+    return this.combineLists(institution, listOf) ?? [];
+  }
+
+  private combineLists(
+    institution: string | undefined,
+    listOf: (peer: string) => InstitutionAllowList,
+  ): InstitutionAllowList {
     const signers = institution === undefined ? [] : (this.index()?.signers.get(institution) ?? []);
-    const listOf = (peer: string) => this.rules.nodes.get(peer)?.maySendTo ?? null;
     const remaining = signers.filter(
       (peer) => !['drained', 'revoked'].includes(this.network?.statusOf(peer)?.state ?? ''),
     );

@@ -23,6 +23,8 @@ const nodeRule = z.object({
   maySendTo: institutions,
   mayHoldFrom: institutions,
   hosts: institutions,
+  /** The other institutions whose volunteers may see the data. Release 0.3.0 ignores it, but passes the token on. */
+  volunteersOf: institutions.optional(),
   serial: unixMillisSchema,
 });
 const accountRule = z.object({ account: entityId, isLocalOnly: z.boolean(), serial: unixMillisSchema });

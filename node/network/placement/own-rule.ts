@@ -47,6 +47,7 @@ export class OwnDataPlacementRulePublisher implements LifecycleService {
   }
 }
 
-function pickAllowLists({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodeDataPlacementRule> = {}) {
-  return { maySendTo, mayHoldFrom, hosts };
+function pickAllowLists(rule: Partial<NodeDataPlacementRule> = {}) {
+  const { maySendTo = null, mayHoldFrom = null, hosts = null, volunteersOf } = rule;
+  return { maySendTo, mayHoldFrom, hosts, ...(volunteersOf && { volunteersOf }) };
 }

@@ -1,0 +1,11 @@
+/**
+ * A user's choice about volunteers. It is a preference in the account log, so it follows the account, other nodes read
+ * it with the user's shared datasets, and older releases store it unchanged.
+ */
+import type { AccountRecord } from '../../protocol/account/records.js';
+
+export const VOLUNTEER_OPT_OUT_PREFERENCE = 'volunteers_opt_out';
+
+export function hasOptedOutOfVolunteers({ preferences }: Pick<AccountRecord, 'preferences'>): boolean {
+  return preferences[VOLUNTEER_OPT_OUT_PREFERENCE] === true;
+}
