@@ -207,7 +207,8 @@ function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) 
   homes.addFollowers(prefetch, adoption);
   const bundles = createToolAndDataBundleServices(deps, network, (signal) => fit.reporter.flushCatalog(signal));
   const leaving = createNodeDrainProcedure(deps, { ...base, bundles }, base.handover);
-  const bytesPerSecond = () => blobReplicator.bytesPerSecond();
+  const bytesPerSecond = (peer?: string) =>
+    network.lanes.speeds.bytesPerSecond(peer) ?? blobReplicator.bytesPerSecond();
   const lending = createJobLendingServices({ ...deps, network, elsewhere: remoteJobs, homeOf, bytesPerSecond });
   const orphaned = createLostNodeAccountLogForwarder(deps, base, homeOf);
   const providing = new DhtProviderPublisher(

@@ -4,6 +4,7 @@ import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { BlobFetcher, type BlobSourcePeer } from '../../protocol/blobs/fetch.js';
 import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
+import { LinkSpeeds } from '../../protocol/blobs/link-speeds.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -73,6 +74,8 @@ export class ReplicationTransport
 {
   /** Number of blobs fetched since startup, by how they were located: from likely holders or through the DHT. */
   readonly fetched: BlobFetchCountsByLookupMethod = { asked: 0, dht: 0 };
+  /** The speed of the link to each peer, as measured by pushes and fetches. */
+  readonly speeds: LinkSpeeds;
   private readonly counted = new WeakSet<BlobRef>();
   private readonly exchange: AccountLogExchangeClient;
   private readonly fetcher: BlobFetcher;
@@ -102,7 +105,9 @@ export class ReplicationTransport
     },
   ) {
     this.exchange = new AccountLogExchangeClient({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
+    this.speeds = new LinkSpeeds(deps.clock);
     this.fetcher = new BlobFetcher({
+      speeds: this.speeds,
       host: deps.host,
       fastLane: deps.fastLane,
       // A node fetches only what its users or jobs need. Other nodes' replicas arrive by push.
@@ -284,7 +289,7 @@ export class ReplicationTransport
     }
     if (ids.length === 0) return result;
     await pushBlobs(
-      { ...this.deps, pace },
+      { ...this.deps, pace, speeds: this.speeds },
       {
         peer,
         ids,

@@ -35,6 +35,7 @@ import { blobErrors } from './errors.js';
 import { type FastTransferChannel, isTransferConnectionError } from './fast-channel.js';
 import { type BlobChunkRange, ChunkFetchScheduler } from './fetch-plan.js';
 import { createBlobProtocolError, encodeBlobRequest, readBlobGetReply, readChunkHeader } from './frames.js';
+import type { LinkSpeeds } from './link-speeds.js';
 import { chunkCount, chunkLength, getBlobManifestByteLength, verifyManifest } from './manifest.js';
 import type { SmallBlobClient } from './small-gets.js';
 import {
@@ -54,6 +55,7 @@ export interface BlobFetchDeps {
   clock: Clock;
   log: Logger;
   onWrongBytes?: (report: CorruptBlobFromPeerReport) => void;
+  speeds?: Pick<LinkSpeeds, 'record'> | undefined;
 }
 
 const BUSY_RETRY_MS = 250;
@@ -80,6 +82,8 @@ export class ActiveBlobFetch implements InFlightBlobReader {
   private readonly reserve: BlobSourcePeer[] = [];
   private readonly running = new Map<string, Promise<void>>();
   private readonly reasons = new Map<string, string>();
+  /** The bytes that each source has sent, and the time from its first request to its latest chunk. */
+  private readonly received = new Map<string, { bytes: number; fromMs: number; ms: number }>();
   private callers = 0;
   private opening: Promise<void> | undefined;
   private partial: PartialBlob | undefined;
@@ -237,6 +241,8 @@ export class ActiveBlobFetch implements InFlightBlobReader {
         if (this.settle !== undefined) this.reasons.set(peer, sanitiseForDisplay(getErrorMessage(error)));
       })
       .finally(() => {
+        const received = this.received.get(peer);
+        if (received) this.deps.speeds?.record(peer, received.bytes, received.ms);
         this.running.delete(peer);
         this.plan?.drop(peer);
         this.workAvailable.tell();
@@ -262,6 +268,7 @@ export class ActiveBlobFetch implements InFlightBlobReader {
     const { peer } = source;
     const { signal } = this.stop;
     const stream = await dialBlobSource(this.deps, source, signal);
+    if (!this.received.has(peer)) this.received.set(peer, { bytes: 0, fromMs: clock.monotonic(), ms: 0 });
     const lane = new PendingFastChannel(isLaneWanted ? fastLane : undefined, peer);
     try {
       await withBlobSourceConnection(stream, { clock, signal }, async (connection) => {
@@ -394,6 +401,11 @@ export class ActiveBlobFetch implements InFlightBlobReader {
       if (piece.givenUp !== undefined) throw blobErrors('refused', { ...piece.givenUp });
       if (piece.chunk !== chunk) throw createBlobProtocolError('received a chunk that was not requested');
       const parts = await reader.readParts(chunkLength(this.size, chunk));
+      const received = this.received.get(peer);
+      if (received) {
+        received.bytes += chunkLength(this.size, chunk);
+        received.ms = this.deps.clock.monotonic() - received.fromMs;
+      }
       await this.storeChunk(peer, chunk, parts);
       // Do not recycle the buffers of a single-chunk blob, which may use them until it is finished.
       if (this.size > BLOB_CHUNK_BYTES) reader.giveBack(parts);

@@ -1,4 +1,5 @@
 /** Throttles outgoing data to a bandwidth limit. */
+import type { Clock } from '../runtime/clock.js';
 
 /** Resolves when the given number of bytes may be sent. Returns undefined if no bandwidth limit applies. */
 export type BandwidthThrottle = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
@@ -7,6 +8,8 @@ export type BandwidthThrottle = (bytes: number, signal?: AbortSignal) => Promise
  * Size of each throttled write. Small, so that all streams sharing a low limit make progress before their deadlines.
  */
 const PACED_BYTES = 64 * 1024;
+/** A transfer that waits for the bandwidth limit for more than this share of its time measures the limit, not the link. */
+const THROTTLED_SHARE_MAX = 0.25;
 
 export function throttlePackets(pace: BandwidthThrottle | undefined, signal?: AbortSignal) {
   return async function* (packets: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
@@ -24,4 +27,38 @@ export function throttlePackets(pace: BandwidthThrottle | undefined, signal?: Ab
       }
     }
   };
+}
+
+/** Throttles one transfer, which begins on construction, and measures it. */
+export class PacedTransfer {
+  private readonly begunMs: number;
+  private bytes = 0;
+  private throttledMs = 0;
+
+  constructor(
+    private readonly deps: { clock: Pick<Clock, 'monotonic'>; pace?: BandwidthThrottle | undefined },
+    private readonly signal?: AbortSignal,
+  ) {
+    this.begunMs = deps.clock.monotonic();
+  }
+
+  async *send(packets: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+    const { clock, pace } = this.deps;
+    const timed: BandwidthThrottle = (bytes, signal) => {
+      const since = clock.monotonic();
+      return pace?.(bytes, signal)?.then(() => {
+        this.throttledMs += clock.monotonic() - since;
+      });
+    };
+    for await (const packet of throttlePackets(pace && timed, this.signal)(packets)) {
+      this.bytes += packet.length;
+      yield packet;
+    }
+  }
+
+  /** Returns the bytes and the time so far, or undefined if the bandwidth limit determined the speed. */
+  measure(): { bytes: number; ms: number } | undefined {
+    const ms = this.deps.clock.monotonic() - this.begunMs;
+    return this.throttledMs > ms * THROTTLED_SHARE_MAX ? undefined : { bytes: this.bytes, ms };
+  }
 }

@@ -39,8 +39,9 @@ import {
   skipAbortedBlobs,
 } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
+import type { LinkSpeeds } from './link-speeds.js';
 import { chunkCount, chunkLength, getBlobManifestByteLength, isValidChunk, manifestToBytes } from './manifest.js';
-import { type BandwidthThrottle, throttlePackets } from './pace.js';
+import { type BandwidthThrottle, PacedTransfer } from './pace.js';
 import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
 export interface BlobPushDeps {
@@ -51,6 +52,7 @@ export interface BlobPushDeps {
   clock: Clock;
   log: Logger;
   pace?: BandwidthThrottle | undefined;
+  speeds?: Pick<LinkSpeeds, 'record'> | undefined;
 }
 
 export type BlobPushOutcome =
@@ -167,13 +169,16 @@ class Push {
       else this.request.onOutcome({ id, held: false, ...verdict.refusal });
     }
     const failed = new Set<number>();
+    const transfer = new PacedTransfer(this.deps, this.signal);
     const sending = pipe(
       this.packets(offered, unsent, failed),
-      throttlePackets(this.deps.pace, this.signal),
+      (packets) => transfer.send(packets),
       toStreamSink(this.stream, { end: false }),
     );
     const confirming = this.confirmations(offered, storeId, new Set(unsent.keys()), failed);
     await this.awaitAll(sending, confirming);
+    const measured = transfer.measure();
+    if (measured) this.deps.speeds?.record(this.request.peer, measured.bytes, measured.ms);
   }
 
   /**
