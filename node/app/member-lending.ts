@@ -5,6 +5,7 @@
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
+import { OffloadedJobConsole, readBorrowedJobConsole } from '../jobs/lending/console.js';
 import { JobSlotLender } from '../jobs/lending/lender.js';
 import { JobOffloader } from '../jobs/lending/offloader.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
@@ -20,7 +21,8 @@ export interface JobLendingServicesDeps {
   network: NodePeerNetwork;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
   homeOf: (account: string) => Promise<string | undefined>;
-  bytesPerSecond: () => number | undefined;
+  /** Returns the measured speed of the link to a peer, or else that of all links. */
+  bytesPerSecond: (peer?: string) => number | undefined;
 }
 
 /**
@@ -29,9 +31,20 @@ export interface JobLendingServicesDeps {
  */
 export function createJobLendingServices(deps: JobLendingServicesDeps): [string, LifecycleService][] {
   const { options, live, runtime } = deps.core;
-  const { loans } = deps.domain.jobs.jobSide.keeper;
+  const { jobs } = deps.domain;
+  const side = jobs.jobSide;
+  const { loans } = side.keeper;
   const { host } = deps.network;
-  const calls = new JobLendingRpcEndpoint({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
+  const { homeOf } = deps;
+  const calls = new JobLendingRpcEndpoint({
+    host,
+    homeOf,
+    readConsole: (peer, request) => readBorrowedJobConsole({ side, jobs, homeOf }, peer, request),
+    clock: runtime.clock,
+    log: runtime.logger,
+  });
+  // Set even while lending is off, because an account can arrive with a job in a lent slot.
+  jobs.lentConsole = new OffloadedJobConsole({ side, ask: (...call) => calls.console(...call) });
   const parts = new ServiceLifecycleManager({ log: runtime.logger });
   let lender: JobSlotLender | undefined;
   let offloader: JobOffloader | undefined;

@@ -7,6 +7,7 @@ import type { JobDestination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
 import type { JobManager } from '../jobs/manager.js';
 import type { JobRoutingResult } from '../jobs/routing/routing.js';
+import { describeJobPlace } from '../jobs/rules/job-place.js';
 import { parseControlCommandArguments } from './users.js';
 
 export interface JobExplanation extends Record<string, unknown> {
@@ -15,6 +16,8 @@ export interface JobExplanation extends Record<string, unknown> {
   state: JobState;
   /** Why the job is in its current state, or its final message. */
   reason: string;
+  /** Where the job runs or ran, and whether a volunteer's result was checked. Null before the job starts. */
+  place: string | null;
   attempts: JobRecord['attempts'];
   /** The job's route under this node's loaded rules. Null for an upload, which runs on the node that has the file. */
   route: JobRoutingResult | null;
@@ -41,19 +44,21 @@ export function createJobCliCommandHandlers(deps: {
       const reason = outcome?.message ?? local?.reason ?? '';
       const route = isUploadJob(record) ? null : deps.jobs.routeOf(view, record);
       const lending = deps.jobs.lendingOf(job);
+      const place = describeJobPlace(record, local, 'this node')?.text ?? null;
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
         ...Object.entries(attempts).map(
           ([number, { executor, startedAt, lender }]) =>
             `Attempt ${number} began ${new Date(startedAt).toISOString()} at ${lender === undefined ? executor : `${lender} (${executor}), in a lent slot`}.`,
         ),
+        ...(outcome && place ? [place] : []),
         ...(outcome ? formatResourcesUsed(outcome.metrics ?? {}) : []),
         ...(route === null
           ? ['An upload runs on the node that received the file; routing rules do not apply.']
           : routeText(route, outcome !== undefined)),
         ...(lending.length > 0 ? ['Offloading to other nodes:', ...lending.map((line) => `  ${line}`)] : []),
       ];
-      return { job, tool, state, reason, attempts, route, lending, text };
+      return { job, tool, state, reason, place, attempts, route, lending, text };
     },
   };
 }

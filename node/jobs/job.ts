@@ -50,7 +50,7 @@ export interface JobService extends JobStateSource {
   resume?(account: string, job: string): Promise<void>;
   /** Returns the job's queue position and estimated wait, or undefined if the job is not queued on this node. */
   prospect?(job: string): JobQueueEstimate | undefined;
-  /** Reads a running tool's stdout or stderr. Returns undefined if the job is not running on this node. */
+  /** Reads a running tool's stdout or stderr. Returns undefined unless this node runs the job or has offloaded it. */
   liveLog?(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined>;
   counts(): { queued: number; running: number; slots: number };
   /** Sets the administrator's job lock: jobs are accepted, but only uploads start. A restart clears the lock. */

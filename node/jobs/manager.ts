@@ -48,6 +48,7 @@ import type {
   UploadJobSubmission,
 } from './job.js';
 import { withJobRequestIds } from './job-log.js';
+import type { OffloadedJobConsole } from './lending/console.js';
 import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
 import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_DB_NAMESPACES } from './namespaces.js';
@@ -117,6 +118,8 @@ export class JobManager implements JobService, LifecycleService {
   readonly across: MovedAccountJobHandover;
   /** The job components used by recovery and, if it is enabled, by lending. */
   readonly jobSide: JobManagerPartsForLending;
+  /** Reads the output of jobs in other nodes' slots. Set once the node is a member of a network. */
+  lentConsole: Pick<OffloadedJobConsole, 'read'> | undefined;
   private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: JobOutcomeOutbox;
@@ -341,7 +344,7 @@ export class JobManager implements JobService, LifecycleService {
 
   async liveLog(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
     const folder = this.runFolder(job);
-    return folder && readJobLogRange(getJobRunFolderPaths(folder)[log], range);
+    return folder ? readJobLogRange(getJobRunFolderPaths(folder)[log], range) : this.lentConsole?.read(job, log, range);
   }
 
   /** Returns the folder of the job's current run, or undefined if the job is not running on this node. */

@@ -8,8 +8,10 @@ import {
   type JobSlotAvailabilityResponse,
   type LendingRejection,
   type LentJobAttemptRef,
+  type LentJobConsoleRequest,
   offerJobCall,
   queryJobSlotAvailabilityCall,
+  readLentJobConsoleCall,
 } from '../../protocol/calls/lending.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -25,6 +27,8 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
       host: Pick<P2pHost, 'handle' | 'openStream'>;
       /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
+      /** Reads a borrowed job's console output for a peer. Programs written against 0.3.0 omit it. */
+      readConsole?: (peer: string, request: LentJobConsoleRequest) => Promise<string | undefined>;
       clock: Clock;
       log: Logger;
     },
@@ -42,6 +46,9 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
         return {};
       }),
       defineRpcHandler(askHomeIfJobStillWantedCall, async (attempt) => ({ isOver: await lender.isOver(attempt) })),
+      defineRpcHandler(readLentJobConsoleCall, async (request, { peer }) => ({
+        text: await this.deps.readConsole?.(peer, request),
+      })),
     ]);
   }
 
@@ -61,6 +68,10 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
 
   async recall(peer: string, attempt: LentJobAttemptRef, signal: AbortSignal): Promise<void> {
     await callPeer(this.deps.host, peer, cancelLentJobCall, attempt, signal);
+  }
+
+  async console(peer: string, request: LentJobConsoleRequest, signal: AbortSignal): Promise<string | undefined> {
+    return (await callPeer(this.deps.host, peer, readLentJobConsoleCall, request, signal)).text;
   }
 
   async renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean> {

@@ -153,6 +153,27 @@ export const cancelLentJobCall = defineCall({
   response: z.object({}),
 });
 
+export const LENT_JOB_CONSOLE_CHARS_MAX = 128 * 1024;
+
+const consoleRequest = attemptRef.extend({
+  log: z.enum(['stdout', 'stderr']),
+  /** The range, in UTF-16 code units. */
+  position: z.number().int().nonnegative(),
+  length: z.number().int().nonnegative().max(LENT_JOB_CONSOLE_CHARS_MAX),
+});
+export type LentJobConsoleRequest = z.output<typeof consoleRequest>;
+
+/**
+ * Asks the lender for a part of a running job's console output. `text` is absent if the attempt is not running there,
+ * or if the caller is neither the account's home nor the node that offered the job. Nodes up to 0.3.0 lack this call.
+ */
+export const readLentJobConsoleCall = defineCall({
+  protocol: 'lending',
+  name: 'console',
+  request: consoleRequest,
+  response: z.object({ text: z.string().max(LENT_JOB_CONSOLE_CHARS_MAX).optional() }),
+});
+
 /** Sent by the lender to ask the home node whether this attempt's outcome is still wanted. */
 export const askHomeIfJobStillWantedCall = defineCall({
   protocol: 'lending',

@@ -22,6 +22,7 @@ import { ReaderView } from '../../data/sharing/reader-view.js';
 import { buildJobErrorReport } from '../../jobs/error-report.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
 import { deriveDiscoveredDatasetId, readDiscoveredOutputList } from '../../jobs/outputs/discovered-list.js';
+import { describeJobPlace, withoutVolunteerName } from '../../jobs/rules/job-place.js';
 import { getJobRemapOption } from '../../jobs/submit/replacement.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
@@ -34,6 +35,7 @@ import { describeNodesThatHaveTool, failBackIfToolsMissing } from '../http/seek-
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import {
+  addPlaceToJobMessages,
   buildJobParametersDisplay,
   findToolForJob,
   getApiJobState,
@@ -105,8 +107,13 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const id = entityIdParam(request.params);
     const view = await histories.items.jobHolder(requireAccountOrMasterKey(request), id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
-    const found = factsOf(view, id);
-    return { ...found, record: await histories.items.shownJob(request.caller, view, found.record) };
+    const { record, local } = factsOf(view, id);
+    const isOwnerOrAdmin = view.account === request.caller.account || request.caller.admin;
+    return {
+      view,
+      record: await histories.items.shownJob(request.caller, view, record),
+      local: isOwnerOrAdmin ? local : local && withoutVolunteerName(local),
+    };
   };
   /** Loads the job in the request path if the caller owns it or is an administrator. */
   const changeable = async (request: FastifyRequest): Promise<JobWithAccountAndLiveState> => {
@@ -168,9 +175,14 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/jobs/:id', async (request) => {
     const { full } = parseRequestInput(showQuery, request.query);
     const found = await facts(request);
+    // A reader from whom the reason is withheld would be told that the job runs on this node.
+    const local = found.local?.reason === '' ? undefined : found.local;
+    const place = describeJobPlace(found.record, local, deps.identity.name);
     const shown = {
       ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
+      ...(place && { place: place.text }),
+      ...(place && full && isWebClient(request) && { job_messages: addPlaceToJobMessages(found, place) }),
     };
     const { account, admin } = request.caller;
     if (admin) {
@@ -257,7 +269,8 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       await datasets.bring(found.view.account, blob, `${log} of the job`, createDisconnectSignal(reply));
       return decodeTextRange(deps.blobs.read(blob), range);
     };
-    return { state: getApiJobState(found), stdout: await partOf('stdout'), stderr: await partOf('stderr') };
+    const [stdout, stderr] = await Promise.all([partOf('stdout'), partOf('stderr')]);
+    return { state: getApiJobState(found), stdout, stderr };
   });
 
   // These routes return the complete output; the job details contain only its beginning.

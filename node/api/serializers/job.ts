@@ -14,6 +14,7 @@ import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
+import { describeVolunteerCheck, type JobPlace } from '../../jobs/rules/job-place.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
@@ -129,6 +130,18 @@ export function serializeJobWaitInfo(
   const waitMs = prospect?.waitMs;
   const seconds = waitMs === undefined ? null : Math.ceil(waitMs / 1000);
   return { waiting: { reason: local.reason, position: prospect?.position ?? null, expected_start_seconds: seconds } };
+}
+
+/**
+ * Returns a job's messages for the web client, with the job's place. Its page for a job polls only the job itself, and
+ * shows every field of a message under the field's name.
+ */
+export function addPlaceToJobMessages(facts: JobWithAccountAndLiveState, place: JobPlace): object[] {
+  const { outcome } = facts.record;
+  const messages = jobMessages(outcome) ?? [];
+  // The client presents all messages of a failed job as errors. The metrics give the place of every finished job.
+  const isShown = outcome === undefined || (outcome.state === 'ok' && place.isPooled);
+  return isShown ? [...messages, { Place: place.text }] : messages;
 }
 
 /** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */
@@ -294,6 +307,8 @@ const METRIC_TITLES: Record<string, string> = {
   galaxy_slots: 'Cores Allocated',
   galaxy_memory_mb: 'Memory Allocated (MB)',
   node: 'Ran on Node',
+  volunteer: 'Ran on Volunteer',
+  volunteer_check: "Check of the Volunteer's Result",
   environment: 'Environment',
   runner: 'Batch System',
   external_id: 'Batch System Job ID',
@@ -320,7 +335,8 @@ export function serializeJobMetrics(
   for (const [name, value] of Object.entries(outcome?.metrics ?? {})) {
     const isRepeated = metrics.some((one) => one.name === name);
     if ((distinct && isRepeated) || value === null || typeof value === 'object') continue;
-    add(name, METRIC_TITLES[name] ?? name, String(value), value);
+    const explained = name === 'volunteer_check' ? describeVolunteerCheck(value) : undefined;
+    add(name, METRIC_TITLES[name] ?? name, explained ?? String(value), value);
   }
   return metrics;
 }

@@ -141,7 +141,10 @@ export function mayReadJobInputs({ inputs, params }: JobRecord, mayRead: ReadPer
   );
 }
 
-/** Removes a job's command line, its outputs' content, the secrets of URLs and, unless `showsConsole`, its console text. */
+/**
+ * Removes a job's command line, its outputs' content, the secrets of URLs, its volunteer's name and, unless
+ * `showsConsole`, its console text.
+ */
 export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecord {
   const { outcome, outcomeRivals: _rivals, cancelReason: _reason, ...rest } = job;
   // A data source's URL and an imported job's upload request can contain access tokens.
@@ -153,6 +156,10 @@ export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecor
     : withholdSecretParameters(mapDataReferences(harmless, withoutSecretsIn));
   if (outcome === undefined) return { ...rest, params };
   const { message, matchedRules, stdoutBlob, stderrBlob, stdout, stderr, ...silent } = outcome;
+  if (silent.metrics?.volunteer !== undefined) {
+    const { volunteer: _name, ...metrics } = silent.metrics;
+    silent.metrics = metrics;
+  }
   const text = showsConsole && {
     stdout: withoutUrlSecrets(stdout),
     stderr: withoutUrlSecrets(stderr),

@@ -90,6 +90,33 @@ describe('console text', () => {
     expect(await readAll(bob)).not.toContain(SECRET);
   });
 
+  it("says where a job runs and ran, and names a volunteer only to the job's owner", async () => {
+    const { ana, bob, jobs, job, result, store, readAll, importHistory, privateHistory } = await withResult();
+    await ana.put(`/api/histories/${privateHistory}/publish`);
+    const placeFor = async (user: TestUser) => JSON.parse((await user.get(`/api/jobs/${job}`)).text).place;
+    expect(await placeFor(ana)).toBeUndefined();
+    jobs.setLocal(ana.account, job, { state: 'running', reason: `running on the volunteer ${SECRET}` });
+    expect(await placeFor(ana)).toBe(`The job is running on the volunteer ${SECRET}.`);
+    expect(await placeFor(bob)).toBe('The job is running on a volunteer.');
+    expect(await readAll(bob)).not.toContain(SECRET);
+
+    const run = { id: job, epoch: 0, attempt: 1, executor: 'node', state: 'ok', exitCode: 0, startedAt: 1, endedAt: 2 };
+    const metrics = { node: 'Lyon', volunteer: SECRET, volunteer_check: 'passed' };
+    await store(ana, 'job.outcome', { ...run, commandLine: '', stdout: '', stderr: '', outputs: {}, metrics });
+    const checked = 'The result was checked: a node ran the job again and got the same result.';
+    expect(await placeFor(ana)).toBe(
+      `The job ran on the volunteer ${SECRET}, a computer that works for Lyon. ${checked}`,
+    );
+    expect(await placeFor(bob)).toBe(`The job ran on a volunteer, a computer that works for Lyon. ${checked}`);
+    const metricsPath = `/api/datasets/${result}/metrics`;
+    expect((await ana.get(metricsPath)).body.slice(-2)).toMatchObject([
+      { title: 'Ran on Volunteer', value: SECRET },
+      { name: 'volunteer_check', value: checked, raw_value: 'passed' },
+    ]);
+    const read = [(await bob.get(metricsPath)).text, await readAll(bob), await readAll(bob, await importHistory())];
+    expect(read.join()).not.toContain(SECRET);
+  });
+
   it('is withheld from an Info that the owner saved with a note', async () => {
     const { ana, bob, finish, result } = await withResult();
     await finish();

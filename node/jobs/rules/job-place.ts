@@ -1,0 +1,67 @@
+/** Describes for users where a job runs or ran, and whether a volunteer's result was checked. */
+import type { JobRecord } from '../../../protocol/account/records.js';
+import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
+import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
+
+/** Explanations of the values of the metric `volunteer_check`. */
+const VOLUNTEER_CHECKS = new Map([
+  ['unchecked', 'The result was not checked: a node repeats only a sample of the jobs of a volunteer.'],
+  ['passed', 'The result was checked: a node ran the job again and got the same result.'],
+  ['inconclusive', "The result could not be checked, because the tool's output varies. A node's own result is used."],
+  [
+    'failed',
+    "The result failed its check: a node ran the job again and got a different one. The node's result is used.",
+  ],
+]);
+
+export interface JobPlace {
+  /** One or two sentences. */
+  text: string;
+  /** Whether a lender or a volunteer has the job. */
+  isPooled: boolean;
+}
+
+/** Returns undefined for a value that this release does not know. */
+export function describeVolunteerCheck(check: unknown): string | undefined {
+  return typeof check === 'string' ? VOLUNTEER_CHECKS.get(check) : undefined;
+}
+
+/** Returns undefined for a job that is waiting or has ended without a run. `here` is this node's name. */
+export function describeJobPlace(
+  job: JobRecord,
+  local: InMemoryActiveJobState | undefined,
+  here: string,
+): JobPlace | undefined {
+  const place = job.outcome === undefined ? describeCurrentRun(job, local, here) : describeFinishedRun(job);
+  // Other nodes wrote the names.
+  return place && { ...place, text: withoutControlCharacters(place.text) };
+}
+
+function describeCurrentRun(
+  { cancelled }: JobRecord,
+  local: InMemoryActiveJobState | undefined,
+  here: string,
+): JobPlace | undefined {
+  if (cancelled || local?.state !== 'running') return undefined;
+  const isPooled = /^running (at|on) /.test(local.reason);
+  return { text: `The job is ${isPooled ? local.reason : `running at ${here}`}.`, isPooled };
+}
+
+function describeFinishedRun({ outcome, attempts, copiedFrom }: JobRecord): JobPlace | undefined {
+  const { node, volunteer, volunteer_check: check } = outcome?.metrics ?? {};
+  if (outcome === undefined || typeof node !== 'string') return undefined;
+  const subject = copiedFrom === undefined ? 'The job' : 'The job reused the result of an earlier job, which';
+  if (volunteer === undefined && check === undefined) {
+    const isPooled = attempts[outcome.attempt]?.lender !== undefined;
+    return { text: `${subject} ran at ${node}${isPooled ? ', which lent a job slot' : ''}.`, isPooled };
+  }
+  const machine = typeof volunteer === 'string' ? `the volunteer ${volunteer}` : 'a volunteer';
+  const ran = `${subject} ran on ${machine}, a computer that works for ${node}.`;
+  return { text: `${ran} ${describeVolunteerCheck(check) ?? ''}`.trimEnd(), isPooled: true };
+}
+
+/** Hides a volunteer's name in a job's state, for a reader other than the job's owner. */
+export function withoutVolunteerName(local: InMemoryActiveJobState): InMemoryActiveJobState {
+  if (!local.reason.includes('volunteer')) return local;
+  return { state: local.state, reason: local.state === 'running' ? 'running on a volunteer' : '' };
+}
