@@ -41,6 +41,7 @@ import {
   tryRunProgramOnSearchPath,
 } from './machine.js';
 import { checkOutgoingVariables } from './outgoing.js';
+import { assessPooling } from './pooling.js';
 import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 
@@ -92,6 +93,8 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
         ? createDoctorOkResult('User-defined tools are disabled, so no sandbox is needed.')
         : checkSandbox(),
     'job isolation': () => checkJobIsolation(options, report),
+    // A standalone node has no other nodes to pool with.
+    pooling: () => (report?.network === null ? undefined : assessPooling(effective)),
     programs: async () => {
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
       return assessToolRequirements(tools, problems.length);

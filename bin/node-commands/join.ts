@@ -52,6 +52,9 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
               ? 'The node is serving.'
               : `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
           ]);
+          // Scripts read the last line of standard output.
+          if (!flags.json && !(options['jobs.offload'] && options['jobs.lend']))
+            process.stderr.write(explainPooling(folder));
         } finally {
           bar.end();
         }
@@ -83,6 +86,16 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
         return 0;
       }, flags),
     );
+}
+
+function explainPooling(folder: string): string {
+  const program = getProgramLaunchCommand('galaxy-node');
+  return `
+Joining pools storage. Pooling processors is a separate choice: jobs that would wait here run in the free slots of
+other nodes, and this node's free slots run theirs. A node that runs a job sees its inputs. To turn it on:
+  ${program} pool on --data ${folder}
+A workstation can help as a volunteer without joining; see \`galaxy-node pool invite\`.
+`;
 }
 
 async function joinStopped(

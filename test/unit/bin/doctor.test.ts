@@ -11,6 +11,7 @@ import {
   assessToolRequirements,
 } from '../../../bin/doctor/findings.js';
 import { DoctorServerProbe, runDoctorChecks } from '../../../bin/doctor/machine.js';
+import { assessPooling } from '../../../bin/doctor/pooling.js';
 import { DataFolder, dataFolderErrors } from '../../../protocol/runtime/data-folder.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -19,6 +20,15 @@ const DAY_MS = 86_400_000;
 const now = Date.UTC(2026, 0, 1);
 
 describe('doctor', () => {
+  it.each([
+    [false, false, /^Pooling is off\. After `galaxy-node pool on`/],
+    [false, true, /^Only jobs\.lend is on\. After `galaxy-node pool on`/],
+    [true, true, /^Pooling is on/],
+  ])('explains pooling without a warning (offload %s, lend %s)', (offload, lend, text) => {
+    const assessment = assessPooling({ 'jobs.offload': offload, 'jobs.lend': lend });
+    expect(assessment).toEqual({ level: 'ok', found: expect.stringMatching(text), mend: null });
+  });
+
   it.each([
     [{ aheadMs: 40 }, 'ok', 'agrees'],
     [{ aheadMs: 9000 }, 'warning', '9 s ahead of'],
