@@ -84,6 +84,16 @@ export function declareNetworkNodeMetrics(metrics: Metrics, { registry, director
   perNodeGauge('galaxy_network_node_running_jobs', 'Jobs running on the node.', (peer) => loadOf(peer)?.running);
   perNodeGauge('galaxy_network_node_queued_jobs', 'Jobs queued on the node.', (peer) => loadOf(peer)?.queued);
   perNodeGauge(
+    'galaxy_network_node_volunteers',
+    'Volunteers connected to the node. Absent if there are none.',
+    (peer) => loadOf(peer)?.volunteers?.connected,
+  );
+  perNodeGauge(
+    'galaxy_network_node_volunteer_cores',
+    "Cores that the node's connected volunteers offer. Absent if there are none.",
+    (peer) => loadOf(peer)?.volunteers?.cores,
+  );
+  perNodeGauge(
     'galaxy_network_node_room_bytes',
     "The node's free space for replicas.",
     (peer) => loadOf(peer)?.freeBytes,

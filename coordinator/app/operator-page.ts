@@ -12,6 +12,7 @@ import { DashboardFeed, type DashboardFeedDeps } from '../dashboard/feed.js';
 import { DASHBOARD_PATH, rejectRootServiceWorkers } from '../dashboard/guard.js';
 import { addDashboardRoutes, addDashboardUnavailableRoutes, DashboardServer } from '../dashboard/site.js';
 import type { CoordinatorHttpServerDeps } from '../http/server.js';
+import type { CoordinatorPeerView } from '../members/peer.js';
 import { findNodesUnusableByBrowsers } from '../members/redirects.js';
 import { DrainHolderQueryClient } from '../peers/holders.js';
 import { formatStandbyName, formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
@@ -172,6 +173,7 @@ function getDashboardSnapshot(
       ...row,
       localOnlyBytes: row.localOnlyBytes ?? 0,
       isEntrance: Boolean(core.members.get(row.peerId)?.credential.entrance),
+      ...countVolunteers(core.registry.get(row.peerId)),
     })),
     summary: {
       network,
@@ -185,6 +187,12 @@ function getDashboardSnapshot(
       lastEvent: events.lastId,
     },
   };
+}
+
+function countVolunteers(peer: CoordinatorPeerView | undefined) {
+  // The last reported load is stale once a node stops sending heartbeats.
+  const { connected = 0, cores = 0, running = 0 } = (peer?.presence === 'alive' && peer.load?.volunteers) || {};
+  return { volunteers: connected, volunteerCores: cores, volunteerJobs: running };
 }
 
 function createGameDay(core: CoordinatorCore, events: NetworkEventLog): GameDayDrillRunner {

@@ -133,7 +133,7 @@ export function createCoordinatorUsageStatistics(
         key: () => deriveUsagePseudonymKey(networkKey.hex),
         storeId: () => terms.storeId,
         erasures: () => base.tombstones.size + base.evicted.count,
-        nameOf: (peer) => members.get(peer)?.credential.name,
+        nameOf: (peer) => members.institutionOf(peer),
       },
       { keepDays: options['usage.keepDays'], isEager: base.followsUsage ?? false },
     ),

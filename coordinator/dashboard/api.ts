@@ -3,7 +3,7 @@
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import { injectedFaultSchema } from '../../protocol/calls/fault.js';
-import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
+import { POOLING_REPORT_NAME, type UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { assertJsonTextWithinBudget } from '../../protocol/runtime/input/json.js';
 import { UntrustedInputLimitTracker } from '../../protocol/runtime/input/limits.js';
@@ -166,7 +166,7 @@ function addMembership(app: FastifyInstance, deps: DashboardApiDeps): void {
 }
 
 function addReports(app: FastifyInstance, { reports }: DashboardApiDeps): void {
-  app.get('/reports', async () => reports?.list() ?? []);
+  app.get('/reports', async () => reports?.list().filter(({ name }) => name !== POOLING_REPORT_NAME) ?? []);
   app.get('/reports/:id', async (request) => {
     const { id: name } = parseDashboardInput(idParams, request.params);
     const { days } = parseDashboardInput(z.object({ days: positiveInteger(36_500).optional() }), request.query);

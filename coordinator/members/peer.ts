@@ -38,6 +38,7 @@ export interface PeerLoad {
   /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: number;
   localOnlyBytes?: number | undefined;
+  volunteers?: { connected: number; cores: number; running: number } | undefined;
   sequence: number;
 }
 

@@ -31,6 +31,10 @@ export interface DashboardNodeRow {
   /** Local-only bytes that lack copies because the institution has too few nodes. Not part of `atRiskBytes`. */
   localOnlyBytes?: number | undefined;
   isEntrance?: boolean;
+  /** The node's connected volunteers, their cores and their running jobs. */
+  volunteers?: number;
+  volunteerCores?: number;
+  volunteerJobs?: number;
   version: string;
   isBehind?: boolean;
   accounts: number;

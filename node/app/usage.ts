@@ -34,7 +34,8 @@ export function createNodeUsageStatisticsService({
       key: () => keyRing.keyFor(PSEUDONYM_KEY_LABEL),
       storeId: () => info.storeId,
       erasures: () => tombstones.size + evicted.count,
-      nameOf: (peer) => (peer === key.peerId ? (membership.record?.name ?? options.name) : undefined),
+      nameOf: (peer) =>
+        peer === key.peerId ? (membership.record?.name ?? options.name) : membership.members?.institutionOf(peer),
     },
     { keepDays: options['usage.keepDays'], isEager: runtime.followsUsage },
   );

@@ -33,6 +33,8 @@ const mark = z.number().int().nonnegative();
  */
 export const NODE_REGISTRATION_PAST_BOOTS_MAX = 20;
 
+const volunteerCount = z.number().int().nonnegative();
+
 export const peerLoadSchema = z.object({
   state: z.enum(['joining', 'serving', 'draining', 'drained']),
   slots: z.number().int().nonnegative(),
@@ -45,6 +47,8 @@ export const peerLoadSchema = z.object({
   atRiskBytes: z.number().int().nonnegative(),
   /** Local-only bytes that lack copies because their institution has too few nodes. Not part of `atRiskBytes`. */
   localOnlyBytes: z.number().int().nonnegative().optional(),
+  /** The node's connected volunteers, their cores and their running jobs. Absent if there are none, and up to 0.3.0. */
+  volunteers: z.object({ connected: volunteerCount, cores: volunteerCount, running: volunteerCount }).optional(),
   /** Increases by one with each heartbeat of a process. */
   sequence: z.number().int().nonnegative(),
 });

@@ -282,8 +282,17 @@ const REPORTS: UsageReportRunner = {
       about: 'How long do jobs wait?',
       plot: { kind: 'lines', x: 'day', y: ['median', 'longest'], unit: 'seconds' },
     },
+    { name: 'pooling', title: '', about: '', plot: { kind: 'bars', x: '', y: [], unit: 'count' } },
   ],
   run: async (name, days) => {
+    if (name === 'pooling') {
+      const rows = [
+        ['University of Oslo', 1250.5, 80, 610, 2300],
+        ['University of Accra', 40, 980.25, 0, 310],
+        [MARKUP, 0, 230.25, 95, 120],
+      ];
+      return { columns: [], rows, isCut: false };
+    }
     const tools = ['bowtie2', 'fastqc', 'toolshed.example.org/repos/iuc/samtools_sort/samtools_sort/2.0.5', MARKUP];
     if (name === 'tools')
       return {
@@ -364,6 +373,16 @@ describe('the operator of a large network, on a separate listener behind nginx',
         /^Median,4\S* s,Longest,20\S* s$/,
       );
       expect(await findDashboardViewProblems(browser, 'one-day')).toEqual([]);
+
+      await openDashboardView(page, 'Pooling');
+      await shows('No volunteer is connected.');
+      network.digest(peers[3] ?? '', { volunteers: { connected: 7, cores: 56, running: 41 } });
+      network.digest(peers[4] ?? '', { volunteers: { connected: 1, cores: 8, running: 0 } });
+      await shows('8 volunteers are connected, with 64 cores and 41 running jobs.');
+      expect((await row('Oslo').locator('td').allInnerTexts()).slice(1)).toEqual(['1,250.5', '80', '610', '2,300']);
+      expect(await findDashboardViewProblems(browser, 'pooling')).toEqual([]);
+      network.digest(peers[3] ?? '');
+      await shows('1 volunteer is connected');
       await openDashboardView(page, 'Game day');
       await shows('Game days are disabled');
 

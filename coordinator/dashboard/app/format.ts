@@ -7,6 +7,15 @@ import type { MapCoordinates } from '../../watch/views.js';
 export { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
 export type PlotUnit = UsageReportDescription['plot']['unit'];
 
+/** The titles of the periods of a report, by their number of days. */
+export const REPORT_PERIODS = {
+  1: 'Last day',
+  7: 'Last 7 days',
+  30: 'Last 30 days',
+  90: 'Last 90 days',
+  365: 'Last year',
+};
+
 const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 const DAY = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });

@@ -14,6 +14,7 @@ import GameDayView from './views/game-day-view.vue';
 import InvitationsView from './views/invitations-view.vue';
 import NodeView from './views/node-view.vue';
 import OverviewView from './views/overview-view.vue';
+import PoolingView from './views/pooling-view.vue';
 import ReceiptsView from './views/receipts-view.vue';
 import ReportsView from './views/reports-view.vue';
 import RoutingView from './views/routing-view.vue';
@@ -23,6 +24,7 @@ const PAGES = [
   OVERVIEW,
   { path: 'events', title: 'Events', view: EventsView },
   { path: 'reports', title: 'Reports', view: ReportsView },
+  { path: 'pooling', title: 'Pooling', view: PoolingView },
   { path: 'routing', title: 'Routing', view: RoutingView },
   { path: 'invitations', title: 'Invitations', view: InvitationsView },
   { path: 'receipts', title: 'Receipts', view: ReceiptsView },

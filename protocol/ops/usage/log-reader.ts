@@ -114,6 +114,7 @@ class RowBuilder {
   private readonly pass: string;
   private readonly user: string | null;
   private marks = 0;
+  private origin: string | undefined;
 
   constructor(
     private readonly deps: AccountLogToUsageRowsDeps,
@@ -253,12 +254,21 @@ class RowBuilder {
       id: this.pseudonymOf('job', id),
       user: this.user,
       nameOf: this.deps.nameOf,
+      institution: await this.ownerInstitution(id),
       bytesIn: outcome ? await this.bytesIn(record) : null,
       bytesFound: bytesFound ?? 0,
       run: run === undefined ? null : this.pseudonymOf('run', run),
     });
     const ranHere = Object.values(record.attempts).some(({ executor }) => executor === this.deps.self);
     this.put('jobs', row, found, { gone: isCopiedJob(record, found.writtenAt), isOwn: ranHere });
+  }
+
+  /** Returns the institution whose node created the account. The job's row is rebuilt if that entry arrives later. */
+  private async ownerInstitution(job: string): Promise<string | undefined> {
+    const owner = await this.get('account', this.account);
+    if (owner === undefined) this.wait(this.account, 'job', job);
+    else this.origin ??= await this.deps.log.nodeOf(owner.writer, this.account);
+    return this.origin === undefined ? undefined : this.deps.nameOf(this.origin);
   }
 
   /** Returns the total size of a job's inputs. The outcome lists the datasets read, including collection elements. */

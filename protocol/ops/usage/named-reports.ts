@@ -1,6 +1,6 @@
 /** The built-in usage reports, each with its description, SQL and chart. */
 import { usageStatisticsErrors } from './errors.js';
-import type { UsageReportDescription } from './report.js';
+import { POOLING_REPORT_NAME, type UsageReportDescription } from './report.js';
 import { firstDayOfRecentPeriod } from './tables.js';
 
 interface Report extends UsageReportDescription {
@@ -16,6 +16,7 @@ const lines = (unit: Unit, ...y: string[]) => ({ kind: 'lines' as const, x: 'day
 const TOP = 'LIMIT 25';
 const FAILED = "count(*) FILTER (state = 'error')";
 const CORE_HOURS = 'round(coalesce(sum(run_seconds * cores), 0) / 3600, 2)';
+const coreHoursWhere = (where: string) => `round(coalesce(sum(seconds) FILTER (${where}), 0) / 3600, 2)`;
 
 /** Wraps a query to fill missing days with zeros, so that charts do not interpolate. `columns` excludes `day`. */
 function everyDay(sql: string, columns: string[]): string {
@@ -144,6 +145,22 @@ const REPORTS: Report[] = [
         FROM (SELECT day, event, bytes FROM storage WHERE NOT is_copy UNION ALL SELECT $today, 'made', 0) GROUP BY day`,
       ['added_bytes'],
     )})`,
+  },
+  {
+    name: POOLING_REPORT_NAME,
+    title: 'Core-hours given and received',
+    about: 'How many core-hours did each institution give to others, receive from others, and get from its volunteers?',
+    plot: bars('institution', 'count', 'given_core_hours', 'received_core_hours', 'volunteer_core_hours'),
+    sql: `WITH work AS MATERIALIZED (
+        SELECT node, institution AS owner, by_volunteer, sum(run_seconds * cores) AS seconds
+        FROM jobs WHERE node IS NOT NULL AND run_seconds * cores > 0 GROUP BY ALL),
+      sides AS (SELECT node AS name, true AS ran, * FROM work UNION ALL SELECT owner, false, * FROM work WHERE owner <> node)
+      SELECT name AS institution, ${coreHoursWhere('ran AND owner <> node')} AS given_core_hours,
+        ${coreHoursWhere('NOT ran')} AS received_core_hours,
+        ${coreHoursWhere('ran AND by_volunteer')} AS volunteer_core_hours,
+        ${coreHoursWhere('ran AND owner = node')} AS own_core_hours
+      FROM sides GROUP BY name
+      ORDER BY given_core_hours + received_core_hours + volunteer_core_hours DESC, name LIMIT 1000`,
   },
 ];
 

@@ -1,5 +1,8 @@
 /** Types of the usage reports that the CLI prints and the dashboard charts. */
 
+/** The report of core-hours given and received, which has its own page in the dashboard. */
+export const POOLING_REPORT_NAME = 'pooling';
+
 export type QueryResultCell = string | number | boolean | null;
 
 export interface UsageQueryResultTable {

@@ -39,6 +39,8 @@ export interface UsageStatsRowAndUserIds {
 
 export interface JobUsageContext extends UsageStatsRowAndUserIds {
   nameOf(peer: string): string | undefined;
+  /** The name of the owner's institution, if it is known. */
+  institution?: string | undefined;
   bytesIn: number | null;
   /** Total size of the job's discovered outputs. */
   bytesFound: number;
@@ -82,6 +84,8 @@ export function toJobUsageRow(job: JobRecord, context: JobUsageContext): UsageRo
     is_cached: isCached,
     in_workflow: context.run !== null,
     workflow_run_id: context.run,
+    institution: context.institution === undefined ? null : text(context.institution),
+    by_volunteer: ran?.metrics?.volunteer !== undefined && ran.metrics.volunteer_check !== 'failed',
   };
 }
 

@@ -87,14 +87,24 @@ export class StoredAccountLogReader {
   /** Returns the writer ids of the node's processes that have written to the account. */
   async writersAt(node: string, account: string): Promise<Set<string>> {
     const writers = new Set<string>();
+    for await (const [writer, at] of this.writers(account)) if (at === node) writers.add(writer);
+    return writers;
+  }
+
+  /** Returns the node to which a writer id of the account belongs. */
+  async nodeOf(writer: string, account: string): Promise<string | undefined> {
+    for await (const [one, node] of this.writers(account)) if (one === writer) return node;
+    return undefined;
+  }
+
+  private async *writers(account: string): AsyncGenerator<[writer: string, node: string]> {
     for await (const [text, bytes] of this.deps.store.iterate(
       ACCOUNT_LOG_DB_NAMESPACES.segment,
       keyRangeUnder(account),
     )) {
-      if (this.rows.json(accountLogSegmentRowSchema, ACCOUNT_LOG_DB_NAMESPACES.segment, text, bytes).node === node)
-        writers.add(text.slice(-16));
+      const { node } = this.rows.json(accountLogSegmentRowSchema, ACCOUNT_LOG_DB_NAMESPACES.segment, text, bytes);
+      yield [text.slice(-16), node];
     }
-    return writers;
   }
 
   /** Rebuilds the account's records from its entries if a different reducer version produced them. */

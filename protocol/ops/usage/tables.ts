@@ -7,7 +7,7 @@
  * Version of the usage files. Increase it when the tables or the row derivation change, to force a rebuild from the
  * logs.
  */
-export const USAGE_FILE_FORMAT_VERSION = 1;
+export const USAGE_FILE_FORMAT_VERSION = 2;
 
 /** The JavaScript type of each column type. A TIMESTAMP is in Unix milliseconds. */
 interface Values {
@@ -57,6 +57,8 @@ export const USAGE_STATISTICS_TABLES = {
       is_cached: ['BOOLEAN', 'Whether the job reused the result of an earlier job instead of running.'],
       in_workflow: ['BOOLEAN', 'Whether the job is a step of a workflow.'],
       workflow_run_id: ['VARCHAR', "The `id` of the job's workflow run in `workflow_runs`."],
+      institution: ['VARCHAR', "The institution of the job's owner, whose node created the account."],
+      by_volunteer: ['BOOLEAN', 'Whether a volunteer of `node` ran the job, and its result did not fail a check.'],
     },
   },
   storage: {

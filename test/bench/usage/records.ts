@@ -78,5 +78,7 @@ export function generateUsageRecord(number: number, at: number): UsageStatistics
     is_cached: false,
     in_workflow,
     workflow_run_id: in_workflow ? hex(number - kind + 1 + (number % 9), 20) : null,
+    institution: `University number ${skewed(NODES)}`,
+    by_volunteer: random() < 0.1,
   });
 }

@@ -57,6 +57,11 @@ const facts = computed(() => {
     node.value;
   return [
     ['Jobs', `${node.value.running} running in ${node.value.slots} slots, ${formatCount(node.value.queued)} waiting`],
+    [
+      'Volunteers',
+      node.value.volunteers &&
+        `${node.value.volunteers} connected, with ${node.value.volunteerJobs} running in ${node.value.volunteerCores} cores`,
+    ],
     ['Accounts', formatCount(node.value.accounts)],
     ['At risk', formatBytes(node.value.atRiskBytes)],
     [

@@ -23,6 +23,8 @@ const totals = computed(() => {
     accounts: 0,
     atRisk: 0,
     localOnly: 0,
+    volunteers: 0,
+    volunteerCores: 0,
   };
   for (const node of nodes.value.values()) {
     const standing = getNodeStatus(node);
@@ -38,6 +40,8 @@ const totals = computed(() => {
     sums.running += node.running;
     sums.slots += node.slots;
     sums.queued += node.queued;
+    sums.volunteers += node.volunteers ?? 0;
+    sums.volunteerCores += node.volunteerCores ?? 0;
   }
   return sums;
 });
@@ -78,6 +82,12 @@ const figures = computed(() => {
   <p v-if="totals.localOnly > 0" class="card" data-local-only>
     Local-only: {{ formatBytes(totals.localOnly) }}, not counted as at risk. This data has fewer copies, because it must
     stay in an institution that has too few nodes.
+  </p>
+  <p v-if="totals.volunteers > 0" class="card" data-volunteers>
+    <a href="#/pooling"
+      >{{ pluralise(totals.volunteers, 'volunteer offers', 'volunteers offer') }}
+      {{ pluralise(totals.volunteerCores, 'core') }}.</a
+    >
   </p>
   <p v-if="summary?.standby" class="card" data-standby>{{ summary.standby }}</p>
   <section v-if="summary?.redirects?.length" class="card" aria-label="Redirects">

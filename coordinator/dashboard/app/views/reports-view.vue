@@ -6,13 +6,12 @@ import type {
   UsageQueryResultTable,
   UsageReportDescription,
 } from '../../../../protocol/ops/usage/report.js';
-import { columnTitle, formatCount, formatWithUnit } from '../format.js';
+import { columnTitle, formatCount, formatWithUnit, REPORT_PERIODS } from '../format.js';
 import BarPlot from '../parts/bar-plot.vue';
 import LinePlot from '../parts/line-plot.vue';
 import ProblemNote from '../parts/problem-note.vue';
 import { useApiQuery } from '../requests.js';
 
-const PERIODS = { 1: 'Last day', 7: 'Last 7 days', 30: 'Last 30 days', 90: 'Last 90 days', 365: 'Last year' };
 const ROWS_MAX = 500;
 
 const { response: reports, problem: listProblem } = useApiQuery<UsageReportDescription[]>(() => 'reports');
@@ -83,7 +82,7 @@ function shown(cell: QueryResultCell, column: number): string {
         <p class="quiet">{{ report.about }}</p>
       </div>
       <select v-model="days" aria-label="Period">
-        <option v-for="(title, value) in PERIODS" :key="value" :value="String(value)">{{ title }}</option>
+        <option v-for="(title, value) in REPORT_PERIODS" :key="value" :value="String(value)">{{ title }}</option>
         <option value="">All time</option>
       </select>
     </div>

@@ -53,7 +53,15 @@ beforeAll(async () => {
       ...{ user_id: 'ada', ...fields },
     };
   };
-  const job = { tool: 'cat', node: 'Uppsala', state: 'ok', cores: 2, submitted_at: NOW, in_workflow: false };
+  const job = {
+    tool: 'cat',
+    node: 'Uppsala',
+    institution: 'Lyon',
+    state: 'ok',
+    cores: 2,
+    submitted_at: NOW,
+    in_workflow: false,
+  };
   const stored = { event: 'made', datatype: 'txt', is_copy: false };
   const files = new UsageStatsFolderWriter({ engine: testUsageQueryEngine }, folder);
   await files.beginAnew({ format: USAGE_FILE_FORMAT_VERSION, source: '', generation: '', merged: 0, isFilled: true });
@@ -173,6 +181,10 @@ describe('the reports', () => {
       [first, 1000, 1000],
       [second, 700, -300],
       [today, 700, 0],
+    ],
+    pooling: [
+      ['Lyon', 0, 2.01, 0, 0],
+      ['Uppsala', 2.01, 0, 0, 0],
     ],
   };
   const report = (name: string, days: number | null) => {

@@ -50,6 +50,31 @@ const [FIRST, SECOND, THIRD] = [entityIdAtTime(NOW, 1), entityIdAtTime(NOW, 2), 
 const inputFrom = (job: string) => ({ inputs: { input: [{ kind: 'dataset', id: deriveJobOutputId(job) }] } });
 
 describe('the usage records', () => {
+  it("count core-hours for the owner's institution and the node that ran the job, and name no volunteer", async () => {
+    const node = await openTestLog();
+    const { usage, rows } = createUsageFixture(node);
+    const ran = (number: number, executor: string, cores: number, more: object = {}) => {
+      const id = entityIdAtTime(NOW, number);
+      const outcome = { executor, startedAt: NOW, endedAt: NOW + 3_600_000, metrics: { galaxy_slots: cores, ...more } };
+      return [...jobSubmittedDrafts(id), jobOutcomeDraft(id, 1, outcome)];
+    };
+    await appendTestEntries(node, ran(1, 'node-a', 1), ran(2, 'node-b', 2));
+    expect(await rows('SELECT DISTINCT institution FROM jobs')).toEqual([[null]]);
+    await appendTestEntries(
+      node,
+      accountCreatedDraft,
+      ran(3, 'node-b', 4, { volunteer: 'secret', volunteer_check: 'unchecked' }),
+      ran(4, 'node-a', 8, { volunteer: 'secret', volunteer_check: 'passed' }),
+      ran(5, 'node-a', 16, { volunteer: 'secret', volunteer_check: 'failed' }),
+    );
+    // The columns are: given, received, run by volunteers, run for its own users.
+    expect((await usage.run('pooling', null)).rows).toEqual([
+      ['Uppsala', 0, 2 + 4, 8, 1 + 8 + 16],
+      ['Freiburg', 2 + 4, 0, 4, 0],
+    ]);
+    expect(JSON.stringify(await rows(ALL_USAGE_ROWS_SQL))).not.toContain('secret');
+  });
+
   it('track a job from queued to finished, and a dataset until it is purged', async () => {
     const node = await openTestLog();
     const { rows } = createUsageFixture(node);
@@ -77,7 +102,7 @@ describe('the usage records', () => {
       [
         ...['2025-10-09', 'sort', '1', 'Uppsala', 'ok', null, 2],
         ...['2025-10-09 08:53:20', '2025-10-09 08:53:22', '2025-10-09 08:53:25'],
-        ...[2, 1, 2, 512, 7, 111, false, false, null],
+        ...[2, 1, 2, 512, 7, 111, false, false, null, 'Uppsala', false],
       ],
     ]);
     expect(await rows('SELECT day, event, datatype, bytes FROM storage ORDER BY ALL')).toEqual([
