@@ -128,6 +128,7 @@ async function assemble(
     opening: site.opening.ended,
     onRequest: site.onRequest,
     setOption: (...change) => live.set(...change),
+    acceptVolunteer: domain.acceptVolunteer,
   });
   const awayMs = () => options['network.awayMinutes'] * 60_000;
   const shutdown = new NodeShutdownController(

@@ -282,6 +282,11 @@ export const NODE_OPTIONS = {
     [],
     "Ids of tools whose jobs this node's users never run on volunteers, such as tools that need a network or a licence. A Tool Shed id may omit the version.",
   ),
+  'volunteers.checkEvery': defineLiveOption(
+    z.number().int().min(1).max(1_000_000),
+    20,
+    "This node runs about one in this many of its volunteers' jobs again, to check the result. 1: all. First jobs are always checked.",
+  ),
   'jobs.queueMax': defineLiveOption(
     z.number().int().min(1),
     100_000,

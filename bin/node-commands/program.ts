@@ -21,6 +21,7 @@ import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
 import { addNodeShutdownCommands } from './leave.js';
 import { NODE_CONFIG_SPEC } from './node-source.js';
+import { addPoolCommands } from './pool-commands.js';
 import { addNodeInitAndStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
 import { addToolCommands } from './tool-commands.js';
@@ -76,6 +77,7 @@ Example:
   addWorkflowCommands(program, readNodeOptions);
   addUsageCommands(program, 'node', readNodeOptions);
   addJobCommands(program, readNodeOptions);
+  addPoolCommands(program, readNodeOptions);
   addServiceInstallCommands(program, 'node', NODE_CONFIG_SPEC);
   return program;
 }

@@ -6,6 +6,7 @@ import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleControlCommands } from '../commands/bundles.js';
 import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
+import { createPoolCommandHandlers } from '../commands/pool.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
 import { checkWorkflowOnNode } from '../commands/workflow-check.js';
@@ -48,7 +49,7 @@ export interface NodeControlCommandDeps {
 
 export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlCommandHandler> {
   const { core, domain, drain, status } = deps;
-  const { folder, store, blobs, accounts, neighbours } = core;
+  const { options, folder, store, blobs, accounts, membership, neighbours } = core;
   const { toolbox, jobs, passwords, histories } = domain;
   const { clock, logger } = core.runtime;
   return {
@@ -63,6 +64,20 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       checkWorkflowOnNode({ accounts, toolbox, tables: domain.tables, log: core.log, blobs, folder }, args),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
     ...createJobCliCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
+    ...createPoolCommandHandlers({
+      volunteers: domain.volunteers,
+      signer: domain.volunteerKey,
+      lending: () => ({
+        offload: options['jobs.offload'],
+        lend: options['jobs.lend'],
+        isMember: membership.record !== undefined,
+      }),
+      setOption: (name, value) => core.live.set(name, value, 'pool'),
+      hasGroup: (name) => accounts.roles.groupNamed(name)?.deleted === false,
+      institution: () => membership.record?.name ?? options.name,
+      url: () => options.publicUrl ?? deps.url(),
+      clock,
+    }),
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
     drain: createDrainCommandHandler({

@@ -95,6 +95,7 @@ async function eraseLocalState(
     await raceWithAbortSignal(domain.changes.whenAllWritten(), limit);
   });
   await domain.landings.erase(account);
+  await domain.volunteers.erase(account);
   const address = await readEmailFromLog(store, account);
   if (address) await domain.mail.erase(address);
   await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));

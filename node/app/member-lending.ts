@@ -11,6 +11,7 @@ import { JobOffloader } from '../jobs/lending/offloader.js';
 import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { JobLendingRpcEndpoint } from '../peers/lending-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
+import { findFileProviders } from '../peers/providing.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
 
@@ -101,6 +102,7 @@ function createOffloader(deps: JobLendingServicesDeps, calls: JobLendingRpcEndpo
         onChange: (listener) => peers.onChange(listener),
       },
       nodesWith: (needs, signal) => deps.core.neighbours.now.nodesWith(needs, signal),
+      holdersOf: (blob, signal) => findFileProviders(deps.network.host, blob, signal),
       bytesPerSecond: deps.bytesPerSecond,
       onLent: () => deps.elsewhere.look(),
     },

@@ -148,6 +148,7 @@ function createRemoteServices(
     visitors: core.accounts.visitors,
     secondHolder: deps.secondHolder,
     copies: domain.histories.sharing.copies,
+    warnOfResults: domain.warnOfResults,
     member,
     homeOf,
     isHome: (account) => core.accounts.isHome(account),

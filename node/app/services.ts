@@ -35,6 +35,7 @@ import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
 import { createToolServices } from './tool-services.js';
 import { createNodeUsageStatisticsService } from './usage.js';
+import { createVolunteerServices } from './volunteer-services.js';
 
 export interface NodeFeatureServicesDeps {
   core: NodeCore;
@@ -71,6 +72,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   });
   const { openId, ...accountServices } = await createSignInAndNotifyServices(core, siteUrl);
   const { mail, notifications } = accountServices;
+  const volunteerServices = await createVolunteerServices(core, jobs, notifications);
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
@@ -98,6 +100,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     activity,
     missingFiles,
     ...accountServices,
+    ...volunteerServices,
     ...maintenance,
     ...historyServices,
     ...site,

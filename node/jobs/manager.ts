@@ -33,7 +33,7 @@ import { jobErrors } from './errors.js';
 import { readJobLogRange } from './handler/run-log.js';
 import { AbandonedJobReporter } from './handover/give-ups.js';
 import { MovedAccountJobHandover } from './handover/job-handover.js';
-import { type HomeNodeJobReportClient, JobOutcomeOutbox } from './handover/outbox.js';
+import { type HomeNodeJobReportClient, JobOutcomeOutbox, listOutcomeBlobs } from './handover/outbox.js';
 import { JobResultConflictResolver } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
@@ -330,12 +330,9 @@ export class JobManager implements JobService, LifecycleService {
   lendingOf(job: string): string[] {
     const item = this.keeper.get(job);
     const isLacking = item !== undefined && this.keeper.needs.waiting.has(item);
-    return (
-      item?.lending ??
-      (isLacking
-        ? ['The job was not offered to other nodes. That requires jobs.offload on this node and jobs.lend on another.']
-        : [])
-    );
+    const unoffered =
+      'The job was not offered to other nodes. That requires jobs.offload on this node and jobs.lend on another.';
+    return [...(item?.volunteering ?? []), ...(item?.lending ?? (isLacking ? [unoffered] : []))];
   }
 
   routeOf(view: AccountView, job: JobRecord): JobRoutingResult {
@@ -343,6 +340,8 @@ export class JobManager implements JobService, LifecycleService {
   }
 
   async liveLog(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
+    const item = this.keeper.get(job);
+    if (item?.note.volunteer) return this.keeper.dispatcher.delegated.supervisor?.readConsole(item, log, range);
     const folder = this.runFolder(job);
     return folder ? readJobLogRange(getJobRunFolderPaths(folder)[log], range) : this.lentConsole?.read(job, log, range);
   }
@@ -416,6 +415,10 @@ export class JobManager implements JobService, LifecycleService {
   ): Promise<void> {
     const { keeper, queue } = this;
     const { dispatcher } = keeper;
+    for (const { note } of keeper.of(account)) {
+      for (const run of [note.volunteer?.result, note.check?.theirs, note.check?.ours])
+        if (run) await onOutputs(await listOutcomeBlobs(this.deps.blobs, run.outcome));
+    }
     for (const item of keeper.of(account)) if (dispatcher.holds(item.job)) dispatcher.overtake(item);
     const waiting = keeper.of(account).filter(({ job }) => !dispatcher.holds(job));
     for (const item of waiting) {

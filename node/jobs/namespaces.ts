@@ -4,4 +4,8 @@ export const JOB_DB_NAMESPACES = {
   queue: 'jobs.queue',
   /** `<job>-<attempt>` → an outcome that its account's home has not acknowledged. */
   outbox: 'jobs.outbox',
+  /** A sponsor's invitations, its volunteers, and what checks have shown of each tool. */
+  volunteers: 'jobs.volunteers',
+  /** `<volunteer>/<job>` → the owner of a result that no check has confirmed. */
+  unchecked: 'jobs.unchecked',
 } as const;

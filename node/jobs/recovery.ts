@@ -53,7 +53,8 @@ export class StartupJobRecovery {
       const record = view.get('job', note.job);
       const item = this.deps.keeper.track(backfillQueuedJobExecutor(note, record), record);
       const run = runs.get(note.job);
-      if (run !== undefined && record !== undefined) this.deps.keeper.follow(item, run, view, record);
+      if (note.volunteer !== undefined && record !== undefined) this.deps.keeper.follow(item, undefined, view, record);
+      else if (run !== undefined && record !== undefined) this.deps.keeper.follow(item, run, view, record);
       else if (note.loan === undefined) this.deps.keeper.consider(item, view);
     }
     returnWaitingJobsToBorrowers(this.deps, 'that node was restarted');

@@ -23,6 +23,7 @@ import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { LibraryDatasetCopyRestrictor } from '../data/sharing/copy-restrictions.js';
 import type { OtherNodeSharedItemAccess } from '../data/sharing/owners.js';
 import { alwaysFailingJobReportClient, type HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
+import type { ResultWarning } from '../jobs/volunteers/warnings.js';
 import type { TemporaryNodeShutdown } from './away/absence.js';
 import type { ToolAndDataBundleService } from './bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from './deletion/deletion-policy.js';
@@ -105,7 +106,7 @@ export interface NetworkAccountsClient {
     HomeNodeOpenIdSignInClient &
     RemoteAnonymousDataImporter &
     RemoteLandingRequestClient &
-    LibraryDatasetCopyRestrictor;
+    LibraryDatasetCopyRestrictor & { warnOfResults?(warning: ResultWarning): Promise<void> };
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: OtherNodeSharedItemAccess;
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */

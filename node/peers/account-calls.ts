@@ -21,6 +21,7 @@ import { accountErrors } from '../accounts/errors.js';
 import type { HomeNodeOpenIdSignInClient, OpenIdSignIn } from '../accounts/openid/sign-in.js';
 import type { LandingRequestQuery, LandingRequests, RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { DatasetCopyAccessPropagator } from '../data/sharing/copy-restrictions.js';
+import type { ResultWarning } from '../jobs/volunteers/warnings.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
 import type { WriteReplicationWaiter } from '../network/replication/second-holder.js';
 
@@ -39,6 +40,7 @@ export class AccountRpcEndpoint
       visitors: Pick<AnonymousUsers, 'takeIn'>;
       landings: Pick<LandingRequests, 'answer'>;
       copies?: Pick<DatasetCopyAccessPropagator, 'inLibrariesOf'>;
+      warnOfResults?: (warning: ResultWarning) => Promise<void>;
       /** Programs written against 0.2.0 may omit it. */
       secondHolder: Pick<WriteReplicationWaiter, 'wrap'>;
       administer?: (
@@ -98,6 +100,11 @@ export class AccountRpcEndpoint
         await this.deps.copies.inLibrariesOf(account, changes);
         return {};
       }),
+      defineRpcHandler(homeNodeAccountCalls.warnOfResults, async (warning) => {
+        if (this.deps.warnOfResults === undefined) throw accountErrors('elsewhere');
+        await this.deps.warnOfResults(warning);
+        return {};
+      }),
     ];
     // Respond only once a second holder has the log entries that the call wrote, because the calling node cannot itself
     // wait for their replication.
@@ -144,6 +151,10 @@ export class AccountRpcEndpoint
 
   async restrictCopies(account: string, changes: DatasetAccessRolesChange[]): Promise<void> {
     await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.restrictCopies, { account, changes });
+  }
+
+  async warnOfResults(warning: ResultWarning): Promise<void> {
+    await callPeer(this.deps.host, await this.home(warning.account), homeNodeAccountCalls.warnOfResults, warning);
   }
 
   private assertHome(account: string): void {

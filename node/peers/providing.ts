@@ -16,6 +16,7 @@ import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const PROVIDE_MS = 20_000;
+const LOOKUP_MS = 1000;
 const CONCURRENT_PROVIDES_MAX = 4;
 const REPUBLISH_MS = 12 * 3600 * 1000;
 /** Delay before republishing DHT records, so that peers that connect together trigger it only once. */
@@ -32,6 +33,20 @@ export const DHT_ACCOUNT_PUBLISH_PAUSE_MS = 1000;
 /** Returns the DHT key under which an account's home node is published. */
 export function getAccountDhtKey(account: string): string {
   return `account/${account}`;
+}
+
+/** Returns the peers that have announced a large blob, as far as the DHT names them within a second. */
+export async function findFileProviders(
+  host: Pick<P2pHost, 'findProviders' | 'clock'>,
+  blob: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const peers: string[] = [];
+  // The result is only a hint, so a lookup that fails or times out returns what it has found.
+  await runWithTimeout(host.clock, LOOKUP_MS, signal, async (limit) => {
+    for await (const { peer } of host.findProviders(blob, limit)) peers.push(peer);
+  }).catch(() => {});
+  return peers;
 }
 
 export interface DhtProviderPublisherDeps {

@@ -7,6 +7,10 @@ import { roleIdsSchema } from '../account/kind.js';
 import { landingRequestContentSchema } from '../account/kinds/landing.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, signedTokenSchema } from './shapes.js';
+import { volunteerNameSchema } from './volunteer.js';
+
+/** Maximum number of jobs in one warning, and so in one notification. */
+export const WARNED_JOBS_PER_CALL_MAX = 200;
 
 /** A sign-in result: the home node, and a token that signs the user's browser in to the network. */
 const signInResponse = z.object({ home: peerId, handOff: signedTokenSchema.optional() });
@@ -89,6 +93,17 @@ export const homeNodeAccountCalls = {
     protocol: 'account',
     name: 'restrict-copies',
     request: z.object({ account: entityId, changes: z.array(restrictionChange).max(DATASET_ACCESS_CHANGES_PER_CALL) }),
+    response: z.object({}),
+  }),
+  /** Tells the home of `account` that these jobs ran, without a check, on a volunteer that has turned out to be faulty. */
+  warnOfResults: defineCall({
+    protocol: 'account',
+    name: 'warn-of-results',
+    request: z.object({
+      account: entityId,
+      volunteer: volunteerNameSchema,
+      jobs: z.array(entityId).min(1).max(WARNED_JOBS_PER_CALL_MAX),
+    }),
     response: z.object({}),
   }),
 };

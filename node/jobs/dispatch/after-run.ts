@@ -38,6 +38,8 @@ export interface JobRunCompletionHandlerDeps {
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
   store: Pick<KeyValueStore, 'commit'>;
   freeBytes?: (folder: string) => Promise<number>;
+  /** Returns the outcome to record for a run that checks a volunteer, or undefined if the job must run once more. */
+  review?: (item: TrackedJob, outcome: JobOutcome) => Promise<JobOutcome | undefined>;
   clock: Clock;
   logger: Logger;
   background: BackgroundTasks;
@@ -265,6 +267,13 @@ export class JobRunCompletionHandler {
         if (this.starter.isStopped) return;
       }
     }
+    const checked = item.note.check && this.deps.review ? await this.deps.review(item, outcome) : outcome;
+    if (checked === undefined) return this.retry(item, "running the job once more to check a volunteer's result");
+    await this.record(item, checked);
+  }
+
+  /** Durably records the job's outcome, and releases the job. */
+  async record(item: TrackedJob, outcome: JobOutcome): Promise<void> {
     await this.deps.runEnd.record(item, outcome);
     this.release(item);
   }

@@ -44,6 +44,7 @@ import {
   JobRunCompletionHandler,
   type JobRunCompletionHandlerOptions,
 } from './after-run.js';
+import { DelegatedRuns } from './delegated-runs.js';
 import { DispatchedJobs } from './held-jobs.js';
 import {
   decideNextDispatchStep,
@@ -116,6 +117,7 @@ export class JobDispatcher {
   readonly intake: JobStartGate;
   readonly throttle: JobStartThrottle;
   readonly router: JobRouter;
+  readonly delegated: DelegatedRuns;
   /** Run times observed on this machine since the node started, used for wait estimates. */
   readonly runTimes = new RecentJobDurationStats();
   private readonly slots: JobSlotAllocator;
@@ -139,7 +141,10 @@ export class JobDispatcher {
     });
     this.runEnd = new FinishedJobFinalizer(deps, options);
     const { held, runEnd, router, runTimes } = this;
-    this.afterRun = new JobRunCompletionHandler({ ...deps, held, runEnd, router, runTimes }, options, this, events);
+    const review: DelegatedRuns['review'] = (...run) => this.delegated.review(...run);
+    const parts = { ...deps, held, runEnd, router, runTimes, review };
+    this.afterRun = new JobRunCompletionHandler(parts, options, this, events);
+    this.delegated = new DelegatedRuns({ ...parts, afterRun: this.afterRun, dispatcher: this, events }, options);
     deps.executor.onFree(() => this.pump());
   }
 
@@ -239,7 +244,8 @@ export class JobDispatcher {
   private abortRun(item: TrackedJob, why: JobAbortReason): void {
     if (item.unwanted === undefined || JOB_ABORT_REASONS.indexOf(why) > JOB_ABORT_REASONS.indexOf(item.unwanted))
       item.unwanted = why;
-    this.deps.executor.cancel(item.job, item.attempt);
+    if (this.delegated.has(item)) this.delegated.abort(item);
+    else this.deps.executor.cancel(item.job, item.attempt);
   }
 
   /**

@@ -40,6 +40,8 @@ export interface JobRouterOptions {
 
 export type JobRunResources = Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
 
+const CHECK_PRIORITY = Number.MAX_SAFE_INTEGER;
+
 export class JobRouter {
   private readonly withoutRules: JobRoutingRules;
 
@@ -74,7 +76,10 @@ export class JobRouter {
     // A job that needs more cores than the machine has takes all slots.
     const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined ? 1 : cores;
     const cost = lane === 'batch' ? cores : Math.max(1, Math.min(slots, this.deps.executor.slots()));
-    Object.assign(item, { destination, lane, cost, claim: destination?.claim });
+    // A check goes first within its account, because other results may be held back until it ends.
+    const claim =
+      destination && item.note.check ? { ...destination.claim, priority: CHECK_PRIORITY } : destination?.claim;
+    Object.assign(item, { destination, lane, cost, claim });
   }
 
   provision(item: TrackedJob): JobRunResources {

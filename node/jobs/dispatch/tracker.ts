@@ -19,6 +19,7 @@ import type { RemoteJob } from '../queue/tracked.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../queue/tracked.js';
 import { WaitingJobIndex } from '../queue/waiters.js';
 import { LenderCooldowns } from '../rules/failed-runs.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { getDeferredDownloads, getRequiredConversions, indexFinishedDownloads } from '../submit/conversions.js';
@@ -54,6 +55,8 @@ export interface JobStateChange {
   state: JobState;
 }
 
+type AwaitedBlobs = Extract<JobSchedulingDecision, { blobs: string[] }>;
+
 /** Number of jobs that are routed again before yielding to the event loop. */
 const REROUTE_BATCH_SIZE = 200;
 
@@ -70,6 +73,8 @@ export class JobTracker {
   /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
   readonly accepting = new Set<readonly JobQueueRecord[]>();
   readonly forgotten = new Listeners<TrackedJob>();
+  /** Set by the offloader. Returns true if it has deferred the fetch of these files, and will wake the job. */
+  onInputsMissing: ((item: TrackedJob, files: { blob: string; size: number }[]) => boolean) | undefined;
   private readonly table = new Map<string, TrackedJob>();
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
@@ -205,15 +210,18 @@ export class JobTracker {
     return item;
   }
 
-  /** Reattaches to a run from before the restart, and kills it if the job was cancelled or finished by another node. */
-  follow(item: TrackedJob, run: PersistedJobRunState, view: AccountView, record: JobRecord): void {
+  /**
+   * Reattaches to a run from before the restart, and kills it if the job was cancelled or finished by another node.
+   * `run` is undefined for a run on a volunteer.
+   */
+  follow(item: TrackedJob, run: PersistedJobRunState | undefined, view: AccountView, record: JobRecord): void {
     const { cancelled, outcome } = record;
     const { router } = this.dispatcher;
     const route = router.route(view, record, item.note);
     if (route.is === 'placed') router.place(item, route.destination);
     item.tool = record.tool;
-    item.attempt = run.spec.attempt;
-    this.dispatcher.follow(item, run);
+    if (run === undefined) this.dispatcher.delegated.follow(item);
+    else this.dispatcher.follow(Object.assign(item, { attempt: run.spec.attempt }), run);
     if (outcome !== undefined && !wasJobUnableToRun(outcome)) this.dispatcher.overtake(item);
     else if (cancelled) this.dispatcher.cancel(item);
   }
@@ -265,9 +273,24 @@ export class JobTracker {
       this.waiters.wait(item.job, 'blob', decision.blobs);
       this.waiters.wait(item.job, 'dataset', decision.missingInputs ?? []);
       this.move(item, decision.in, decision.reason);
+      if (decision.blobs.length > 0 && this.defersFetch(item, view, decision)) return;
       for (const blob of new Set(decision.blobs))
         this.fetchBlob(item.account, blob, item.note.loan?.home, decision.sizes?.get(blob));
     }
+  }
+
+  /** Whether the job's inputs are not fetched yet, because the job may go to them. Only this node can refresh metadata. */
+  private defersFetch(item: TrackedJob, view: AccountView, { blobs, sizes }: AwaitedBlobs): boolean {
+    if (item.inputFetch !== undefined || item.note.loan !== undefined || this.onInputsMissing === undefined)
+      return item.inputFetch === 'deferred';
+    const job = view.get('job', item.job) as JobRecord;
+    const inputs = listJobInputDatasets(view, job);
+    if (inputs.some(({ dataset }) => dataset && this.deps.refresher?.isOutdated(view, dataset))) return false;
+    const unrequested = [...new Set(blobs)].filter((blob) => !this.waiters.isBeingFetched(blob));
+    return this.onInputsMissing(
+      item,
+      unrequested.map((blob) => ({ blob, size: sizes?.get(blob) ?? 0 })),
+    );
   }
 
   /** Routes and queues a job whose inputs are ready. */
@@ -287,7 +310,7 @@ export class JobTracker {
       }
       item.tool = record.tool;
       router.place(item, route?.destination);
-      if (item.note.loan !== undefined) {
+      if (item.note.loan !== undefined && item.note.check === undefined) {
         this.startLoan(item);
         return;
       }

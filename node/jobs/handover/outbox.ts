@@ -148,8 +148,7 @@ export class JobOutcomeOutbox implements LifecycleService {
   async erase(account: string, onOutputs: (blobs: Iterable<string>) => Promise<void>): Promise<void> {
     for (const [key, { account: owner, outcome }] of [...this.pending, ...this.delivered]) {
       if (owner !== account) continue;
-      const found = await readDiscoveredOutputList(this.deps.blobs, outcome).catch(() => undefined);
-      await onOutputs(extractBlobIds(JSON.stringify([outcome, found])));
+      await onOutputs(await listOutcomeBlobs(this.deps.blobs, outcome));
       await this.deps.store.commit([removal(key)]);
       this.pending.delete(key);
       this.delivered.delete(key);
@@ -393,6 +392,12 @@ export class JobOutcomeOutbox implements LifecycleService {
   holds(job: string): boolean {
     return [...this.pending.values()].some(({ outcome }) => outcome.id === job);
   }
+}
+
+/** Returns the ids of an outcome's files, for an erasure. An unreadable list of discovered outputs is skipped. */
+export async function listOutcomeBlobs(blobs: Pick<BlobStore, 'read'>, outcome: JobOutcome): Promise<Iterable<string>> {
+  const found = await readDiscoveredOutputList(blobs, outcome).catch(() => undefined);
+  return extractBlobIds(JSON.stringify([outcome, found]));
 }
 
 function removal(key: string): KeyValueWriteOp {

@@ -1,6 +1,6 @@
 /**
- * Decides whether to offload a queued job, and to which peer. A lender accepts a job only into a free slot, so the cost
- * of offloading is just the handover and the data transfer.
+ * Decides where a waiting job finishes first: on this node, at a lender or on a volunteer. The run itself is assumed to
+ * take equally long everywhere, so only waits and transfers are compared.
  */
 
 import type { PeerStatus } from '../../../protocol/calls/register.js';
@@ -8,6 +8,8 @@ import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amou
 
 /** Fixed cost of offloading a job (requests, fsyncs, returning the outcome). Jobs that start sooner stay local. */
 export const JOB_OFFLOAD_OVERHEAD_MS = 2000;
+/** The same cost for a volunteer, which is always connected and needs no query. */
+export const VOLUNTEER_OVERHEAD_MS = 500;
 /**
  * Bandwidth assumed until it has been measured: a conservative 80 Mbit/s, so that jobs with large inputs stay local.
  */
@@ -26,12 +28,26 @@ export interface LocalJobQueueWaitEstimate {
   isAssumed: boolean;
 }
 
+/** A place that can run the job. */
+export interface AvailableJobPlace {
+  lackingBytes: number;
+  /** Measured speed of the link to this place, if it is known. */
+  bytesPerSecond?: number | undefined;
+  /** The expected wait in its queue. Absent if it has a free slot. */
+  waitMs?: number | undefined;
+  isVolunteer?: boolean;
+}
+
 export interface JobOffloadDecisionInput {
   wait: LocalJobQueueWaitEstimate;
   inputBytes: number;
+  /** The part of the inputs that this node would have to fetch. */
+  homeLackingBytes?: number | undefined;
+  /** The expected size of the outputs. Defaults to that of the inputs. */
+  outputBytes?: number | undefined;
   /** Measured bandwidth to other nodes, or undefined if nothing has been sent yet. */
   bytesPerSecond: number | undefined;
-  peers: readonly ({ peer: string; name: string } & ({ whyNot: string } | { lackingBytes: number }))[];
+  peers: readonly ({ peer: string; name: string } & ({ whyNot: string } | AvailableJobPlace))[];
 }
 
 export interface JobOffloadDecision {
@@ -67,17 +83,19 @@ export function checkLenderEligibility(
   return peer.running < peer.slots ? undefined : 'it has no free slot';
 }
 
-export function chooseFastestLender({
-  wait,
-  inputBytes,
-  bytesPerSecond,
-  peers,
-}: JobOffloadDecisionInput): JobOffloadDecision {
-  const isMeasured = bytesPerSecond !== undefined && bytesPerSecond > 0;
-  const rate = isMeasured ? bytesPerSecond : ASSUMED_TRANSFER_BYTES_PER_SECOND;
-  const link = `${formatBytes(rate)}/s (${isMeasured ? 'measured' : 'assumed'})`;
+export function chooseFastestLender(input: JobOffloadDecisionInput): JobOffloadDecision {
+  const { wait, inputBytes, homeLackingBytes = 0, outputBytes = inputBytes, peers } = input;
+  const places = peers.filter((one) => 'lackingBytes' in one);
+  const linkTo = (place?: AvailableJobPlace) => describeLink(place?.bytesPerSecond ?? input.bytesPerSecond);
+  // This node would fetch from the place that has most of the inputs.
+  const fetchLink = linkTo([...places].sort((a, b) => a.lackingBytes - b.lackingBytes)[0]);
+  const fetchMs = (homeLackingBytes / fetchLink.rate) * 1000;
   const guess = wait.isAssumed ? ' (a guess based on the jobs now running)' : '';
   const reasons = [`On this node the job would wait ${formatDuration(wait.ms)}${guess}.`];
+  if (homeLackingBytes > 0)
+    reasons.push(
+      `This node would first fetch ${formatBytes(homeLackingBytes)}, in ${formatDuration(fetchMs)} at ${fetchLink.text}.`,
+    );
   let best: { peer: string; name: string; ms: number } | undefined;
   for (const one of peers) {
     if ('whyNot' in one) {
@@ -85,20 +103,33 @@ export function chooseFastestLender({
       continue;
     }
     const lacking = Math.min(one.lackingBytes, inputBytes);
-    // Assume that the outputs will be as large as the inputs.
-    const ms = JOB_OFFLOAD_OVERHEAD_MS + ((lacking + inputBytes) / rate) * 1000;
-    const bytes = `${formatBytes(lacking)} to send and about ${formatBytes(inputBytes)} to receive`;
+    const link = linkTo(one);
+    // A place that moves no more bytes than this node wins a near tie, because that also spares the link.
+    const sparesLink = homeLackingBytes > 0 && lacking + outputBytes <= homeLackingBytes;
+    const overheadMs = sparesLink ? 0 : one.isVolunteer ? VOLUNTEER_OVERHEAD_MS : JOB_OFFLOAD_OVERHEAD_MS;
+    const transferMs = overheadMs + ((lacking + outputBytes) / link.rate) * 1000;
+    const ms = transferMs + (one.waitMs ?? 0);
+    const slot = one.waitMs ? `would start the job after ${formatDuration(one.waitMs)}` : 'has a free slot';
+    const bytes = `${formatBytes(lacking)} to send and about ${formatBytes(outputBytes)} to receive`;
     reasons.push(
-      `${one.name} has a free slot, and the transfer would take ${formatDuration(ms)}: ${bytes} at ${link}.`,
+      `${one.name} ${slot}, and the transfer would take ${formatDuration(transferMs)}: ${bytes} at ${link.text}.`,
     );
-    if (ms < (best?.ms ?? wait.ms)) best = { peer: one.peer, name: one.name, ms };
+    const beatsHome = sparesLink ? ms <= wait.ms + fetchMs : ms < wait.ms + fetchMs;
+    if (beatsHome && ms < (best?.ms ?? Number.POSITIVE_INFINITY)) best = { peer: one.peer, name: one.name, ms };
   }
+  const others = places.some(({ isVolunteer }) => isVolunteer) ? 'volunteer' : 'other node';
   reasons.push(
     best === undefined
-      ? 'The job stays on this node: no other node would be faster.'
+      ? `The job stays on this node: no ${others} would be faster.`
       : `The job is offloaded to ${best.name}.`,
   );
   return { to: best && { peer: best.peer, name: best.name }, reasons };
+}
+
+function describeLink(measured: number | undefined): { rate: number; text: string } {
+  const isMeasured = measured !== undefined && measured > 0;
+  const rate = isMeasured ? measured : ASSUMED_TRANSFER_BYTES_PER_SECOND;
+  return { rate, text: `${formatBytes(rate)}/s (${isMeasured ? 'measured' : 'assumed'})` };
 }
 
 /**

@@ -30,11 +30,12 @@ export interface JobManagerPartsForLending extends JobOffloadCheckDeps {
 
 /** Returns another node's job to its home node with a reason, unless it has already started. */
 export function returnJobToBorrower(
-  { keeper, background }: JobManagerPartsForLending,
+  { keeper, queue, background }: JobManagerPartsForLending,
   item: TrackedJob,
   reason: string,
 ): void {
   if (keeper.dispatcher.holds(item.job)) return;
+  queue.remove(item.job);
   background.run('returning a job to its home node', () => keeper.dispatcher.endWithout(item, 'unable', reason));
 }
 

@@ -40,7 +40,7 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import type { JobDestination } from '../destination.js';
-import { prepareJobRun } from '../dispatch/prepared-run.js';
+import { type PreparedJobRun, prepareJobRun } from '../dispatch/prepared-run.js';
 import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { createLentJobAccountView, listLentJobInputFiles } from '../rules/loan.js';
@@ -157,19 +157,8 @@ export async function buildLentJobRecords(
   const packed = why === undefined ? packRecords(deps, view, job) : { why };
   if ('why' in packed) return packed;
   const { records } = packed;
-  const render = async (seen: AccountView, tables: JobOffloadCheckDeps['tables']) => {
-    const links = { path: () => Promise.reject(new Error('an input is a linked file')) };
-    const request = {
-      job,
-      view: seen,
-      fetch: undefined,
-      sharedHome: '/home',
-      run: { ...run, attempt: 1, folder: '/job' },
-    };
-    // Only the command is compared, and nothing runs.
-    const unconfined = { isolation: undefined, dataManagers: undefined, ...deps, tables, links };
-    return JSON.stringify((await prepareJobRun(unconfined, request)).spec.work);
-  };
+  const render = async (seen: AccountView, tables: JobOffloadCheckDeps['tables']) =>
+    JSON.stringify((await renderForComparison({ ...deps, tables }, seen, job, run)).spec.work);
   try {
     const recordsView = createLentJobAccountView(view.account, records);
     const localCommand = await render(view, deps.tables);
@@ -179,6 +168,18 @@ export async function buildLentJobRecords(
   } catch (error) {
     return { why: `the job's command could not be built: ${describeError(error)}` };
   }
+}
+
+/** Prepares a run in a fixed folder and without confinement, because only its command is compared and nothing runs. */
+export function renderForComparison(
+  deps: JobOffloadCheckDeps,
+  view: AccountView,
+  job: JobRecord,
+  run: Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits'>,
+): Promise<PreparedJobRun> {
+  const links = { path: () => Promise.reject(new Error('an input is a linked file')) };
+  const request = { job, view, fetch: undefined, sharedHome: '/home', run: { ...run, attempt: 1, folder: '/job' } };
+  return prepareJobRun({ dataManagers: undefined, ...deps, isolation: undefined, links }, request);
 }
 
 /**

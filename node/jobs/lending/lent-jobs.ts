@@ -115,7 +115,9 @@ export class OffloadedJobDispatcher {
         const job = view.get('job', item.job);
         const isOpen = job !== undefined && job.outcome === undefined && !job.cancelled;
         if (!isOpen || !canOffloadJob(this.deps.side, item) || !keeper.dispatcher.isTaking) return [];
-        if (!queue.remove(item.job) && !keeper.needs.waiting.has(item)) return [];
+        const awaitsLender =
+          keeper.needs.waiting.has(item) || (item.inputFetch === 'deferred' && item.phase === 'waiting');
+        if (item.note.check !== undefined || (!queue.remove(item.job) && !awaitsLender)) return [];
         lease = leases.current(item.account)?.token;
         const startedAt = clock.now();
         const note: JobQueueRecord = {

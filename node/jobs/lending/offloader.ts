@@ -1,6 +1,6 @@
 /**
- * The borrower's side of lending: selects jobs for peers with free slots. Candidates are jobs whose tool or reference
- * data this node lacks, and jobs at the back of the queue. lent-jobs.ts sends them.
+ * The borrower's side of lending: selects jobs for peers with free slots. Candidates are jobs whose tool, reference
+ * data or inputs this node lacks, and jobs at the back of the queue. lent-jobs.ts sends them.
  *
  * The loop sleeps while no job is waiting. Otherwise it also polls with backoff, because the local wait grows without
  * any event when a run takes longer than expected.
@@ -17,6 +17,8 @@ import { sleep } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
@@ -25,12 +27,11 @@ import {
   checkLenderEligibility,
   chooseFastestLender,
   chooseLenderForUnrunnableJob,
-  estimateLocalWait,
   JOB_OFFLOAD_OVERHEAD_MS,
   type JobOffloadDecisionInput,
   type JobSlotLenderCandidate,
-  type LocalJobQueueWaitEstimate,
 } from './choice.js';
+import { listInputMakers, OffloadEstimates } from './estimates.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 import {
   buildLentJobRecords,
@@ -51,7 +52,9 @@ export interface JobOffloaderDeps {
   peers: { list(): JobSlotLenderCandidate[]; onChange(listener: () => void): () => void };
   /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
   nodesWith?(needs: ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
-  bytesPerSecond(): number | undefined;
+  /** Returns the members that are known to have the file. They are queried first for a job that reads it. */
+  holdersOf?(blob: string, signal: AbortSignal): Promise<string[]>;
+  bytesPerSecond(peer?: string): number | undefined;
   /** Called after a job has been offered to a lender. */
   onLent(): void;
 }
@@ -67,6 +70,10 @@ const STAYING_MAX = 8;
 /** Maximum number of queued jobs scanned to find one that can be offloaded. */
 const SCANNED_JOBS_MAX = 500;
 const ROUND_PAUSE_MS = 250;
+/** Smaller inputs are fetched at once, because that costs less than asking other nodes. */
+const FAR_INPUT_BYTES_MIN = 8 * 2 ** 20;
+/** How long the fetch of a job's inputs may wait for a lender that has them. */
+const FAR_INPUT_DECISION_MS = 5000;
 const POLL_BACKOFF = { firstMs: 1000, mostMs: 30_000 };
 /**
  * Backoff before a job that a lender returned is offered to lenders again. A job that only other nodes can run is
@@ -85,6 +92,9 @@ export class JobOffloader implements LifecycleService {
   private readonly refusals: JobLendingRejectionCache;
   /** Monotonic time after which a job that this node cannot run may be offered again. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
+  /** Places one job with missing inputs at a time, so that each query sees the slots that earlier jobs have taken. */
+  private readonly farJobs = new Semaphore(1);
+  private readonly estimates: OffloadEstimates;
 
   constructor(
     private readonly deps: JobOffloaderDeps,
@@ -93,6 +103,7 @@ export class JobOffloader implements LifecycleService {
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
     this.refusals = new JobLendingRejectionCache(deps.side);
+    this.estimates = new OffloadEstimates(deps.side);
     this.lent = new OffloadedJobDispatcher({ ...deps, refusals: this.refusals, background: this.background });
     this.wakeup = new WakeupSignal(deps.side.clock);
   }
@@ -103,7 +114,12 @@ export class JobOffloader implements LifecycleService {
     const wake = () => {
       if (!this.isIdle) this.wakeup.wake();
     };
+    keeper.onInputsMissing = (item, files) => this.deferFetch(item, files);
     this.releases.push(
+      () => {
+        keeper.onInputsMissing = undefined;
+      },
+      this.estimates.listen(),
       keeper.onChange(({ job, state }) => {
         if (state !== 'running') this.lent.uncount(job);
         wake();
@@ -214,6 +230,71 @@ export class JobOffloader implements LifecycleService {
     return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
+  /** Starts to look for a lender that has the job's missing inputs. Returns false if they should be fetched now. */
+  private deferFetch(item: TrackedJob, files: JobSlotAvailabilityRequest['files']): boolean {
+    const { keeper, clock } = this.deps.side;
+    if (this.options.isOff || sumFileSizes(files) < FAR_INPUT_BYTES_MIN || item.note.hasFailedAtLender) return false;
+    if (item.note.check !== undefined || !canOffloadJob(this.deps.side, item)) return false;
+    item.inputFetch = 'deferred';
+    this.background.run('sending a job to its inputs', async (signal) => {
+      const limit = startDeadline(clock, FAR_INPUT_DECISION_MS, signal);
+      try {
+        await this.farJobs.enter(limit.signal);
+        await this.offerToHolders(item, files, limit.signal, signal).finally(() => this.farJobs.leave());
+      } catch (error) {
+        if (!limit.signal.aborted) throw error;
+      } finally {
+        limit.cancel();
+        item.inputFetch = 'settled';
+        keeper.wake([item.job]);
+      }
+    });
+    return true;
+  }
+
+  /** `limit` ends only the search. An offer that has begun is completed. */
+  private async offerToHolders(
+    item: TrackedJob,
+    missing: JobSlotAvailabilityRequest['files'],
+    limit: AbortSignal,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { side, holdersOf, bytesPerSecond } = this.deps;
+    const { router } = side.keeper.dispatcher;
+    const view = await side.log.view(item.account);
+    const job = view.get('job', item.job);
+    const route = job && router.route(view, job, item.note);
+    if (job === undefined || route?.is !== 'placed' || item.phase !== 'waiting') return;
+    const had = listPastLenders(job);
+    const lenders = this.sortPeers(item.account, job, had).open.length;
+    if (had.length >= OFFLOADS_PER_JOB_MAX || lenders === 0) return;
+    // This node cannot render the command without the inputs, so the lender checks it.
+    const why = checkDestinationOffloadable(route.destination);
+    const packed = why === undefined ? buildUncheckedLentJobRecords(side, view, job) : { why };
+    if ('why' in packed) {
+      item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
+      return;
+    }
+    const largest = missing.reduce((a, b) => (b.size > a.size ? b : a));
+    // The lookup matters only if there may be more lenders than are queried.
+    const holders = (lenders < QUERIED_PEERS_MAX ? undefined : await holdersOf?.(largest.blob, limit)) ?? [];
+    const { open, closed } = this.sortPeers(item.account, job, had, [...holders, ...listInputMakers(view, job)]);
+    const files = listLentJobInputFiles(packed.records);
+    const query = this.buildSlotQuery(job, files);
+    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, limit)));
+    if (item.phase !== 'waiting' || side.queue.findReachedLimit(route.destination.claim)) return;
+    router.place(item, route.destination);
+    const { to, reasons } = chooseFastestLender({
+      ...this.estimates.sizesOf(job.tool, files),
+      wait: this.estimates.waitOfNew(item),
+      homeLackingBytes: sumFileSizes(missing.filter(({ blob }) => !side.blobs.has(blob))),
+      bytesPerSecond: bytesPerSecond(),
+      peers: [...responses, ...closed],
+    });
+    item.lending = reasons;
+    if (to !== undefined) await this.lent.send(item, to, packed.records, signal, true);
+  }
+
   private buildSlotQuery(job: JobRecord, files: JobSlotAvailabilityRequest['files']): JobSlotAvailabilityRequest {
     const { tool, toolVersion, toolCode, references } = job;
     return { tool, toolVersion, toolDigest: getLocalToolDigest(this.deps.side, job), toolCode, references, files };
@@ -221,8 +302,9 @@ export class JobOffloader implements LifecycleService {
 
   private async tryOffload(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
     const { side, bytesPerSecond } = this.deps;
-    const wait = this.waitOf(item);
-    if (!canOffloadJob(this.deps.side, item) || wait === undefined) return false;
+    const wait = this.estimates.waitOf(item);
+    if (!canOffloadJob(this.deps.side, item) || wait === undefined || item.note.loan !== undefined) return false;
+    if (item.note.check !== undefined) return this.pin(item, "it checks a volunteer's result");
     if (wait.ms <= JOB_OFFLOAD_OVERHEAD_MS) {
       item.lending = ['The job stays on this node: it is expected to start sooner than it could on another node.'];
       return false;
@@ -237,7 +319,7 @@ export class JobOffloader implements LifecycleService {
         ? 'other nodes have returned it too often'
         : checkDestinationOffloadable(item.destination);
     if (why !== undefined) return this.pin(item, why);
-    const { open, closed } = this.sortPeers(item.account, job, had);
+    const { open, closed } = this.sortPeers(item.account, job, had, listInputMakers(view, job));
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
       const built = await buildLentJobRecords(side, view, job, side.keeper.dispatcher.router.provision(item));
@@ -249,12 +331,12 @@ export class JobOffloader implements LifecycleService {
     const query = this.buildSlotQuery(job, files);
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
-    const now = this.waitOf(item);
+    const now = this.estimates.waitOf(item);
     if (now === undefined) return false;
     const peers = [...responses, ...closed];
     const { to, reasons } = chooseFastestLender({
+      ...this.estimates.sizesOf(job.tool, files),
       wait: now,
-      inputBytes: sumFileSizes(files),
       bytesPerSecond: bytesPerSecond(),
       peers,
     });
@@ -275,18 +357,6 @@ export class JobOffloader implements LifecycleService {
     this.pinned.add(item);
     item.lending = [`The job stays on this node: ${why.replace(/\.$/, '')}.`];
     return false;
-  }
-
-  /** Estimates the job's local wait, or returns undefined if it is not waiting for a slot. */
-  private waitOf(item: TrackedJob): LocalJobQueueWaitEstimate | undefined {
-    const { keeper, queue, executor, clock } = this.deps.side;
-    const ahead = queue.ahead(item.job);
-    if (ahead === undefined || queue.heldBy(item.job) !== undefined) return undefined;
-    const now = clock.now();
-    const localRuns = keeper.dispatcher.running().filter(({ lane }) => lane !== 'batch');
-    const oldestRunMs = localRuns.reduce((most, { takenAt = now }) => Math.max(most, now - takenAt), 0);
-    const queueState = { costAhead: ahead.cost, slots: executor.slots(), oldestRunMs };
-    return estimateLocalWait(keeper.prospects.of(item)?.waitMs, queueState);
   }
 
   /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
@@ -330,7 +400,7 @@ export class JobOffloader implements LifecycleService {
     }
     if (!('refusal' in response)) {
       this.refusals.forget(peer);
-      return { peer, name, lackingBytes: response.lackingBytes };
+      return { peer, name, lackingBytes: response.lackingBytes, bytesPerSecond: this.deps.bytesPerSecond(peer) };
     }
     this.refusals.remember(peer, query, response.refusal);
     return { peer, name, whyNot: response.refusal.reason };

@@ -110,6 +110,13 @@ export class FairShareQueue<T extends FairShareQueueEntry> {
     return item;
   }
 
+  /** Yields the jobs that no limit blocks, account by account in fair-share order. The queue must not change meanwhile. */
+  *upcoming(lanes: readonly string[]): Iterable<T> {
+    for (const member of this.membersIn(lanes).flatMap((some) => some.sort(byShare))) {
+      for (const entry of mergeAccountSubqueuesByPriority(freeLines(member, lanes), 'low')) yield this.itemOf(entry);
+    }
+  }
+
   /**
    * Searches from the back of the given sub-queues for a job that satisfies `fits`, starting with the account that will
    * finish last. Examines at most `lookMax` jobs, skips those blocked by a limit, and removes nothing.
@@ -175,8 +182,11 @@ export class FairShareQueue<T extends FairShareQueueEntry> {
 
   /** Returns the first concurrency limit that blocks a queued job, if any. */
   heldBy(job: string): JobConcurrencyLimit | undefined {
-    const limits = this.byJob.get(job)?.item.claim?.limits;
-    return limits?.find((limit) => (this.counts.get(limit.key)?.running ?? 0) >= limit.max);
+    return this.findReachedLimit(this.byJob.get(job)?.item.claim);
+  }
+
+  findReachedLimit(claim: JobQueuePriorityAndLimits | undefined): JobConcurrencyLimit | undefined {
+    return claim?.limits.find((limit) => (this.counts.get(limit.key)?.running ?? 0) >= limit.max);
   }
 
   /** Estimates the number and cores of the jobs that will start before this one. Undefined if it is not queued. */

@@ -4,7 +4,7 @@ import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../job.js';
 import { expectedWaitMs, formatEstimatedJobWait, type RecentJobDurationStats } from './estimate.js';
 import type { JobQueue } from './queue.js';
-import { describeTrackedJob, type TrackedJob } from './tracked.js';
+import { describeTrackedJob, type TrackedJob, usesLocalSlot } from './tracked.js';
 
 export interface JobWaitExplainerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'position' | 'ahead' | 'heldBy'>;
@@ -56,7 +56,7 @@ export class JobWaitExplainer {
 
   /** Returns the jobs that occupy a slot on this machine. */
   private localRuns(): TrackedJob[] {
-    return this.deps.running().filter(({ lane, phase }) => lane !== 'batch' && phase !== 'ending');
+    return this.deps.running().filter((item) => usesLocalSlot(item) && item.phase !== 'ending');
   }
 
   private describeFully(item: TrackedJob): InMemoryActiveJobState {

@@ -7,6 +7,7 @@
  */
 
 import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
+import type { JobResources } from '../../../protocol/calls/lending.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
@@ -14,6 +15,7 @@ import type { SpooledUploadItem } from '../job.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import type { ResubmissionState } from '../routing/routing.js';
 import type { AcceptedLentJob } from '../rules/loan.js';
+import type { ComparedRun } from '../rules/result-comparison.js';
 import { FairShareQueue, type FairShareQueueEntry } from './fair-share.js';
 
 /** This node's durable record of a job, stored until the job's outcome is recorded. */
@@ -43,8 +45,35 @@ export interface JobQueueRecord {
   fetch?: SpooledUploadItem[];
   /** Set if the job belongs to another node and runs in a slot lent by this node. */
   loan?: AcceptedLentJob;
+  /** Set while a volunteer runs the job, or while its result is held back. */
+  volunteer?: VolunteerRun | undefined;
+  /** Set while this node runs the job again to check a volunteer's result. */
+  check?: VolunteerCheck | undefined;
+  /** Number of times that a volunteer has been given the job. */
+  volunteerAttempts?: number;
   /** Id of the request that created the job. Used only in this node's log output. */
   request?: string;
+}
+
+export interface VolunteerRun {
+  /** The volunteer's PeerId. */
+  peer: string;
+  name: string;
+  /** When the job was assigned, in Unix milliseconds. */
+  startedAt: number;
+  resources: JobResources;
+  /** Input dataset id → the blob of its content, for the outcome. */
+  inputBlobs: Record<string, string>;
+  /** The only files that the volunteer may read for this job. */
+  files: { blob: string; size: number }[];
+  /** The validated result. Its files are stored on this node. */
+  result?: ComparedRun | undefined;
+}
+
+export interface VolunteerCheck extends Pick<VolunteerRun, 'peer' | 'name'> {
+  theirs: ComparedRun;
+  /** This node's first run, if it differed from the volunteer's. */
+  ours?: ComparedRun | undefined;
 }
 
 export type { FairShareQueueEntry };

@@ -48,6 +48,15 @@ export interface TrackedJob extends FairShareQueueEntry {
   isOffered?: boolean;
   /** Explains why the job was or was not offloaded to another node at the last check. */
   lending?: string[];
+  /** Explains why the job was or was not given to a volunteer at the last check. */
+  volunteering?: string[];
+  /** `deferred` while this node waits to hear whether the job can go to its inputs; `settled` afterwards. */
+  inputFetch?: 'deferred' | 'settled';
+}
+
+/** Whether a job that the dispatcher holds runs on this machine, and not in a batch system or on a volunteer. */
+export function usesLocalSlot({ lane }: Pick<TrackedJob, 'lane'>): boolean {
+  return lane !== 'batch' && lane !== 'volunteer';
 }
 
 export interface RemoteJob {

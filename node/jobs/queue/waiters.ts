@@ -36,6 +36,10 @@ export class WaitingJobIndex {
     return this.byTarget.has(`${kind}/${id}`);
   }
 
+  isBeingFetched(blob: string): boolean {
+    return this.fetching.has(blob);
+  }
+
   /** Marks a blob as being fetched. Returns false if a fetch is already in progress. */
   begin(blob: string): boolean {
     if (this.fetching.has(blob)) return false;

@@ -17,6 +17,8 @@ export interface AcceptedLentJob {
   acceptedAt: number;
   records: LentJobAccountData;
   resources?: JobResources | undefined;
+  /** Whether the home node allows this node's volunteers to run the job. */
+  mayUseVolunteers?: boolean | undefined;
 }
 
 /** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */

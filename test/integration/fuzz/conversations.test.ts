@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { encodeBlobRequest } from '../../../protocol/blobs/frames.js';
 import { computeBlobId, encodeBlobManifest } from '../../../protocol/blobs/manifest.js';
+import { serveWholeFiles } from '../../../protocol/blobs/whole-files.js';
 import { blake3 } from '../../../protocol/runtime/blake3.js';
 import { DomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -190,6 +191,19 @@ describe('a peer that sends arbitrary messages', () => {
     expect(holder.fixture.lines.filter(({ level }) => level === 'error')).toEqual([]);
   };
 
+  /** Asks for a file with a mutated frame. The stream must end with the file or a typed error. */
+  const wholeFiles = async (rng: SeededRng) => {
+    const network = new MemoryNetwork();
+    const { blob } = await holder.blobs.put([Buffer.from('whole')] as never);
+    await serveWholeFiles({ host: network.host(SERVER), blobs: holder.blobs, clock: new SteppedTestClock() });
+    const stream = await network.host(PEER).openStream(SERVER, LIBP2P_PROTOCOLS.volunteerFiles, NEVER);
+    await stream.write(mutateBytes(encodeFrame(Buffer.from(blob)), rng));
+    await stream.closeWrite();
+    expect(['whole', '']).toContain(String(await awaitOrDetectHang(readAll(stream.source()).catch(() => ''))));
+    await network.quiet();
+    expect(network.errors.filter((error) => !(error instanceof DomainError))).toEqual([]);
+  };
+
   const byChannel = (name: ProtocolName) => async (rng: SeededRng) => {
     for (const { protocol, up, down } of channels.filter((one) => one.protocol === name)) {
       for (const receives of [up, down]) {
@@ -240,6 +254,8 @@ describe('a peer that sends arbitrary messages', () => {
     detour: byCalls('detour'),
     lending: byCalls('lending'),
     standby: byCalls('standby'),
+    volunteer: byCalls('volunteer'),
+    volunteerFiles: wholeFiles,
   };
 
   it.each(Object.entries(CONVERSATIONS))('gets responses or typed errors on %s', async (protocol, converse) => {
@@ -270,6 +286,7 @@ describe('a peer that sends arbitrary messages', () => {
       'bundles',
       'lending',
       'standby',
+      'volunteer',
     ]);
     expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'httpLane', 'register']);
   });

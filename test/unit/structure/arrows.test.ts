@@ -74,6 +74,7 @@ const LAYERS: Record<string, string[][]> = {
 const JOB_LAYERS = [
   ['manager.ts'],
   ['recovery.ts', 'manager-options.ts'],
+  ['volunteers'],
   ['lending'],
   ['handover'],
   ['dispatch'],

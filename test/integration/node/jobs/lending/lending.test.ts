@@ -34,6 +34,38 @@ async function lendAndReclaim() {
   return { pair, job, output };
 }
 
+describe('a job whose input is only on another node', () => {
+  async function submitFarJob(prepare?: (pair: LendingNodePair) => void) {
+    const pair = await LendingNodePair.create(prepare);
+    const file = await pair.peer.blobs.put([Buffer.alloc(9 * 2 ** 20, 'a')] as never);
+    const input = await pair.dataset('', {}, { files: [{ role: 'primary', path: '', ...file }], size: file.size });
+    return { pair, blob: file.blob, ...(await pair.home.submit('wc -c $in', { input })) };
+  }
+
+  it('runs there although its home has a free slot, and the input does not move', async () => {
+    const { pair, blob, job, output } = await submitFarJob();
+    await pair.until(() => pair.runs(pair.peer, job) || pair.runs(pair.home, job));
+    expect(pair.home.jobs.lendingOf(job).join(' ')).toMatch(/would first fetch 9.4 MB.*offloaded to Lyon/);
+    pair.finish(pair.peer, job, '9437184');
+    await pair.outcome(job);
+    expect([String(await pair.home.bytes(output)), pair.home.blobs.has(blob)]).toEqual(['9437184', false]);
+  });
+
+  it('fetches the input if that node does not lend', async () => {
+    const { pair, job } = await submitFarJob((pair) => Object.assign(pair.lenderOptions, { slots: 0 }));
+    await pair.until(() => pair.runs(pair.home, job));
+    expect(pair.offers).toEqual([]);
+  });
+
+  it('fetches the input if the lender returns the job', async () => {
+    const { pair, job } = await submitFarJob();
+    await pair.until(() => pair.runs(pair.peer, job));
+    pair.peer.fake.lose(job);
+    await pair.until(() => pair.runs(pair.home, job));
+    expect(pair.offers).toHaveLength(1);
+  });
+});
+
 describe('a job that would wait for a slot', () => {
   it("runs on a peer without the account's log, reports where it runs, and returns its output", async () => {
     const pair = await LendingNodePair.create();

@@ -33,6 +33,31 @@ describe('choosing a lender', () => {
       buildInput(JOB_OFFLOAD_OVERHEAD_MS, { inputBytes: 0 }),
       undefined,
     ],
+    [
+      'goes to the inputs if this node lacks them, however fast the link is',
+      buildInput(0, { homeLackingBytes: GB, bytesPerSecond: 1e10, peers: [lyon(GB), oslo(0)] }),
+      'Oslo',
+    ],
+    [
+      'fetches the inputs if the outputs are expected to be larger',
+      buildInput(0, { homeLackingBytes: GB, outputBytes: 2 * GB, peers: [oslo(0)] }),
+      undefined,
+    ],
+    [
+      'prefers a fast link to a place that lacks less',
+      buildInput(900_000, { peers: [oslo(0), { ...lyon(GB), bytesPerSecond: 1e9 }] }),
+      'Lyon',
+    ],
+    [
+      "counts the wait in a lender's queue",
+      buildInput(900_000, { peers: [{ ...oslo(0), waitMs: 200_000 }, lyon(GB)] }),
+      'Lyon',
+    ],
+    [
+      'uses a volunteer for a wait that is too short for a lender',
+      buildInput(1000, { inputBytes: 0, peers: [oslo(0), { ...lyon(0), isVolunteer: true }] }),
+      'Lyon',
+    ],
     ['does not offload without peers', buildInput(900_000, { peers: [] }), undefined],
   ])('%s', (_case, input, name) => {
     expect(chooseFastestLender(input).to?.name).toBe(name);

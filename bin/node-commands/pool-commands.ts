@@ -1,0 +1,144 @@
+/** `galaxy-node pool …`: pools processors with other nodes, and manages this node's volunteers. */
+import type { Command } from 'commander';
+import type { PoolChange, PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
+import type { VolunteerStatus } from '../../node/jobs/volunteers/sponsor.js';
+import type { NodeOptions } from '../../node/options.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
+
+type InviteFlags = CommonCliFlags & { machines?: number; expires?: number; group?: string; url?: string };
+
+const WEEK_MS = 7 * 24 * 3_600_000;
+const example = (...lines: string[]) => `\nExample:\n${lines.map((line) => `  $ galaxy-node pool ${line}\n`).join('')}`;
+
+export function addPoolCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  const pool = program
+    .command('pool')
+    .description('Share processors with other nodes, and get help from volunteers.')
+    .addHelpText('after', example('on', 'invite --machines 10'));
+
+  const run = <T extends object>(
+    verb: string,
+    flags: CommonCliFlags,
+    args: Record<string, unknown>,
+    text: (result: T) => string[],
+  ) =>
+    runCommandAndExit(async () => {
+      const result = (await sendControlCommand(optionsOf(flags).folder, `pool-${verb}`, args)) as T;
+      printResult(flags, { ...result }, () => text(result));
+      return 0;
+    }, flags);
+
+  addCommonFlags(pool.command('on'))
+    .description("Lend free job slots to other nodes, and use theirs for this node's waiting jobs.")
+    .addHelpText('after', example('on'))
+    .action((flags: CommonCliFlags) => run('switch', flags, { isOn: true }, formatLending));
+
+  addCommonFlags(pool.command('off'))
+    .description('Stop lending and borrowing job slots. Running jobs finish, and volunteers are not affected.')
+    .addHelpText('after', example('off'))
+    .action((flags: CommonCliFlags) => run('switch', flags, { isOn: false }, formatLending));
+
+  addCommonFlags(pool.command('status'))
+    .description("Show whether job slots are pooled, and list this node's volunteers and open invitations.")
+    .addHelpText('after', example('status --json'))
+    .action((flags: CommonCliFlags) => run('status', flags, {}, formatStatus));
+
+  addCommonFlags(pool.command('invite'))
+    .description('Print an invitation with which workstations or cloud machines become volunteers of this node.')
+    .option('--machines <number>', 'how many machines may use it (default: 1)', parsePositiveIntegerFlag)
+    .option('--expires <duration>', 'how long it can be used, such as 12h (default: 7d)', parseDurationFlag)
+    .option('--group <name>', "the machines run only the jobs of this group's members")
+    .option('--url <address>', 'the web address at which the machines reach this node (default: publicUrl)')
+    .addHelpText('after', example('invite --machines 10 --expires 2d --group "Plant Genomics"'))
+    .action((flags: InviteFlags) => {
+      const { machines = 1, expires: validMs = WEEK_MS, group, url } = flags;
+      return run('invite', flags, { machines, validMs, group, url }, formatInvitation);
+    });
+
+  addCommonFlags(pool.command('revoke'))
+    .description('Remove a volunteer for good, or withdraw an invitation. Its running jobs start again elsewhere.')
+    .argument('<name>', "a volunteer's name or an invitation's id, as `pool status` prints them")
+    .addHelpText('after', example('revoke lab-pc-3'))
+    .action((name: string, flags: CommonCliFlags) =>
+      run('revoke', flags, { name }, ({ name, kind }: PoolChange) => [
+        kind === 'volunteer'
+          ? `The volunteer ${name} is revoked.`
+          : `The invitation ${name} is withdrawn. Machines that have used it stay.`,
+      ]),
+    );
+
+  addCommonFlags(pool.command('reinstate'))
+    .description('Let a suspended volunteer work again. Its next result is checked.')
+    .argument('<name>', "the volunteer's name")
+    .addHelpText('after', example('reinstate lab-pc-3'))
+    .action((name: string, flags: CommonCliFlags) =>
+      run('reinstate', flags, { name }, ({ name }: PoolChange) => [`The volunteer ${name} gets jobs again.`]),
+    );
+}
+
+function formatLending({ offload, lend, isMember }: PoolStatus): string[] {
+  return [
+    offload
+      ? "Waiting jobs may run in other nodes' free slots, where their inputs are sent."
+      : 'No jobs are sent to other nodes.',
+    lend
+      ? "Free slots are lent to other nodes' jobs. This node's users go first."
+      : 'No slots are lent to other nodes.',
+    ...((offload || lend) && !isMember ? ['This takes effect when the node joins a network.'] : []),
+  ];
+}
+
+function formatStatus(status: PoolStatus): string[] {
+  const { volunteers, invitations } = status;
+  const rows = volunteers.map((one) => [
+    one.name,
+    describeState(one),
+    one.isConnected ? `${one.running} on ${pluralise(one.cores, 'core')}` : '',
+    String(one.jobs),
+    (one.coreSeconds / 3600).toFixed(1),
+    String(one.checks),
+    one.group ?? '',
+  ]);
+  return [
+    ...formatLending(status),
+    '',
+    ...(rows.length > 0
+      ? formatColumns([['volunteer', 'state', 'running', 'jobs', 'core-hours', 'checks', 'group'], ...rows])
+      : ['There are no volunteers. "galaxy-node pool invite" prints an invitation.']),
+    ...volunteers.flatMap(({ name, reason }) =>
+      reason === undefined ? [] : sanitiseForDisplay(`${name}: ${reason}.`),
+    ),
+    ...invitations.map(
+      ({ id, machinesLeft, expiresAt }) =>
+        `Invitation ${id} admits ${pluralise(machinesLeft, 'more machine')} until ${new Date(expiresAt).toISOString()}.`,
+    ),
+  ];
+}
+
+function describeState({ standing, isConnected, reason, running }: VolunteerStatus): string {
+  if (standing !== 'active') return standing;
+  if (!isConnected) return 'offline';
+  return reason !== undefined ? 'paused' : running > 0 ? 'working' : 'idle';
+}
+
+function formatInvitation({ id, invitation, machinesLeft, expiresAt, group, url }: PoolInvitation): string[] {
+  const { protocol, hostname } = new URL(url);
+  const isLocal = /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname);
+  return [
+    `Invitation ${id} admits ${pluralise(machinesLeft, 'machine')} until ${new Date(expiresAt).toISOString()}.`,
+    `A volunteer sees the inputs of the jobs that it runs${group === undefined ? '' : `, which are those of the group ${group}`}.`,
+    ...(isLocal ? [`Only this machine can reach ${url}. For others, set publicUrl or use --url.`] : []),
+    ...(!isLocal && protocol === 'http:'
+      ? [`${url} is not HTTPS. The traffic is encrypted anyway, but a web proxy may block it.`]
+      : []),
+    'On each machine, run "galaxy-node volunteer" and paste this line. Keep it secret:',
+    '',
+    invitation,
+  ];
+}

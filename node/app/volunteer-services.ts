@@ -1,0 +1,86 @@
+/** Builds the services with which a node sponsors volunteers (jobs/volunteers/). Called by services.ts. */
+
+import { createHash } from 'node:crypto';
+import { resolve } from 'node:path';
+import type { JsonObject } from '../../protocol/account/entry.js';
+import { refuseUpgrade } from '../../protocol/runtime/http/web-sockets.js';
+import { packageRoot, packageVersion } from '../../protocol/runtime/package.js';
+import { NodeKey } from '../../protocol/trust/identity.js';
+import { accountErrors } from '../accounts/errors.js';
+import type { Notifications } from '../accounts/notifications/notifications.js';
+import { VOLUNTEER_OPT_OUT_PREFERENCE } from '../accounts/volunteer-choice.js';
+import type { PeerSocketAcceptor } from '../api/http/upgrades.js';
+import type { JobManager } from '../jobs/manager.js';
+import { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
+import { buildResultWarningNotification, type ResultWarning } from '../jobs/volunteers/warnings.js';
+import { VolunteerHost } from '../peers/volunteer-host.js';
+import type { NodeCore } from './core.js';
+import { createVolunteerRules } from './volunteer-rules.js';
+
+export async function createVolunteerServices(core: NodeCore, jobs: JobManager, notifications: Notifications) {
+  const { options, live, lifecycle, folder, store, log, blobs, accounts, membership, neighbours } = core;
+  const { clock, logger, random, createHost } = core.runtime;
+  // A key of its own keeps a volunteer's connection apart from a member's. Deriving it leaves nothing more to back up.
+  const key = await NodeKey.fromSeed(createHash('sha256').update('volunteers').update(core.key.seed()).digest());
+  const host = new VolunteerHost({
+    key,
+    createHost,
+    sponsor: (): VolunteerSponsor => volunteers,
+    blobs,
+    clock,
+    log: logger,
+  });
+  const rules = createVolunteerRules(core);
+  const warnHere = async (warning: ResultWarning) => {
+    if (!accounts.isHome(warning.account)) throw accountErrors('elsewhere');
+    await notifications.send(warning.account, buildResultWarningNotification(await log.view(warning.account), warning));
+  };
+  const volunteers = new VolunteerSponsor(
+    {
+      ...{ side: jobs.jobSide, store, blobs, client: host, rules, random },
+      onRulesChange: (listener) => watchConsent(core, listener),
+      groupsOf: (account) => accounts.membershipsOf(account).groups,
+      warn: (warning) =>
+        (accounts.isHome(warning.account) ? undefined : neighbours.now.accountCalls.warnOfResults?.(warning)) ??
+        warnHere(warning),
+      nodeName: () => membership.record?.name ?? options.name,
+      folders: () =>
+        [folder.path, packageRoot(), options['storage.sharedFolder'] ?? [], options['tools.folders']]
+          .flat()
+          .map((path) => resolve(path)),
+    },
+    live.follow(() => ({
+      storeId: core.info.storeId,
+      release: packageVersion(),
+      checkEvery: options['volunteers.checkEvery'],
+    })),
+  );
+  lifecycle.add('volunteers', volunteers);
+  lifecycle.add('host for volunteers', host);
+  const acceptVolunteer: PeerSocketAcceptor = async (request, socket, head) => {
+    const { registry } = volunteers;
+    if (registry.list().length + registry.openInvitations().length === 0) refuseUpgrade(socket, 403);
+    else (await host.open()).acceptWebSocket?.(request, socket, head);
+  };
+  return {
+    volunteers,
+    volunteerRules: rules,
+    volunteerHost: host,
+    volunteerKey: key,
+    acceptVolunteer,
+    warnOfResults: warnHere,
+  };
+}
+
+function watchConsent({ placement, log }: NodeCore, listener: () => void): () => void {
+  const optsOut = ({ type, payload }: { type: string; payload: JsonObject }) =>
+    type === 'account.updated' &&
+    (payload.preferences as JsonObject | undefined)?.[VOLUNTEER_OPT_OUT_PREFERENCE] === true;
+  const releases = [
+    placement.rules.onChange(listener),
+    log.onApplied(({ entries }) => entries.some(optsOut) && listener()),
+  ];
+  return () => {
+    for (const release of releases) release();
+  };
+}

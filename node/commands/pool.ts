@@ -1,0 +1,93 @@
+/** Handlers of `galaxy-node pool …`: lending between nodes, and this node's volunteers. */
+import { z } from 'zod';
+import { httpBaseUrlSchema } from '../../protocol/calls/shapes.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { issueVolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
+import { sponsorErrors } from '../jobs/volunteers/errors.js';
+import { type InvitationRecord, VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
+import type { VolunteerSponsor, VolunteerStatus } from '../jobs/volunteers/sponsor.js';
+import { parseControlCommandArguments } from './users.js';
+
+const INVITATION_MS_MAX = 366 * 24 * 3_600_000;
+
+export interface PoolCommandDeps {
+  volunteers: VolunteerSponsor;
+  /** The key of this node's host for volunteers. */
+  signer: Signer;
+  lending(): { offload: boolean; lend: boolean; isMember: boolean };
+  setOption(name: string, value: unknown): Promise<unknown>;
+  hasGroup(name: string): boolean;
+  institution(): string;
+  url(): string;
+  clock: Pick<Clock, 'now'>;
+}
+
+type Invitation = Omit<InvitationRecord, 'storeId'>;
+export type PoolStatus = ReturnType<PoolCommandDeps['lending']> & {
+  volunteers: VolunteerStatus[];
+  invitations: Invitation[];
+};
+export type PoolInvitation = Invitation & { invitation: string; url: string };
+export type PoolChange = { name: string; kind: 'volunteer' | 'invitation' };
+
+const inviteArgs = z.object({
+  machines: z.number().int().min(1).max(VOLUNTEERS_MAX),
+  validMs: z.number().int().positive().max(INVITATION_MS_MAX, 'must be at most a year'),
+  group: z.string().min(1).max(255).optional(),
+  url: httpBaseUrlSchema.optional(),
+});
+const nameArgs = z.object({ name: z.string().min(1).max(128) });
+const switchArgs = z.object({ isOn: z.boolean() });
+
+export function createPoolCommandHandlers(deps: PoolCommandDeps) {
+  const { volunteers, clock } = deps;
+  const { registry } = volunteers;
+  const status = async (): Promise<PoolStatus> => ({
+    ...deps.lending(),
+    volunteers: volunteers.list(),
+    invitations: registry.openInvitations().map(({ storeId: _, ...invitation }) => invitation),
+  });
+  return {
+    'pool-status': status,
+    'pool-switch': async (args: Record<string, unknown>): Promise<PoolStatus> => {
+      const { isOn } = parseControlCommandArguments(switchArgs, args);
+      for (const option of ['jobs.offload', 'jobs.lend']) await deps.setOption(option, isOn);
+      return status();
+    },
+    'pool-invite': async (args: Record<string, unknown>): Promise<PoolInvitation> => {
+      const { machines, validMs, group, url: given } = parseControlCommandArguments(inviteArgs, args);
+      if (group !== undefined && !deps.hasGroup(group)) throw sponsorErrors('no-group', { group });
+      const url = (given ?? deps.url()).replace(/\/+$/, '');
+      if (/^https?:\/\/(0\.0\.0\.0|\[::\])[:/]/.test(`${url}/`)) throw sponsorErrors('no-address');
+      const {
+        secret,
+        storeId: _,
+        ...terms
+      } = await registry.invite({ machines, expiresAt: clock.now() + validMs, group });
+      const invitation = issueVolunteerInvitation(deps.signer, {
+        institution: deps.institution(),
+        url,
+        secret,
+        expiresAt: terms.expiresAt,
+      });
+      return { ...terms, invitation, url };
+    },
+    'pool-revoke': async (args: Record<string, unknown>): Promise<PoolChange> => {
+      const { name } = parseControlCommandArguments(nameArgs, args);
+      // Invitations come first, so that a machine cannot protect one by taking its id as a name.
+      if (await registry.withdraw(name)) return { name, kind: 'invitation' };
+      const volunteer = registry.find(name);
+      if (volunteer === undefined) throw sponsorErrors('not-found', { name });
+      await registry.update(volunteer.peer, () => ({ standing: 'revoked' }));
+      return { name: volunteer.name, kind: 'volunteer' };
+    },
+    'pool-reinstate': async (args: Record<string, unknown>): Promise<PoolChange> => {
+      const { name } = parseControlCommandArguments(nameArgs, args);
+      const volunteer = registry.find(name);
+      if (volunteer === undefined) throw sponsorErrors('not-found', { name });
+      await registry.reinstate(volunteer);
+      return { name: volunteer.name, kind: 'volunteer' };
+    },
+  };
+}

@@ -1,0 +1,358 @@
+/**
+ * Gives waiting jobs to volunteers with free slots. Accounts are served in fair-share order; within an account, a
+ * volunteer first takes the jobs whose inputs it has. lending/choice.ts decides whether sending the job is worthwhile.
+ */
+
+import type { JobRecord } from '../../../protocol/account/records.js';
+import type { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
+import type { JobResources } from '../../../protocol/calls/lending.js';
+import type { VolunteerJobKind } from '../../../protocol/calls/volunteer.js';
+import { sleep } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { chooseFastestLender } from '../lending/choice.js';
+import { listInputFiles, OffloadEstimates } from '../lending/estimates.js';
+import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import { checkDestinationOffloadable, checkToolOffloadable, getLocalToolDigest } from '../lending/lendable.js';
+import { canOffloadJob } from '../lending/lent-jobs.js';
+import { buildToolAndReferenceNeedsKey } from '../lending/refusals.js';
+import type { VolunteerRun } from '../queue/queue.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
+import { buildVolunteerJobRecords, toJobResources } from './assignment.js';
+import { getCheckedToolKey } from './checks.js';
+import { checkVolunteerFits, checkVolunteerFree, scoreLocality, type VolunteerLoad } from './matching.js';
+import type { PresentVolunteer, VolunteerClient, VolunteerPresence } from './presence.js';
+import type { VolunteerRegistry } from './registry.js';
+import type { VolunteerRuns } from './runs.js';
+
+/** After this many attempts on volunteers, a job runs at a node. */
+const ATTEMPTS_PER_JOB_MAX = 5;
+/** A round considers this many jobs from the front of the queue, after looking at no more than `SCANNED_JOBS_MAX`. */
+const CONSIDERED_JOBS_MAX = 300;
+const SCANNED_JOBS_MAX = 5000;
+/** The number of volunteers that an explanation names. */
+const LISTED_VOLUNTEERS_MAX = 4;
+/** How long a job's exclusion is remembered. The owners' rules may change. */
+const EXCLUSION_MS = 60_000;
+const ROUND_PAUSE_MS = 20;
+const POLL_BACKOFF = { firstMs: 250, mostMs: 10_000 };
+
+export interface VolunteerAssignerDeps {
+  side: JobManagerPartsForLending;
+  registry: VolunteerRegistry;
+  presence: VolunteerPresence;
+  runs: Pick<VolunteerRuns, 'list' | 'changes' | 'accepted' | 'takeBack'>;
+  client: Pick<VolunteerClient, 'probe' | 'assign'>;
+  speeds: LinkSpeeds;
+  whyForbidden(item: TrackedJob): Promise<string | undefined>;
+  groupsOf(account: string): string[];
+}
+
+interface WaitingJob {
+  item: TrackedJob;
+  job: JobRecord;
+  files: { blob: string; size: number }[];
+  resources: JobResources;
+}
+
+interface Candidate {
+  volunteer: PresentVolunteer;
+  name: string;
+  group: string | undefined;
+  load: VolunteerLoad;
+}
+
+export class VolunteerAssigner implements LifecycleService {
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  private readonly estimates: OffloadEstimates;
+  private readonly waiting = new WeakMap<TrackedJob, Omit<WaitingJob, 'resources'>>();
+  private readonly excludedUntil = new WeakMap<TrackedJob, number>();
+  /** Jobs that are being sent, whose slots are reserved. */
+  private readonly sending = new Map<TrackedJob, { peer: string; resources: JobResources }>();
+
+  constructor(private readonly deps: VolunteerAssignerDeps) {
+    this.background = new BackgroundTasks({ log: deps.side.logger });
+    this.wakeup = new WakeupSignal(deps.side.clock);
+    this.estimates = new OffloadEstimates(deps.side);
+  }
+
+  async start(): Promise<void> {
+    const { side, presence, runs, registry } = this.deps;
+    let rounds = 0;
+    this.background.repeat('assigning jobs to volunteers', {
+      clock: side.clock,
+      wakeup: this.wakeup,
+      wakeOn: [
+        (wake) => side.keeper.onChange(({ state }) => state === 'queued' && wake()),
+        (wake) => presence.changes.add(wake),
+        (wake) => runs.changes.add(wake),
+        (wake) => registry.changes.add(wake),
+        () => this.estimates.listen(),
+      ],
+      pass: async (signal) => {
+        const hasWork = side.queue.size > 0 && side.keeper.dispatcher.isTaking && presence.list().length > 0;
+        rounds = !hasWork || (await this.round()) ? 0 : rounds + 1;
+        if (!hasWork) return 'idle';
+        // The wait on this node grows without any event when a run takes longer than expected.
+        await sleep(side.clock, ROUND_PAUSE_MS * (rounds === 0 ? 1 : 5), signal);
+        return getExponentialDelayMs(rounds, POLL_BACKOFF);
+      },
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  /** Returns the cores that volunteers could give to another node's jobs now. */
+  spareCores(): number {
+    const open = this.listCandidates().filter((one) => one.group === undefined && this.isFree(one));
+    return open.reduce((sum, { volunteer, load }) => sum + volunteer.report.slots - load.cores, 0);
+  }
+
+  /** Starts to send a borrowed job to a volunteer. `onStay` is called if it does not get there. */
+  placeLoan(item: TrackedJob, onStay: () => void): void {
+    const view = getLentJobAccountView(item.note);
+    const job = view?.get('job', item.job);
+    if (view === undefined || job === undefined || this.sending.has(item)) return;
+    const waiting = { item, job, files: listInputFiles(view, job), resources: this.resourcesOf(item) };
+    const fitting = this.listCandidates().filter((one) => this.isFree(one) && this.whyNot(one, waiting) === undefined);
+    const [best] = fitting.sort((a, b) => this.lackingBytes(a, waiting) - this.lackingBytes(b, waiting));
+    if (best === undefined || this.whyExcluded(item, job) !== undefined) onStay();
+    else this.send(waiting, best, onStay);
+  }
+
+  /** Fills the free slots, and returns whether it has sent any job. */
+  private async round(): Promise<boolean> {
+    if (!this.listCandidates().some((one) => this.isFree(one))) return false;
+    let jobs = await this.listWaitingJobs();
+    const candidates = this.listCandidates();
+    const before = this.sending.size;
+    // The least busy volunteer chooses first, so that a short queue is spread over the machines.
+    for (let open = candidates.filter((one) => this.isFree(one)); open.length > 0 && jobs.length > 0; ) {
+      const candidate = open.reduce((a, b) => (b.load.cores < a.load.cores ? b : a));
+      const choice = this.choose(candidate, jobs, candidates);
+      if (choice !== undefined) {
+        jobs = rotateAccounts(jobs, choice.waiting);
+        this.send(choice.waiting, choice.candidate);
+      }
+      open = open.filter((one) => this.isFree(one) && (choice !== undefined || one !== candidate));
+    }
+    return this.sending.size > before;
+  }
+
+  /** Finds the job that the volunteer should take. It goes to another free volunteer if that one is faster. */
+  private choose(candidate: Candidate, jobs: readonly WaitingJob[], candidates: readonly Candidate[]) {
+    const { presence, speeds } = this.deps;
+    const has = {
+      here: (blob: string) => candidate.volunteer.files.has(blob),
+      anywhere: (blob: string) => presence.isOnAnyVolunteer(blob),
+    };
+    const turns = new Map([...new Set(jobs.map(({ item }) => item.account))].map((account, turn) => [account, turn]));
+    const ranked = jobs.map((waiting) => ({
+      waiting,
+      turn: turns.get(waiting.item.account) ?? 0,
+      score: scoreLocality(waiting.files, has),
+    }));
+    for (const { waiting } of ranked.sort((a, b) => a.turn - b.turn || a.score - b.score)) {
+      const { item, job, files } = waiting;
+      const whyNot = this.whyNot(candidate, waiting);
+      if (whyNot !== undefined) item.volunteering = [`Cannot use the volunteer ${candidate.name}: ${whyNot}.`];
+      const wait = whyNot === undefined ? this.estimates.waitOf(item) : undefined;
+      if (wait === undefined) continue;
+      const rivals = candidates
+        .filter((one) => one !== candidate && this.isFree(one) && this.whyNot(one, waiting) === undefined)
+        .sort((a, b) => this.lackingBytes(a, waiting) - this.lackingBytes(b, waiting));
+      const places = [candidate, ...rivals].slice(0, LISTED_VOLUNTEERS_MAX);
+      const peers = places.map((one) => ({
+        ...{ peer: one.volunteer.peer, name: `Volunteer ${one.name}`, isVolunteer: true },
+        ...{ lackingBytes: this.lackingBytes(one, waiting), bytesPerSecond: speeds.bytesPerSecond(one.volunteer.peer) },
+      }));
+      const { to, reasons } = chooseFastestLender({
+        ...this.estimates.sizesOf(job.tool, files),
+        wait,
+        bytesPerSecond: undefined,
+        peers,
+      });
+      item.volunteering = reasons;
+      const chosen = places.find(({ volunteer }) => volunteer.peer === to?.peer);
+      if (chosen !== undefined) return { waiting, candidate: chosen };
+    }
+    return undefined;
+  }
+
+  /** Lists the front of the queue, and its last job, for which even a long transfer may be worthwhile. */
+  private async listWaitingJobs(): Promise<WaitingJob[]> {
+    const { queue, log, clock } = this.deps.side;
+    const now = clock.monotonic();
+    const isOpen = (item: TrackedJob) =>
+      !this.sending.has(item) && item.note.check === undefined && (this.excludedUntil.get(item) ?? 0) <= now;
+    const items = new Set<TrackedJob>();
+    let scanned = 0;
+    for (const item of queue.upcoming(['local'])) {
+      if (isOpen(item)) items.add(item);
+      if (items.size >= CONSIDERED_JOBS_MAX || ++scanned >= SCANNED_JOBS_MAX) break;
+    }
+    const last = queue.last(['local'], isOpen, CONSIDERED_JOBS_MAX);
+    const jobs: WaitingJob[] = [];
+    for (const item of last ? items.add(last) : items) {
+      let known = this.waiting.get(item);
+      if (known === undefined) {
+        const view = await log.view(item.account);
+        const job = view.get('job', item.job);
+        if (job === undefined) continue;
+        known = { item, job, files: listInputFiles(view, job) };
+        this.waiting.set(item, known);
+      }
+      const why = this.whyExcluded(item, known.job);
+      if (why === undefined) jobs.push({ ...known, resources: this.resourcesOf(item) });
+      else this.exclude(item, why);
+    }
+    return jobs;
+  }
+
+  private listCandidates(): Candidate[] {
+    const { presence, registry, runs } = this.deps;
+    const loads = new Map(presence.list().map(({ peer }) => [peer, { cores: 0, memoryMb: 0, results: 0 }]));
+    for (const { item, run, hasEnded } of runs.list()) {
+      const load = loads.get(run.peer);
+      if (load !== undefined && hasEnded) load.results += 1;
+      else if (!this.sending.has(item)) addLoad(load, run.resources);
+    }
+    for (const { peer, resources } of this.sending.values()) addLoad(loads.get(peer), resources);
+    return [...loads].flatMap(([peer, load]) => {
+      const [volunteer, record] = [presence.get(peer), registry.get(peer)];
+      return volunteer && record?.standing === 'active'
+        ? { volunteer, name: record.name, group: record.group, load }
+        : [];
+    });
+  }
+
+  private isFree({ volunteer, load }: Candidate): boolean {
+    return checkVolunteerFree(volunteer.report, load) === undefined;
+  }
+
+  /** Returns why no volunteer may take the job, as far as that is known without its records. */
+  private whyExcluded(item: TrackedJob, job: JobRecord): string | undefined {
+    const { side, registry } = this.deps;
+    const { hasFailedAtLender, volunteerAttempts = 0, resubmitted, loan } = item.note;
+    if (hasFailedAtLender || resubmitted) return 'it has failed before';
+    if (volunteerAttempts >= ATTEMPTS_PER_JOB_MAX) return 'volunteers have returned it too often';
+    if (loan === undefined && !canOffloadJob(side, item)) return "this node is not the account's regular home";
+    if (registry.toolState(getCheckedToolKey(job)) === 'unfit') return 'the tool gives other results on volunteers';
+    if (item.destination?.gpus) return 'it needs a GPU';
+    return checkToolOffloadable(side, job.tool, job.toolVersion) ?? checkDestinationOffloadable(item.destination);
+  }
+
+  private whyNot(candidate: Candidate, waiting: WaitingJob): string | undefined {
+    const { volunteer, group, load } = candidate;
+    const { item, job, resources } = waiting;
+    if (group !== undefined && (item.note.loan !== undefined || !this.deps.groupsOf(item.account).includes(group)))
+      return `it runs only jobs of the group ${group}`;
+    return (
+      checkVolunteerFits(volunteer.report, load, { resources, lackingBytes: this.lackingBytes(candidate, waiting) }) ??
+      this.deps.side.keeper.restedLenders.whyNot(volunteer.peer, job.tool) ??
+      volunteer.answers.refusals.whyNot(volunteer.peer, job)
+    );
+  }
+
+  private lackingBytes({ volunteer }: Candidate, { files }: WaitingJob): number {
+    return sumFileSizes(files.filter(({ blob }) => !volunteer.files.has(blob)));
+  }
+
+  private resourcesOf(item: TrackedJob): JobResources {
+    return toJobResources(this.deps.side.keeper.dispatcher.router.provision(item));
+  }
+
+  private exclude(item: TrackedJob, why: string): void {
+    this.excludedUntil.set(item, this.deps.side.clock.monotonic() + EXCLUSION_MS);
+    item.volunteering = [`The job is not given to volunteers: ${why.replace(/\.$/, '')}.`];
+  }
+
+  private send(waiting: WaitingJob, candidate: Candidate, onStay?: () => void): void {
+    const { item, resources } = waiting;
+    this.sending.set(item, { peer: candidate.volunteer.peer, resources });
+    addLoad(candidate.load, resources);
+    this.background.run('sending a job to a volunteer', async (signal) => {
+      try {
+        await this.deliver(waiting, candidate, signal);
+      } catch (error) {
+        this.exclude(item, `it could not be sent (${describeError(error)})`);
+        throw error;
+      } finally {
+        this.sending.delete(item);
+        this.waiting.delete(item);
+        if (!this.deps.side.keeper.dispatcher.holds(item.job)) onStay?.();
+        this.wakeup.wake();
+      }
+    });
+  }
+
+  private async deliver(
+    { item, resources }: WaitingJob,
+    { volunteer, name }: Candidate,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { side, client, runs, presence, whyForbidden } = this.deps;
+    const { delegated, router } = side.keeper.dispatcher;
+    const { peer, answers } = volunteer;
+    const forbidden = await whyForbidden(item);
+    const view = getLentJobAccountView(item.note) ?? (await side.log.view(item.account));
+    const job = view.get('job', item.job);
+    if (job === undefined) return;
+    const built =
+      forbidden === undefined
+        ? await buildVolunteerJobRecords(side, view, job, router.provision(item))
+        : { why: forbidden };
+    if ('why' in built) return this.exclude(item, built.why);
+    const { tool, toolVersion, toolCode, references } = job;
+    const toolDigest = getLocalToolDigest(side, job);
+    const kind: VolunteerJobKind = { tool, toolVersion, toolDigest, toolCode, references, resources };
+    const key = `${toolDigest} ${buildToolAndReferenceNeedsKey(job)}`;
+    const unanswered = (error: unknown) => {
+      signal.throwIfAborted();
+      return { of: 'node', reason: `it did not respond (${describeError(error)})` } as const;
+    };
+    const lack = answers.confirmed.has(key) ? undefined : await client.probe(peer, kind, signal).catch(unanswered);
+    if (lack !== undefined) {
+      if (lack.of === 'job') this.exclude(item, lack.reason);
+      return answers.refusals.remember(peer, job, lack);
+    }
+    answers.confirmed.add(key);
+    const { records, inputBlobs } = built;
+    const files = listLentJobInputFiles(records);
+    const run: VolunteerRun = { peer, name, startedAt: side.clock.now(), resources, inputBlobs, files };
+    if (side.keeper.get(item.job) !== item || !(await delegated.begin(item, run))) return;
+    presence.addFiles(
+      peer,
+      files.map(({ blob }) => blob),
+    );
+    const assignment = { account: item.account, attempt: item.attempt, records, toolDigest, resources };
+    const refusal = await client.assign(peer, assignment, signal).catch(unanswered);
+    if (refusal === undefined) {
+      answers.refusals.forget(peer);
+      side.logger.info({ job: item.job, volunteer: name, attempt: item.attempt }, 'gave a job to a volunteer');
+      return runs.accepted(item, run);
+    }
+    answers.confirmed.delete(key);
+    answers.refusals.remember(peer, job, refusal);
+    if (item.note.volunteer === run)
+      runs.takeBack(item, `the volunteer ${name} did not take the job: ${refusal.reason}`);
+  }
+}
+
+function addLoad(load: VolunteerLoad | undefined, { cores, memoryMb }: JobResources): void {
+  if (load === undefined) return;
+  load.cores += Math.ceil(cores);
+  load.memoryMb += memoryMb ?? 0;
+}
+
+/** Removes a job that has been placed, and gives its account the last turn. */
+function rotateAccounts(jobs: readonly WaitingJob[], placed: WaitingJob): WaitingJob[] {
+  const isOwn = ({ item }: WaitingJob) => item.account === placed.item.account;
+  return [...jobs.filter((one) => !isOwn(one)), ...jobs.filter((one) => isOwn(one) && one !== placed)];
+}

@@ -1,0 +1,221 @@
+/**
+ * A sponsor's durable records: invitations, volunteers, and what checks have shown of each tool. They are kept in
+ * memory, and a change is visible only after its fsync.
+ *
+ * A backup may predate a revocation, so after a restore invitations are void and volunteers are suspended.
+ */
+
+import type { VolunteerStanding } from '../../../protocol/calls/volunteer.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Random, randomHex } from '../../../protocol/runtime/random.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { hashInvitationSecret } from '../../../protocol/trust/invitation.js';
+import { JOB_DB_NAMESPACES } from '../namespaces.js';
+import type { CheckedToolState } from './check-policy.js';
+import { sponsorErrors } from './errors.js';
+
+export const VOLUNTEERS_MAX = 1000;
+const RESTORED = 'its sponsor was restored from a backup, and the administrator has not reinstated it yet';
+
+export interface InvitationRecord {
+  /** The first digits of the secret's hash. */
+  id: string;
+  machinesLeft: number;
+  expiresAt: number;
+  /** If set, the volunteers run only jobs of this group's members. */
+  group?: string | undefined;
+  storeId: string;
+}
+
+export interface VolunteerRecord {
+  peer: string;
+  name: string;
+  group?: string | undefined;
+  enrolledAt: number;
+  standing: VolunteerStanding;
+  /** Why it is suspended, as a clause. */
+  reason?: string | undefined;
+  /** Whether a check has confirmed one of its results since it was enrolled or reinstated. */
+  hasPassed: boolean;
+  /** Whether a check has begun that has not reached a verdict. */
+  isCheckOwed: boolean;
+  /** Whether the owners of its unchecked results are still to be told that it was faulty. */
+  owesWarnings?: boolean | undefined;
+  checks: number;
+  jobs: number;
+  coreSeconds: number;
+  storeId: string;
+}
+
+export interface VolunteerRegistryDeps {
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
+  clock: Pick<Clock, 'now'>;
+  random: Random;
+}
+
+export class VolunteerRegistry {
+  /** Tells of a volunteer that was enrolled or whose standing has changed. */
+  readonly changes = new Listeners<VolunteerRecord>();
+  /** Volunteers drop their users' files when this changes. */
+  filesRevision = 0;
+  private readonly invitations = new Map<string, InvitationRecord>();
+  private readonly volunteers = new Map<string, VolunteerRecord>();
+  private readonly tools = new Map<string, CheckedToolState>();
+  private readonly mutex = new KeyedMutex();
+
+  constructor(
+    private readonly deps: VolunteerRegistryDeps,
+    private readonly options: { storeId: string },
+  ) {}
+
+  async start(): Promise<void> {
+    const { storeId } = this.options;
+    for await (const [key, bytes] of this.deps.store.iterate(JOB_DB_NAMESPACES.volunteers)) {
+      const [kind = '', id = ''] = key.split(/\/(.*)/s);
+      const value = parseStoredJson<unknown>(bytes);
+      if (kind === 'invitation') this.invitations.set(id, value as InvitationRecord);
+      else if (kind === 'volunteer') this.volunteers.set(id, value as VolunteerRecord);
+      else if (kind === 'tool') this.tools.set(id, value as CheckedToolState);
+      else if (kind === 'files') this.filesRevision = value as number;
+    }
+    for (const one of this.list().filter((one) => one.storeId !== storeId && one.standing === 'active'))
+      await this.update(one.peer, () => ({ standing: 'suspended', reason: RESTORED, storeId }));
+  }
+
+  get(peer: string): VolunteerRecord | undefined {
+    return this.volunteers.get(peer);
+  }
+
+  list(): VolunteerRecord[] {
+    return [...this.volunteers.values()];
+  }
+
+  /** Finds a volunteer by its name or PeerId. */
+  find(name: string): VolunteerRecord | undefined {
+    return this.get(name) ?? this.list().find((one) => one.name === name);
+  }
+
+  openInvitations(): InvitationRecord[] {
+    return [...this.invitations.values()].filter((one) => this.whyClosed(one) === undefined);
+  }
+
+  /**
+   * Creates an invitation, and returns it with its secret.
+   * @throws `sponsor/too-many`
+   */
+  invite(terms: { machines: number; expiresAt: number; group?: string | undefined }) {
+    return this.mutex.take('invitations', async () => {
+      const { machines: machinesLeft, expiresAt, group } = terms;
+      const invited = this.openInvitations().reduce((sum, one) => sum + one.machinesLeft, machinesLeft);
+      if (this.list().filter(({ standing }) => standing !== 'revoked').length + invited > VOLUNTEERS_MAX)
+        throw sponsorErrors('too-many', { max: VOLUNTEERS_MAX });
+      const secret = randomHex(this.deps.random, 32);
+      const hash = hashInvitationSecret(secret);
+      const invitation = { id: hash.slice(0, 8), machinesLeft, expiresAt, group, storeId: this.options.storeId };
+      await this.deps.store.commit([toRow(`invitation/${hash}`, invitation)]);
+      this.invitations.set(hash, invitation);
+      return { ...invitation, secret };
+    });
+  }
+
+  /** Withdraws an invitation, and returns whether it existed. Machines that have used it stay. */
+  withdraw(id: string): Promise<boolean> {
+    return this.mutex.take('invitations', async () => {
+      const [hash] = [...this.invitations].find(([, one]) => one.id === id) ?? [];
+      if (hash === undefined) return false;
+      await this.deps.store.commit([{ ns: JOB_DB_NAMESPACES.volunteers, key: `invitation/${hash}`, delete: true }]);
+      return this.invitations.delete(hash);
+    });
+  }
+
+  /**
+   * Redeems an invitation. A machine that is enrolled already gets its record and uses up nothing.
+   * @throws `sponsor/bad-invitation`, `sponsor/revoked`
+   */
+  enrol(peer: string, secret: string, wantedName: string): Promise<VolunteerRecord> {
+    return this.mutex.take('invitations', async () => {
+      const known = this.get(peer);
+      if (known?.standing === 'revoked') throw sponsorErrors('revoked', { name: known.name });
+      if (known !== undefined) return known;
+      const hash = hashInvitationSecret(secret);
+      const invitation = this.invitations.get(hash);
+      const reason = invitation === undefined ? 'it has been withdrawn' : this.whyClosed(invitation);
+      if (invitation === undefined || reason !== undefined) throw sponsorErrors('bad-invitation', { reason });
+      const used = { ...invitation, machinesLeft: invitation.machinesLeft - 1 };
+      const volunteer: VolunteerRecord = {
+        ...{ peer, name: this.findFreeName(wantedName), group: invitation.group, enrolledAt: this.deps.clock.now() },
+        ...{ standing: 'active', hasPassed: false, isCheckOwed: false, storeId: this.options.storeId },
+        ...{ checks: 0, jobs: 0, coreSeconds: 0 },
+      };
+      await this.deps.store.commit([toRow(`invitation/${hash}`, used), toRow(`volunteer/${peer}`, volunteer)]);
+      this.invitations.set(hash, used);
+      this.volunteers.set(peer, volunteer);
+      this.changes.tell(volunteer);
+      return volunteer;
+    });
+  }
+
+  /** Changes a volunteer's record, in one batch with `also`. A revocation is never undone. */
+  update(
+    peer: string,
+    change: (known: VolunteerRecord) => Partial<VolunteerRecord>,
+    also: readonly KeyValueWriteOp[] = [],
+  ): Promise<void> {
+    return this.mutex.take(peer, async () => {
+      const known = this.get(peer);
+      if (known === undefined) return;
+      const next = { ...known, ...change(known), ...(known.standing === 'revoked' && { standing: known.standing }) };
+      await this.deps.store.commit([toRow(`volunteer/${peer}`, next), ...also]);
+      this.volunteers.set(peer, next);
+      if (next.standing !== known.standing || next.owesWarnings) this.changes.tell(next);
+    });
+  }
+
+  /**
+   * Lets a suspended volunteer work again. Its next result is checked like its first.
+   * @throws `sponsor/revoked`
+   */
+  async reinstate({ peer, name, standing }: VolunteerRecord): Promise<void> {
+    if (standing === 'revoked') throw sponsorErrors('revoked', { name });
+    const { storeId } = this.options;
+    await this.update(peer, () => ({ standing: 'active', reason: undefined, hasPassed: false, checks: 0, storeId }));
+  }
+
+  toolState(tool: string): CheckedToolState | undefined {
+    return this.tools.get(tool);
+  }
+
+  async setToolState(tool: string, state: CheckedToolState): Promise<void> {
+    if (this.tools.get(tool) === state) return;
+    await this.deps.store.commit([toRow(`tool/${tool}`, state)]);
+    this.tools.set(tool, state);
+  }
+
+  /** Makes every volunteer delete the users' files that it keeps, at its next report. */
+  async dropFiles(): Promise<void> {
+    if (this.volunteers.size === 0) return;
+    // The time cannot repeat a revision that a restored backup has forgotten.
+    const next = Math.max(this.filesRevision + 1, this.deps.clock.now());
+    await this.deps.store.commit([toRow('files/revision', next)]);
+    this.filesRevision = next;
+  }
+
+  private whyClosed({ machinesLeft, expiresAt, storeId }: InvitationRecord): string | undefined {
+    if (storeId !== this.options.storeId) return 'its node has been restored from a backup';
+    if (expiresAt <= this.deps.clock.now()) return `it expired at ${new Date(expiresAt).toISOString()}`;
+    return machinesLeft > 0 ? undefined : 'it has been used by as many machines as it allows';
+  }
+
+  private findFreeName(wanted: string): string {
+    const taken = new Set(this.list().map(({ name }) => name));
+    let name = wanted;
+    for (let number = 2; taken.has(name); number++) name = `${[...wanted].slice(0, 56).join('')}-${number}`;
+    return name;
+  }
+}
+
+function toRow(key: string, value: unknown): KeyValueWriteOp {
+  return { ns: JOB_DB_NAMESPACES.volunteers, key, value: JSON.stringify(value) };
+}

@@ -1,0 +1,317 @@
+/**
+ * Supervises the runs on volunteers: counts their slots, takes in their results, and takes a job back if its volunteer
+ * is silent, has lost it, fails it or may no longer have it.
+ */
+
+import type { JobOutcome } from '../../../protocol/account/entries.js';
+import type { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
+import type { VolunteerRunRef } from '../../../protocol/calls/volunteer.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import type { VolunteerRun } from '../queue/queue.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getLentJobAccountView, sumFileSizes } from '../rules/loan.js';
+import type { VolunteerChecks } from './checks.js';
+import { VOLUNTEER_SILENCE_MS, type VolunteerClient, type VolunteerPresence } from './presence.js';
+import type { VolunteerRegistry } from './registry.js';
+import { buildVolunteerOutcome, type ResultFileDeps, receiveResultFiles } from './result-intake.js';
+
+const PASS_MS = 1000;
+/** How often the owners' rules are applied again to running jobs, for example to notice new access roles. */
+const RULES_MS = 30_000;
+/** The longest wait for a silent volunteer. Below it, the wait equals the time that the job has run. */
+const SILENCE_MS_MAX = 3_600_000;
+/** The time that volunteers have to reconnect after this node has started. */
+const RECONNECT_MS = 60_000;
+/** The run time after which a job without a walltime is taken back. */
+const RUN_MS_MAX = 72 * 3_600_000;
+/** The time allowed for transfers, on top of the run: this base, and the inputs twice at a very slow rate. */
+const TRANSFER_MS_MIN = 300_000;
+const TRANSFER_BYTES_PER_MS = 125;
+const TRANSFER_FAILURES_MAX = 5;
+/** How long a `result` call waits for the files, within the call's deadline. */
+const RESULT_WAIT_MS = 5000;
+
+export interface VolunteerRunsDeps {
+  side: JobManagerPartsForLending;
+  registry: VolunteerRegistry;
+  presence: VolunteerPresence;
+  checks: Pick<VolunteerChecks, 'settle'>;
+  client: VolunteerClient;
+  blobs: ResultFileDeps['blobs'];
+  speeds: LinkSpeeds;
+  /** Returns why volunteers may not see the job, by the owners' current rules. */
+  whyForbidden(item: TrackedJob): Promise<string | undefined>;
+  nodeName(): string;
+}
+
+/** What this node remembers of a run only in memory. */
+interface RunProgress {
+  /** The monotonic time from which the volunteer's silence counts, unless it has reported since. */
+  since: number;
+  /** Whether the volunteer has accepted the run, and the number of reports in a row that have not named it. */
+  isAccepted: boolean;
+  misses: number;
+  /** Set once the run has ended. Its slots are then free. */
+  intake?: {
+    received: Map<string, number>;
+    failures: number;
+    abort: AbortController;
+    transfer?: Promise<void> | undefined;
+  };
+}
+
+export class VolunteerRuns implements LifecycleService {
+  /** Tells that slots may have become free. */
+  readonly changes = new Listeners();
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  private readonly progress = new WeakMap<VolunteerRun, RunProgress>();
+  /** When the owners' rules are next applied to all runs, on the monotonic clock. */
+  private rulesDueAt = 0;
+
+  constructor(private readonly deps: VolunteerRunsDeps) {
+    this.background = new BackgroundTasks({ log: deps.side.logger });
+    this.wakeup = new WakeupSignal(deps.side.clock);
+  }
+
+  async start(): Promise<void> {
+    const { side, registry } = this.deps;
+    const since = side.clock.monotonic() + RECONNECT_MS;
+    for (const { run } of this.list()) this.progress.set(run, { since, isAccepted: true, misses: 0 });
+    this.background.repeat('supervising volunteers', {
+      clock: side.clock,
+      wakeup: this.wakeup,
+      wakeOn: [(wake) => registry.changes.add(wake)],
+      pass: async () => {
+        await this.supervise();
+        return this.list().length === 0 ? 'idle' : PASS_MS;
+      },
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  /** Repeats the decisions on held results now. With `areRulesDue`, also applies the owners' rules to all runs. */
+  look(areRulesDue = false): void {
+    if (areRulesDue) this.rulesDueAt = 0;
+    this.wakeup.wake();
+  }
+
+  /** Lists the runs, including those whose results are being received or held back. */
+  list(): { item: TrackedJob; run: VolunteerRun; hasEnded: boolean }[] {
+    return this.delegated.list().flatMap((item) => {
+      const run = item.note.volunteer;
+      return run
+        ? { item, run, hasEnded: run.result !== undefined || this.progress.get(run)?.intake !== undefined }
+        : [];
+    });
+  }
+
+  /** Called when the volunteer has accepted the job. */
+  accepted(item: TrackedJob, run: VolunteerRun): void {
+    if (!this.isCurrent(item, run)) return;
+    this.progressOf(run).isAccepted = true;
+    this.delegated.report(item, `running on the volunteer ${run.name}`);
+    this.wakeup.wake();
+  }
+
+  /** Compares a report with this node's records, and returns the reported runs that are no longer wanted. */
+  reconcile(peer: string, reported: readonly VolunteerRunRef[]): VolunteerRunRef[] {
+    const named = new Set(reported.map(({ job, attempt }) => `${job}-${attempt}`));
+    for (const { item, run } of this.list()) {
+      if (run.peer !== peer || run.result !== undefined) continue;
+      const progress = this.progressOf(run);
+      // One report may have been written just before the volunteer accepted the job.
+      progress.misses = named.has(`${item.job}-${item.attempt}`) || !progress.isAccepted ? 0 : progress.misses + 1;
+      if (progress.misses > 1 && !progress.intake?.transfer)
+        this.takeBack(item, `the volunteer ${run.name} has lost the job`);
+    }
+    return reported.filter(({ job, attempt }) => this.find(peer, job)?.item.attempt !== attempt);
+  }
+
+  gaveUp(peer: string, job: string, reason: string): void {
+    const { item, run } = this.find(peer, job) ?? {};
+    if (item && run && !this.progressOf(run).intake)
+      this.takeBack(item, `the volunteer ${run.name} returned the job: ${reason}`);
+  }
+
+  /** Takes in a result. Returns whether the volunteer may forget it. */
+  async receive(peer: string, outcome: JobOutcome, folders: string[]): Promise<boolean> {
+    const { item, run } = this.find(peer, outcome.id) ?? {};
+    if (item === undefined || run === undefined || item.attempt !== outcome.attempt) return true;
+    if (outcome.state !== 'ok') {
+      this.fail(item, run, `the job failed on the volunteer ${run.name}, and runs again at a node`);
+      return true;
+    }
+    const progress = this.progressOf(run);
+    progress.intake ??= {
+      received: new Map(run.files.map(({ blob, size }) => [blob, size])),
+      failures: 0,
+      abort: new AbortController(),
+    };
+    const { intake } = progress;
+    if (intake.transfer === undefined) {
+      const { ended, end } = createDeferred();
+      intake.transfer = ended;
+      this.changes.tell();
+      this.background.run("receiving a volunteer's result", (signal) =>
+        this.transfer(item, run, { outcome, folders }, intake, signal).finally(() => {
+          intake.transfer = undefined;
+          end();
+        }),
+      );
+    }
+    await waitAtMost(this.deps.side.clock, RESULT_WAIT_MS, intake.transfer ?? Promise.resolve());
+    return !this.isCurrent(item, run);
+  }
+
+  /** Whether the blob is an input of one of the volunteer's jobs. */
+  mayRead(peer: string, blob: string): boolean {
+    return this.list().some(
+      ({ run, hasEnded }) => run.peer === peer && !hasEnded && run.files.some((file) => file.blob === blob),
+    );
+  }
+
+  /** Tells the volunteer, without retrying, to drop a run. Otherwise the response to its next report does. */
+  recall({ job, attempt }: TrackedJob, run: VolunteerRun): void {
+    this.progress.get(run)?.intake?.abort.abort(new Error('the result is no longer wanted'));
+    this.changes.tell();
+    this.background.run('recalling a job', (signal) =>
+      this.deps.client.recall(run.peer, { job, attempt }, signal).catch((err: unknown) => {
+        this.deps.side.logger.debug({ job, err }, 'failed to recall a job from a volunteer');
+      }),
+    );
+  }
+
+  /** Requeues a job. With `hasFailed`, it is not sent to another machine again. */
+  takeBack(item: TrackedJob, why: string, hasFailed = false): void {
+    const run = item.note.volunteer;
+    if (run === undefined || !this.delegated.has(item)) return;
+    this.deps.side.logger.info({ job: item.job, volunteer: run.name, reason: why }, 'took a job back from a volunteer');
+    this.delegated.requeue(item, why, hasFailed ? { hasFailedAtLender: true } : {});
+    this.recall(item, run);
+  }
+
+  private get delegated() {
+    return this.deps.side.keeper.dispatcher.delegated;
+  }
+
+  private fail(item: TrackedJob, run: VolunteerRun, why: string): void {
+    this.deps.side.keeper.restedLenders.failed({ id: item.job, tool: item.tool }, run.peer);
+    this.takeBack(item, why, true);
+  }
+
+  private async transfer(
+    item: TrackedJob,
+    run: VolunteerRun,
+    reported: { outcome: JobOutcome; folders: string[] },
+    intake: NonNullable<RunProgress['intake']>,
+    stopped: AbortSignal,
+  ): Promise<void> {
+    const { side, registry, presence, checks, client, blobs, speeds } = this.deps;
+    const abort = () => intake.abort.abort(stopped.reason);
+    stopped.addEventListener('abort', abort);
+    try {
+      const view = getLentJobAccountView(item.note) ?? (await side.log.view(item.account));
+      const job = view.get('job', item.job);
+      if (job === undefined) return this.takeBack(item, 'the job no longer exists');
+      const outcome = buildVolunteerOutcome(reported.outcome, {
+        job,
+        run,
+        node: this.deps.nodeName(),
+        now: side.clock.now(),
+      });
+      this.delegated.report(item, `receiving the outputs from the volunteer ${run.name}`);
+      const { received } = intake;
+      const [knownFiles, began] = [received.size, side.clock.monotonic()];
+      const read = (blob: string, signal: AbortSignal) => client.readFile(run.peer, blob, signal);
+      await receiveResultFiles(
+        { blobs, read },
+        outcome,
+        { received, outputBytesMax: run.resources.outputBytesMax },
+        intake.abort.signal,
+      );
+      const bytes = [...received.values()].slice(knownFiles).reduce((sum, size) => sum + size, 0);
+      speeds.record(run.peer, bytes, side.clock.monotonic() - began);
+      presence.addFiles(run.peer, received.keys());
+      if (!this.isCurrent(item, run)) return;
+      const result = { outcome, folders: reported.folders };
+      if (!(await checks.settle(item, run, result))) await this.delegated.keepResult(item, result);
+      this.wakeup.wake();
+      const coreSeconds = (Math.ceil(run.resources.cores) * (outcome.endedAt - (outcome.startedAt ?? 0))) / 1000;
+      await registry.update(run.peer, (known) => ({
+        jobs: known.jobs + 1,
+        coreSeconds: known.coreSeconds + coreSeconds,
+      }));
+    } catch (error) {
+      if (stopped.aborted || !this.isCurrent(item, run)) return;
+      const why = `the result from the volunteer ${run.name} could not be used (${describeError(error)})`;
+      if (isDomainError(error, 'sponsor/bad-result') || isDomainError(error, 'jobs/bad-outcome'))
+        this.fail(item, run, why);
+      else if (++intake.failures >= TRANSFER_FAILURES_MAX) this.takeBack(item, why);
+    } finally {
+      stopped.removeEventListener('abort', abort);
+    }
+  }
+
+  private async supervise(): Promise<void> {
+    const { side, registry, checks, whyForbidden } = this.deps;
+    const areRulesDue = this.rulesDueAt <= side.clock.monotonic();
+    if (areRulesDue) this.rulesDueAt = side.clock.monotonic() + RULES_MS;
+    for (const { item, run } of this.list()) {
+      const forbidden = areRulesDue && !run.result ? await whyForbidden(item) : undefined;
+      if (!this.isCurrent(item, run)) continue;
+      const why = forbidden ?? this.whyOver(run);
+      if (why !== undefined) this.takeBack(item, why);
+      else if (run.result !== undefined && (await checks.settle(item, run, run.result))) this.changes.tell();
+      if (forbidden !== undefined) await registry.dropFiles();
+    }
+  }
+
+  /** Returns why this node no longer waits for the run, if so. */
+  private whyOver(run: VolunteerRun): string | undefined {
+    const { side, registry, presence } = this.deps;
+    if (registry.get(run.peer)?.standing !== 'active') return `the volunteer ${run.name} is no longer used`;
+    if (run.result !== undefined) return undefined;
+    const ageMs = side.clock.now() - run.startedAt;
+    const silentMs = side.clock.monotonic() - (presence.get(run.peer)?.heardAt ?? this.progressOf(run).since);
+    if (silentMs > Math.max(VOLUNTEER_SILENCE_MS, Math.min(ageMs - silentMs, SILENCE_MS_MAX)))
+      return `the volunteer ${run.name} has stopped responding`;
+    const transferMs = TRANSFER_MS_MIN + sumFileSizes(run.files) / TRANSFER_BYTES_PER_MS;
+    return ageMs > (run.resources.walltimeMs ?? RUN_MS_MAX) + transferMs
+      ? `the volunteer ${run.name} took too long`
+      : undefined;
+  }
+
+  /** Finds a run whose result has not been stored yet. */
+  private find(peer: string, job: string): { item: TrackedJob; run: VolunteerRun } | undefined {
+    const item = this.deps.side.keeper.get(job);
+    const run = item?.note.volunteer;
+    // The record is set before the job is assigned, so a volunteer never knows of a run that this does not find.
+    return item && run?.peer === peer && run.result === undefined && this.delegated.has(item)
+      ? { item, run }
+      : undefined;
+  }
+
+  private isCurrent(item: TrackedJob, run: VolunteerRun): boolean {
+    return this.delegated.has(item) && item.note.volunteer === run;
+  }
+
+  private progressOf(run: VolunteerRun): RunProgress {
+    const progress = this.progress.get(run) ?? {
+      since: this.deps.side.clock.monotonic(),
+      isAccepted: false,
+      misses: 0,
+    };
+    this.progress.set(run, progress);
+    return progress;
+  }
+}

@@ -1,0 +1,224 @@
+/**
+ * This folder is a sponsor's side of volunteers: machines that run this node's jobs without being members (decision
+ * 109). This file connects the parts, and handles a volunteer's calls. Every call is denied unless the caller is
+ * enrolled, and a volunteer can read only the inputs of its current jobs.
+ */
+
+import type { JobOutcome } from '../../../protocol/account/entries.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
+import type { VolunteerReport, VolunteerReportResponse, VolunteerStanding } from '../../../protocol/calls/volunteer.js';
+import { type LifecycleService, ServiceLifecycleManager } from '../../../protocol/runtime/lifecycle.js';
+import type { Random } from '../../../protocol/runtime/random.js';
+import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
+import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { VolunteerAssigner } from './assigner.js';
+import { VolunteerChecks } from './checks.js';
+import { sponsorErrors } from './errors.js';
+import { type VolunteerClient, VolunteerPresence } from './presence.js';
+import { type VolunteerRecord, VolunteerRegistry } from './registry.js';
+import { VolunteerRuns } from './runs.js';
+import { type ResultWarning, ResultWarnings } from './warnings.js';
+
+export interface VolunteerSponsorDeps {
+  side: JobManagerPartsForLending;
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
+  blobs: Pick<BlobStore, 'put' | 'read' | 'room' | 'keep'>;
+  client: VolunteerClient;
+  rules: {
+    /** Returns why the volunteers of the node `sponsor` may not see the job, by the rules of its data's owners. */
+    whyNot(view: AccountView, job: JobRecord, sponsor: string): Promise<string | undefined>;
+  };
+  /** Subscribes to events that may withdraw consent, such as a new placement rule or an opt-out. */
+  onRulesChange(listener: () => void): () => void;
+  groupsOf(account: string): string[];
+  warn(warning: ResultWarning): Promise<void>;
+  nodeName(): string;
+  /** This node's folders, which a check ignores wherever they appear in an output. */
+  folders(): string[];
+  random: Random;
+}
+
+export interface VolunteerSponsorOptions {
+  storeId: string;
+  release: string;
+  checkEvery: number;
+}
+
+export interface VolunteerStatus
+  extends Pick<VolunteerRecord, 'peer' | 'name' | 'group' | 'enrolledAt' | 'checks' | 'jobs' | 'coreSeconds'> {
+  standing: VolunteerStanding;
+  /** Why it gets no jobs, if it is suspended or paused. */
+  reason: string | undefined;
+  isConnected: boolean;
+  cores: number;
+  running: number;
+}
+
+export class VolunteerSponsor implements LifecycleService {
+  readonly registry: VolunteerRegistry;
+  readonly assigner: VolunteerAssigner;
+  private readonly presence: VolunteerPresence;
+  private readonly checks: VolunteerChecks;
+  private readonly runs: VolunteerRuns;
+  private readonly warnings: ResultWarnings;
+  private readonly parts: ServiceLifecycleManager;
+  private readonly releases: (() => void)[] = [];
+  private isActive = false;
+
+  constructor(
+    private readonly deps: VolunteerSponsorDeps,
+    private readonly options: VolunteerSponsorOptions,
+  ) {
+    const { clock, logger } = deps.side;
+    this.registry = new VolunteerRegistry({ ...deps, clock }, options);
+    this.presence = new VolunteerPresence({ clock });
+    const whyForbidden = (item: TrackedJob) => this.whyForbidden(item);
+    const shared = {
+      ...deps,
+      registry: this.registry,
+      presence: this.presence,
+      speeds: new LinkSpeeds(clock),
+      whyForbidden,
+    };
+    this.checks = new VolunteerChecks({ ...shared, onChange: () => this.runs.look() }, options);
+    this.runs = new VolunteerRuns({ ...shared, checks: this.checks });
+    this.assigner = new VolunteerAssigner({ ...shared, runs: this.runs });
+    this.warnings = new ResultWarnings({ ...shared, send: deps.warn, clock, logger });
+    this.parts = new ServiceLifecycleManager({ log: logger });
+    // Set before the job manager starts, because a check from before a restart may end at once.
+    deps.side.keeper.dispatcher.delegated.supervisor = {
+      recall: (item, run) => this.runs.recall(item, run),
+      review: (item, outcome) => this.checks.review(item, outcome),
+      readConsole: async ({ job, note }, log, range) =>
+        note.volunteer && deps.client.readConsole(note.volunteer.peer, job, log, range).catch(() => undefined),
+    };
+  }
+
+  async start(): Promise<void> {
+    await this.registry.start();
+    if (this.registry.list().length > 0) await this.activate();
+  }
+
+  async stop(): Promise<void> {
+    for (const release of this.releases.splice(0)) release();
+    await this.parts.stop();
+  }
+
+  /** Whether a peer may connect: a machine that has enrolled, or any while an invitation is open. */
+  admits(peer: string): boolean {
+    return this.registry.get(peer) !== undefined || this.registry.openInvitations().length > 0;
+  }
+
+  /** @throws `sponsor/bad-invitation`, `sponsor/revoked` */
+  async enrol(peer: string, secret: string, wantedName: string): Promise<string> {
+    const { name } = await this.registry.enrol(peer, secret, wantedName);
+    await this.activate();
+    this.deps.side.logger.info({ volunteer: name, peer }, 'a volunteer has enrolled');
+    return name;
+  }
+
+  /** @throws `sponsor/not-enrolled`, as do the other calls of a volunteer */
+  report(peer: string, report: VolunteerReport): VolunteerReportResponse {
+    const { standing, reason, jobs, coreSeconds } = this.requireEnrolled(peer);
+    const { release } = this.options;
+    const mismatch =
+      report.release === release ? undefined : `it runs release ${report.release}, and its sponsor runs ${release}`;
+    if (standing !== 'revoked') this.presence.hear(peer, { ...report, pause: mismatch ?? report.pause });
+    return {
+      standing,
+      reason: standing === 'suspended' ? reason : mismatch,
+      obsolete: standing === 'active' ? this.runs.reconcile(peer, report.runs) : report.runs,
+      filesRevision: this.registry.filesRevision,
+      given: { jobs, coreSeconds },
+    };
+  }
+
+  /** Returns whether the volunteer may forget the result. */
+  async result(peer: string, outcome: JobOutcome, folders: string[]): Promise<boolean> {
+    return this.requireEnrolled(peer).standing !== 'active' || this.runs.receive(peer, outcome, folders);
+  }
+
+  gaveUp(peer: string, job: string, reason: string): void {
+    this.requireEnrolled(peer);
+    this.runs.gaveUp(peer, job, reason);
+  }
+
+  isActiveVolunteer(peer: string): boolean {
+    return this.registry.get(peer)?.standing === 'active';
+  }
+
+  mayRead(peer: string, blob: string): boolean {
+    return this.isActiveVolunteer(peer) && this.runs.mayRead(peer, blob);
+  }
+
+  disconnected(peer: string): void {
+    this.presence.disconnect(peer);
+  }
+
+  async erase(account: string): Promise<void> {
+    await this.warnings.erase(account);
+    await this.registry.dropFiles();
+  }
+
+  list(): VolunteerStatus[] {
+    const present = new Map(this.presence.list().map(({ peer, report }) => [peer, report]));
+    const running = new Map<string, number>();
+    for (const { run, hasEnded } of this.runs.list())
+      if (!hasEnded) running.set(run.peer, (running.get(run.peer) ?? 0) + 1);
+    return this.registry
+      .list()
+      .map(({ peer, name, group, enrolledAt, standing, reason, checks, jobs, coreSeconds }) => {
+        const report = standing === 'revoked' ? undefined : present.get(peer);
+        return {
+          ...{ peer, name, group, enrolledAt, standing, reason: standing === 'suspended' ? reason : report?.pause },
+          ...{ isConnected: report !== undefined, cores: report?.slots ?? 0, running: running.get(peer) ?? 0 },
+          ...{ checks, jobs, coreSeconds },
+        };
+      });
+  }
+
+  /** Counts the volunteers that are connected and not suspended. */
+  summary(): { connected: number; cores: number; running: number } {
+    const active = this.list().filter(({ isConnected, standing }) => isConnected && standing === 'active');
+    const sum = (key: 'cores' | 'running') => active.reduce((total, one) => total + one[key], 0);
+    return { connected: active.length, cores: sum('cores'), running: sum('running') };
+  }
+
+  /** Starts the background work, which a node without volunteers does not need. */
+  private async activate(): Promise<void> {
+    if (!this.isActive) {
+      this.isActive = true;
+      this.parts.add('volunteer checks', { start: async () => void this.releases.push(await this.checks.resume()) });
+      this.releases.push(this.deps.onRulesChange(() => this.applyRules()));
+      this.parts.add('volunteer runs', this.runs);
+      this.parts.add('volunteer assigner', this.assigner);
+      this.parts.add('result warnings', this.warnings);
+    }
+    await this.parts.start();
+  }
+
+  /** Takes back the jobs that the owners' rules now forbid, and makes the volunteers drop the files that they keep. */
+  private applyRules(): void {
+    const { background, clock } = this.deps.side;
+    this.runs.look(true);
+    background.retry("expiring volunteers' files", { clock, attempt: () => this.registry.dropFiles() });
+  }
+
+  private requireEnrolled(peer: string): VolunteerRecord {
+    const volunteer = this.registry.get(peer);
+    if (volunteer === undefined) throw sponsorErrors('not-enrolled');
+    return volunteer;
+  }
+
+  /** Only a job's home knows its owners' rules, so a borrowed job needs the consent that came with its offer. */
+  private async whyForbidden({ account, job: id, note }: TrackedJob): Promise<string | undefined> {
+    const { side, rules } = this.deps;
+    if (note.loan !== undefined) return note.loan.mayUseVolunteers ? undefined : 'its home node has not allowed that';
+    const view = await side.log.view(account);
+    const job = view.get('job', id);
+    return job === undefined ? 'the job no longer exists' : rules.whyNot(view, job, side.self);
+  }
+}

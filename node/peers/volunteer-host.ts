@@ -1,0 +1,156 @@
+/**
+ * A sponsor's host for volunteers. It is separate from the members' host, has its own key, and listens nowhere: the web
+ * server hands it WebSockets. Only the protocols registered here exist for a volunteer. See
+ * docs/design/protocol/volunteer.md.
+ */
+
+import type { BlobServerDeps } from '../../protocol/blobs/serve.js';
+import { serveBlobs } from '../../protocol/blobs/serve.js';
+import { readWholeFile } from '../../protocol/blobs/whole-files.js';
+import type { LendingRejection } from '../../protocol/calls/lending.js';
+import {
+  assignVolunteerJobCall,
+  enrolVolunteerCall,
+  probeVolunteerCall,
+  readVolunteerConsoleCall,
+  recallVolunteerJobCall,
+  reportVolunteerCall,
+  volunteerGaveUpCall,
+  volunteerResultCall,
+} from '../../protocol/calls/volunteer.js';
+import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import type { NodeKey } from '../../protocol/trust/identity.js';
+import { callPeer, defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import type { VolunteerClient } from '../jobs/volunteers/presence.js';
+import { VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
+import type { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
+
+/** A peer that is not an active or suspended volunteer after this long is disconnected. */
+const VISIT_MS = 15_000;
+const CONSOLE_MS = 3000;
+const CONSOLE_BYTES_MAX = 128 * 1024;
+
+export interface VolunteerHostDeps {
+  key: NodeKey;
+  createHost: P2pHostFactory;
+  sponsor(): VolunteerSponsor;
+  blobs: BlobServerDeps['blobs'];
+  clock: Clock;
+  log: Logger;
+}
+
+export class VolunteerHost implements LifecycleService, VolunteerClient {
+  private readonly background: BackgroundTasks;
+  private readonly visits = new Map<string, Cancel>();
+  private opening: Promise<P2pHost> | undefined;
+
+  constructor(private readonly deps: VolunteerHostDeps) {
+    this.background = new BackgroundTasks({ log: deps.log });
+  }
+
+  /** Starts the host at its first use, so that a node without volunteers never loads it. */
+  open(): Promise<P2pHost> {
+    this.background.signal.throwIfAborted();
+    this.opening ??= this.createHost().catch((error: unknown) => {
+      this.opening = undefined;
+      throw error;
+    });
+    return this.opening;
+  }
+
+  async stop(): Promise<void> {
+    await this.background.stop();
+    await (await this.opening?.catch(() => undefined))?.stop();
+    for (const cancel of this.visits.values()) cancel();
+  }
+
+  probe: VolunteerClient['probe'] = async (peer, kind, signal) =>
+    printable(await callPeer(await this.open(), peer, probeVolunteerCall, kind, signal));
+
+  assign: VolunteerClient['assign'] = async (peer, assignment, signal) =>
+    printable(await callPeer(await this.open(), peer, assignVolunteerJobCall, assignment, signal));
+
+  recall: VolunteerClient['recall'] = async (peer, run, signal) => {
+    await callPeer(await this.open(), peer, recallVolunteerJobCall, run, signal);
+  };
+
+  readConsole: VolunteerClient['readConsole'] = (peer, job, log, { position, length }) =>
+    runWithTimeout(this.deps.clock, CONSOLE_MS, undefined, async (limit) => {
+      const request = { job, log, position, length: Math.min(length, CONSOLE_BYTES_MAX) };
+      return (await callPeer(await this.open(), peer, readVolunteerConsoleCall, request, limit)).text;
+    });
+
+  async *readFile(peer: string, blob: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    yield* readWholeFile({ host: await this.open(), clock: this.deps.clock }, peer, blob, signal);
+  }
+
+  private async createHost(): Promise<P2pHost> {
+    const { key, createHost, blobs, clock, log } = this.deps;
+    const sponsor = this.deps.sponsor();
+    const host = await createHost(
+      { key, gate: sponsor, clock, log },
+      { listen: [], announce: [], gossip: false, dht: false, peersMax: 2 * VOLUNTEERS_MAX },
+    );
+    host.onPeer(({ peer, connected }) => this.onPeer(host, peer, connected));
+    await serveCalls({ host, clock, log }, 'volunteer', createHandlers(sponsor));
+    const denied = { allowed: false, reason: 'it is not an input of one of your jobs' } as const;
+    const access: BlobServerDeps['access'] = {
+      mayServe: (peer, blob) => (sponsor.mayRead(peer, blob) ? { allowed: true } : denied),
+      whyNotGiven: async () => undefined,
+      mayHold: () => ({ allowed: false, reason: 'a volunteer cannot store files on its sponsor' }),
+    };
+    // No volunteer counts copies, so it need not know the store's id.
+    await serveBlobs({ host, blobs, access, clock, log }, { storeId: '' });
+    await host.start();
+    return host;
+  }
+
+  private onPeer(host: P2pHost, peer: string, connected: boolean): void {
+    const sponsor = this.deps.sponsor();
+    this.visits.get(peer)?.();
+    this.visits.delete(peer);
+    if (!connected) {
+      sponsor.disconnected(peer);
+      return;
+    }
+    const cancel = this.deps.clock.after(VISIT_MS, () => {
+      this.visits.delete(peer);
+      if ((sponsor.registry.get(peer)?.standing ?? 'revoked') === 'revoked')
+        this.background.run('disconnecting a stranger', () => host.disconnect(peer));
+    });
+    this.visits.set(peer, cancel);
+  }
+}
+
+function createHandlers(sponsor: VolunteerSponsor): RpcHandler[] {
+  return [
+    defineRpcHandler(enrolVolunteerCall, async ({ secret, name }, { peer }) => ({
+      name: await sponsor.enrol(peer, secret, name),
+    })),
+    defineRpcHandler(reportVolunteerCall, async (report, { peer }) =>
+      sponsor.report(peer, {
+        ...report,
+        release: withoutControlCharacters(report.release),
+        pause: report.pause && withoutControlCharacters(report.pause),
+      }),
+    ),
+    defineRpcHandler(volunteerResultCall, async ({ outcome, folders }, { peer }) => ({
+      isDone: await sponsor.result(peer, outcome, folders),
+    })),
+    defineRpcHandler(volunteerGaveUpCall, async ({ job, reason }, { peer }) => {
+      sponsor.gaveUp(peer, job, withoutControlCharacters(reason));
+      return {};
+    }),
+  ];
+}
+
+/** Removes control characters from a volunteer's reason, which is shown to users and in terminals. */
+function printable({ refusal }: { refusal?: LendingRejection | undefined }): LendingRejection | undefined {
+  return refusal && { of: refusal.of, reason: withoutControlCharacters(refusal.reason) };
+}

@@ -1,0 +1,63 @@
+import { describe, expect, it } from 'vitest';
+import {
+  decideResultHandling,
+  judgeDifference,
+  type ResultHandlingInput,
+  updateToolState,
+} from '../../../../../node/jobs/volunteers/check-policy.js';
+
+const PROVEN = { hasPassed: true, isCheckOwed: false, checks: 1 };
+const NEW = { hasPassed: false, isCheckOwed: false, checks: 0 };
+const NONE = { ofVolunteer: false, ofTool: false, afterDifference: false };
+const usual: ResultHandlingInput = { volunteer: PROVEN, tool: 'passed', running: NONE, checkEvery: 20, draw: 0.5 };
+
+describe("a volunteer's result", () => {
+  it.each<[string, string, Partial<ResultHandlingInput>]>([
+    ['accept', 'usually', {}],
+    ['check', 'one time in twenty', { draw: 0.049 }],
+    ['accept', 'the other nineteen', { draw: 0.05 }],
+    ['check', 'if all are checked', { checkEvery: 1, draw: 0.999 }],
+    ['check', "if it is the machine's first", { volunteer: NEW }],
+    ['check', "if it is the machine's first, of a tool that varies", { volunteer: NEW, tool: 'varies' }],
+    ['accept', 'if that tool cannot prove the machine', { volunteer: { ...NEW, checks: 1 }, tool: 'varies' }],
+    ['check', 'if another tool can', { volunteer: { ...NEW, checks: 1 } }],
+    ['hold', 'during the first check', { volunteer: NEW, running: { ...NONE, ofVolunteer: true } }],
+    ['check', "if it is the tool's first", { tool: undefined }],
+    ['hold', "during the tool's first check", { tool: undefined, running: { ...NONE, ofTool: true } }],
+    ['check', 'if a check ended without a verdict', { volunteer: { ...PROVEN, isCheckOwed: true } }],
+    [
+      'accept',
+      'during a routine check',
+      { volunteer: { ...PROVEN, isCheckOwed: true }, running: { ...NONE, ofVolunteer: true } },
+    ],
+    ['hold', 'while a difference is examined', { running: { ...NONE, ofVolunteer: true, afterDifference: true } }],
+  ])('gets "%s" %s', (handling, _case, changed) => {
+    expect(decideResultHandling({ ...usual, ...changed })).toBe(handling);
+  });
+});
+
+describe('a difference', () => {
+  const compared = (same: string[], different: string[]) => ({ same, different });
+  const judge = (theirs: [string[], string[]], own: [string[], string[]]) =>
+    judgeDifference({ withFirst: compared(...theirs), withSecond: compared(...theirs), betweenOwn: compared(...own) });
+
+  it("is the volunteer's fault if the node's runs agree", () => {
+    expect(judge([[], ['presence']], [['table'], []])).toEqual({ is: 'failed', part: 'presence' });
+  });
+
+  it('is not hidden by another output that varies', () => {
+    expect(judge([[], ['log', 'table']], [['table'], ['log']])).toEqual({ is: 'failed', part: 'table' });
+  });
+
+  it('is no fault where the tool varies, also in the names of its files', () => {
+    expect(judge([['table'], ['log']], [['table'], ['log']])).toEqual({ is: 'inconclusive', isPartlyConfirmed: true });
+    expect(judge([[], ['x1', 'x2']], [[], ['x2', 'x3']])).toEqual({ is: 'inconclusive', isPartlyConfirmed: false });
+  });
+
+  it('is blamed on a tool that has never passed once it occurs on a second machine', () => {
+    const failed = { is: 'failed', part: 'table' } as const;
+    expect(updateToolState(undefined, failed)).toEqual({ state: 'doubted', isToolAtFault: false });
+    expect(updateToolState('doubted', failed)).toEqual({ state: 'unfit', isToolAtFault: true });
+    expect(updateToolState('passed', failed)).toEqual({ state: 'passed', isToolAtFault: false });
+  });
+});
