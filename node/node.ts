@@ -18,7 +18,7 @@ import { HealthAndMetricsService } from '../protocol/ops/monitor/monitor.js';
 import type { Clock } from '../protocol/runtime/clock.js';
 import type { ConfigReloadResult } from '../protocol/runtime/config/live-options.js';
 import { type ControlCommandHandler, ControlSocketServer } from '../protocol/runtime/control.js';
-import type { DataFolder } from '../protocol/runtime/data-folder.js';
+import { type DataFolder, dataFolderErrors } from '../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../protocol/runtime/lifecycle.js';
 import { ensureTaskMonitor } from '../protocol/runtime/logging/logger.js';
 import type { ApiServer } from './api/server.js';
@@ -94,6 +94,7 @@ export async function createNode(
   system: NodeSystemInterfaces = systemRuntime(options),
   adapters: HttpAndControlServerFactories = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
+  if (folder.info.isVolunteer) throw dataFolderErrors('volunteer', { folder: folder.path });
   const runtime = { ...system, logger: ensureTaskMonitor(system.logger) };
   const { clock, logger: log, eventLoop } = runtime;
   const monitor = await HealthAndMetricsService.create({ program: 'node', clock, log, eventLoop }, options);

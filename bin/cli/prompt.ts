@@ -55,7 +55,8 @@ async function readFirstLine(): Promise<string> {
   return '';
 }
 
-function promptHidden(question: string): Promise<string> {
+/** Reads a line from the terminal without showing it. */
+export function promptHidden(question: string): Promise<string> {
   if (!process.stdin.isTTY) return Promise.reject(promptErrors('no-terminal'));
   process.stderr.write(question);
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });

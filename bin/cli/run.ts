@@ -18,6 +18,8 @@ export interface RunningServerControls {
   stop(): Promise<void>;
   /** Handles SIGTERM. Defaults to `stop`. */
   terminate?(): Promise<void>;
+  /** Handles a repeated signal by shortening the shutdown. The next repetition exits. Defaults to exiting at once. */
+  hurry?(): Promise<void>;
   /** Reloads the options on SIGHUP. The implementation logs any change that it rejects. */
   reload?(): Promise<unknown>;
   /** Resolves when the server should exit (after `stop` or a completed drain), and rejects on a fatal error. */
@@ -59,11 +61,20 @@ export async function runUntilStopped(
     started = resolve;
   });
   const receivedSignals = new Set<string>();
+  let hurry: RunningServerControls['hurry'];
+  void running.then((server) => {
+    hurry = server.hurry;
+  });
   const ended = new Promise<Error | undefined>((resolve) => {
     const finish = (work: Promise<void>) => work.then(() => resolve(undefined), resolve);
     // Install the handlers before starting: a script may send a signal as soon as it reads the ready line.
     for (const signal of ['SIGINT', 'SIGTERM'] as const) {
       process.on(signal, () => {
+        if (receivedSignals.has(signal) && hurry !== undefined) {
+          void finish(hurry());
+          hurry = undefined;
+          return;
+        }
         if (receivedSignals.has(signal)) {
           process.stderr.write(`Received ${signal} a second time: stopping immediately.\n`);
           process.exit(130);

@@ -44,7 +44,7 @@ export async function selectDataFolderAndSystemUser(
   const words = getCommandPath(command);
   const root = resolve(process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
   const target = words[0] === 'backup' && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
-  if (words[0] === 'service') return;
+  if (words[0] === 'service' || words[0] === 'volunteer') return;
   if (!command.options.some(({ long }) => long === '--data')) {
     // Run as the owner of the backup target, because only the owner may modify it.
     if (target !== undefined) await runAsOwner(findNonRootOwner(target, root), target, command);

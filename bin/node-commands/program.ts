@@ -26,6 +26,7 @@ import { addNodeInitAndStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
 import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
+import { addVolunteerCommands } from './volunteer.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
 export function readNodeOptions(flags: CommonCliFlags): {
@@ -78,6 +79,7 @@ Example:
   addUsageCommands(program, 'node', readNodeOptions);
   addJobCommands(program, readNodeOptions);
   addPoolCommands(program, readNodeOptions);
+  addVolunteerCommands(program);
   addServiceInstallCommands(program, 'node', NODE_CONFIG_SPEC);
   return program;
 }

@@ -10,7 +10,7 @@ import { JOB_HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
 import { ContainerNamespacePortConnector } from '../jobs/interactive/connector.js';
 import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
-import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager } from '../jobs/manager.js';
+import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager, type JobManagerDeps } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
 import type { NetworkDataReplicationClient } from '../network/network-client.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
@@ -29,6 +29,8 @@ export async function createJobManager(
   tools: ToolServices,
   fetchBlob: NetworkDataReplicationClient['bringBlob'] = (...request) => core.neighbours.now.bringBlob(...request),
   refresher?: MetadataRefresher,
+  /** What a volunteer's job manager has in place of a node's. */
+  replacements: Partial<JobManagerDeps> = {},
 ): Promise<JobManager> {
   const { options, live, lifecycle, folder, key, store, ids, log, blobs, accounts, membership, neighbours } = core;
   const { clock, logger } = core.runtime;
@@ -88,6 +90,7 @@ export async function createJobManager(
         logger,
         ids,
         derivedId: deriveEntityId,
+        ...replacements,
       },
       live.follow(() => ({
         ...JOB_MANAGER_DEFAULT_OPTIONS,

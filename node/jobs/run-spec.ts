@@ -152,11 +152,15 @@ export function isConfinedAsUntrusted(place: SandboxOrContainer | undefined): bo
 interface ReadOnlyMounts {
   /** Files and folders that are mounted read-only at their host paths, in addition to the run's folder. */
   reads: string[];
+  /** The PATH on which bubblewrap or the engine is found. Defaults to the tool's, which its wrapper can set. */
+  searchPath?: string | undefined;
 }
 
 /** A bubblewrap sandbox with read-only system programs and the run's folder, but no network or other processes. */
 export interface SandboxSpec extends ReadOnlyMounts {
   kind: 'sandbox';
+  /** Files that are mounted read-only at another path, by that path. */
+  substitutes?: Record<string, string> | undefined;
 }
 
 export interface ContainerSpec extends ReadOnlyMounts {

@@ -46,6 +46,11 @@ export const dataFolderErrors = defineErrors('folder', {
     say: '{folder} belongs to a {found}, not to a {kind}.',
     mend: 'Use `galaxy-{found}` for this folder, or choose another one with --data.',
   },
+  volunteer: {
+    kind: 'bad-request',
+    say: '{folder} belongs to a volunteer.',
+    mend: 'Use `galaxy-node volunteer` for this folder, or choose another one with --data.',
+  },
   'other-owner': {
     kind: 'bad-request',
     say: '{folder} belongs to peer {found}, but its key file belongs to peer {peer}.',
@@ -111,6 +116,8 @@ const folderFile = z.object({
    * drain.
    */
   onTerminate: z.enum(['away', 'drain']).optional(),
+  /** Whether the folder is a volunteer's. It has a node's layout, but only `galaxy-node volunteer` may use it. */
+  isVolunteer: z.boolean().optional(),
 });
 
 export type DataFolderIdentity = z.output<typeof folderFile>;
@@ -160,17 +167,18 @@ export class DataFolder {
   /**
    * Checks that the folder does not belong to the other program. Empty or damaged folders pass, because some commands
    * repair them.
-   * @throws `folder/other-kind`, `folder/no-permission`
+   * @throws `folder/other-kind`, `folder/volunteer`, `folder/no-permission`
    */
   static refuseOtherKind(path: string, kind: DataFolderKind): void {
     const folder = resolve(path);
-    let found = kind;
+    let info: DataFolderIdentity | undefined;
     try {
-      found = readInfo(folder)?.kind ?? kind;
+      info = readInfo(folder);
     } catch (error) {
       if (isDomainError(error, 'folder/no-permission')) throw error;
     }
-    if (found !== kind) throw dataFolderErrors('other-kind', { folder, found, kind });
+    if (info?.isVolunteer) throw dataFolderErrors('volunteer', { folder });
+    if (info && info.kind !== kind) throw dataFolderErrors('other-kind', { folder, found: info.kind, kind });
   }
 
   static open(path: string, kind: DataFolderKind): DataFolder {

@@ -60,7 +60,7 @@ import {
   type JobOutcomeRecorder,
   type PreparedJobRunWithEpoch,
 } from './run-end.js';
-import type { ToolProgramResolver } from './run-sandbox.js';
+import type { JobConfinement, ToolProgramResolver } from './run-sandbox.js';
 import { JobStartThrottle } from './start-throttle.js';
 
 export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
@@ -74,6 +74,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   programs: ToolProgramResolver | undefined;
   capabilities: ToolAndDataRequirementChecker | undefined;
   isolation: JobIsolation | undefined;
+  confinement?: JobConfinement | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
   dataManagers: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;

@@ -48,6 +48,7 @@ import { buildUploadWorkload } from '../upload/fetch-work.js';
 import {
   addEngineArguments,
   describeProgramsUsed,
+  type JobConfinement,
   resolveRunEnvironment,
   type ToolProgramResolver,
 } from './run-sandbox.js';
@@ -98,6 +99,7 @@ export async function prepareJobRun(
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
     isolation: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
+    confinement?: JobConfinement | undefined;
     toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
     dataManagers: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
@@ -240,10 +242,19 @@ export async function prepareJobRun(
     });
   const commandLine = command.commandLine ?? command.script;
   const {
-    place,
+    place: ofTool,
     setUp: ofPrograms,
     renamedPrograms,
   } = resolveRunEnvironment(deps.programs, tool, command, [...reads, ...linkedFiles]);
+  const confined = deps.confinement?.enclose({
+    tool,
+    command,
+    inputs: [...reads],
+    tables: asked,
+    packages: deps.programs?.refuse(tool).packages ?? [],
+    place: ofTool,
+  });
+  const place = confined ? await confined : ofTool;
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const environment = destination?.env ?? {};
   const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment, setUp };

@@ -9,12 +9,29 @@ import { toolErrors } from '../../toolbox/errors.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { ORIGINAL_NAMES_BY_PROGRAM } from '../../toolbox/requirements/requirement-programs.js';
 import { listCondaPrefixes, type ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
-import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
+import type { RenderedJobCommand, ResolvedToolRequirement, Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
+import type { DataTableRowList } from '../isolation/reference-files.js';
 import { splitShellWords } from '../routing/native-specification.js';
 import type { SandboxOrContainer } from '../run-spec.js';
 
 export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'>;
+
+export interface ConfinedJobNeeds {
+  tool: Tool;
+  command: RenderedJobCommand;
+  inputs: readonly string[];
+  /** The data tables that the command's templates asked for. */
+  tables: readonly DataTableRowList[];
+  packages: readonly ResolvedToolRequirement[];
+  /** Where the tool would run on a node. */
+  place: SandboxOrContainer | undefined;
+}
+
+/** Confines every job, whatever its tool declares. Only a volunteer has one. */
+export interface JobConfinement {
+  enclose(job: ConfinedJobNeeds): Promise<SandboxOrContainer>;
+}
 
 /** Maximum number of packages recorded in a job's outcome. Each takes up to about 150 bytes. */
 const RECORDED_MAX = 40;

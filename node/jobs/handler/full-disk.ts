@@ -22,9 +22,10 @@ export type DiskFullCulpritJob = 'itself' | 'another' | 'nobody';
 
 /** Returns which run filled the disk, assuming that it is the one with the largest folder. */
 export async function findDiskFullCause({ folder }: JobRunSpec): Promise<DiskFullCulpritJob> {
-  const own = await bytesIn(folder);
+  const own = await measureFolderBytes(folder);
   for (const { spec } of listPersistedJobRunStates(dirname(folder))) {
-    if (spec.folder !== folder && (await bytesIn(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
+    if (spec.folder !== folder && (await measureFolderBytes(spec.folder)) > Math.max(own, FILLING_BYTES))
+      return 'another';
   }
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
@@ -48,7 +49,7 @@ export class DiskFillingJobDetector {
     const { last } = this;
     if (free >= (limits.minFreeBytes ?? 0) / 2) this.last = undefined;
     else if (last === undefined || free < last.free) {
-      const own = await bytesIn(folder);
+      const own = await measureFolderBytes(folder);
       this.last = { free, own };
       return last !== undefined && own >= FILLING_BYTES && own - last.own > (last.free - free) / 2;
     }
@@ -57,7 +58,7 @@ export class DiskFillingJobDetector {
 }
 
 /** Returns a folder's disk usage. Does not follow links, and ignores files that disappear meanwhile. */
-async function bytesIn(root: string): Promise<number> {
+export async function measureFolderBytes(root: string): Promise<number> {
   let bytes = 0;
   let counted = 0;
   const folders = [root];

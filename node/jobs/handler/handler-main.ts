@@ -8,6 +8,8 @@ import { createIpcChannel } from './handler-channel.js';
 import { closeInheritedFiles } from './inherited-files.js';
 
 closeInheritedFiles();
+// Ctrl+C reaches the terminal's whole process group, but the parent may still want to finish its jobs.
+process.on('SIGINT', () => {});
 
 const log = createLogger({ name: 'job-handler', level: (process.env.GALAXY_HANDLER_LOG_LEVEL as LogLevel) ?? 'info' });
 const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);

@@ -111,10 +111,16 @@ const link: z.ZodType<JobInputFileLink> = z.looseObject({
 });
 
 const place: z.ZodType<SandboxOrContainer> = z.discriminatedUnion('kind', [
-  z.looseObject({ kind: z.literal('sandbox'), reads: texts }),
+  z.looseObject({
+    kind: z.literal('sandbox'),
+    reads: texts,
+    searchPath: z.string().optional(),
+    substitutes: textsByName.optional(),
+  }),
   z.looseObject({
     kind: z.literal('container'),
     reads: texts,
+    searchPath: z.string().optional(),
     engine: z.enum(CONTAINER_ENGINES),
     image: z.string(),
     pull: z.boolean(),

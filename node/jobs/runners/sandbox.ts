@@ -43,6 +43,7 @@ export function buildSandboxCommand(
       mount.path,
       mount.at,
     ]),
+    ...Object.entries(place.substitutes ?? {}).flatMap(([at, path]) => ['--ro-bind', path, at]),
     ...['--chdir', run.cwd, '--unshare-all', '--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
     ...(sealed ? ['--unshare-user', '--disable-userns'] : []),
     ...['/bin/sh', run.entry],

@@ -55,7 +55,10 @@ export function prepareLaunchCommand(
   rmSync(paths.entered, { force: true });
   const hasOwnCgroup = place.kind === 'container' && hasImageStore(place.engine) && place.limits;
   const onExit = hasOwnCgroup ? buildContainerOomCheck(spec.folder).inside : undefined;
-  writeFileWithoutFollowingLink(paths.environment, buildEnvironmentScript(environment));
+  const { PATH: ownPath = '' } = environment;
+  const { searchPath: PATH = ownPath } = place;
+  const setPath = place.kind === 'sandbox' && PATH !== ownPath ? `export PATH=${quoteForShell(ownPath)}\n` : '';
+  writeFileWithoutFollowingLink(paths.environment, buildEnvironmentScript(environment) + setPath);
   writeFileWithoutFollowingLink(
     paths.entry,
     buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script, onExit }),
@@ -66,7 +69,6 @@ export function prepareLaunchCommand(
   const privateFolders = createPrivateFolders(spec.folder, listPrivateTargets(spec, place, purpose));
   const run: SandboxedJobLaunchRequest = { spec, purpose, cwd, writes, privateFolders, entry: paths.entry };
   const existing: SandboxOrContainer = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
-  const { PATH = '' } = environment;
   if (existing.kind === 'sandbox') {
     return {
       argv: buildSandboxCommand(run, existing, listSandboxSystemFolders(), PATH, canDisableUserNamespaces(PATH)),

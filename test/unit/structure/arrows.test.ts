@@ -34,7 +34,7 @@ const LAYERS: Record<string, string[][]> = {
     ['app'],
     ['api', 'web', 'peers'],
     ['commands'],
-    ['status'],
+    ['status', 'volunteer'],
     ['options.ts'],
     ['network'],
     ['workflows'],

@@ -1,0 +1,49 @@
+import { defineErrors } from '../../protocol/runtime/errors.js';
+
+export const volunteerMachineErrors = defineErrors('volunteer-machine', {
+  'no-sandbox': {
+    kind: 'unavailable',
+    say: 'This machine cannot volunteer, because jobs would not be sandboxed: {cause}.',
+    mend: '{remedy}',
+  },
+  'other-folder': {
+    kind: 'bad-request',
+    say: '{folder} belongs to a {found}, not to a volunteer.',
+    mend: 'Leave out --data, or choose a new folder with it.',
+  },
+  'not-enrolled': {
+    kind: 'bad-request',
+    say: 'There is no volunteer in {folder} yet.',
+    mend: 'Run `galaxy-node volunteer` and paste the invitation, or choose another folder with --data.',
+  },
+  'not-running': {
+    kind: 'unavailable',
+    say: 'No volunteer is running on {folder}.',
+    mend: 'Start it with `galaxy-node volunteer`, or choose another folder with --data.',
+  },
+  'in-use': {
+    kind: 'conflict',
+    say: 'A volunteer is already running on {folder}, as process {pid}.',
+    mend: 'Stop it with `galaxy-node volunteer stop`, or choose another folder with --data.',
+  },
+  'other-sponsor': {
+    kind: 'conflict',
+    say: 'The volunteer in {folder} works for another node, of {institution}.',
+    mend: 'Delete that folder, or choose another one with --data.',
+  },
+  'invitation-argument': {
+    kind: 'bad-request',
+    say: 'The invitation was given on the command line, where every user of this machine can read it.',
+    mend: 'Run `galaxy-node volunteer` and paste it, pipe it to the command, or use --invitation-file.',
+  },
+  'invitation-unreadable': {
+    kind: 'bad-request',
+    say: 'The invitation cannot be read from {source}: {reason}.',
+    mend: 'Save the line that `galaxy-node pool invite` printed in a file, and name it with --invitation-file.',
+  },
+  revoked: {
+    kind: 'forbidden',
+    say: "{institution} has revoked this volunteer. Its users' files were deleted from this machine.",
+    mend: 'Delete {folder} to free the rest of the space, or to start again with a new invitation.',
+  },
+});

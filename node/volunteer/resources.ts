@@ -1,0 +1,50 @@
+/** Decides whether a job fits into the owner's limits, and gives it the resources that the sponsor assigned. */
+import type { JobResources, LendingRejection } from '../../protocol/calls/lending.js';
+import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { type JobRoutingInput, type JobRoutingResult, JobRoutingRules } from '../jobs/routing/routing.js';
+import type { VolunteerCapacity } from './options.js';
+
+export type GrantedResources = JobResources & VolunteerCapacity;
+
+/** A job without a memory limit gets its cores' share of the owner's limit, which must hold for all jobs together. */
+export function grantResources(wanted: JobResources, capacity: VolunteerCapacity): GrantedResources {
+  const share = Math.floor((capacity.memoryMb * Math.ceil(wanted.cores)) / capacity.cores);
+  return { ...wanted, memoryMb: wanted.memoryMb ?? Math.max(1, share) };
+}
+
+/** Returns why a job could not run even if no other did, or undefined. */
+export function checkOwnerLimits(wanted: JobResources, capacity: VolunteerCapacity): LendingRejection | undefined {
+  const reject = (reason: string) => ({ of: 'job' as const, reason });
+  if (wanted.gpus > 0) return reject('it gives no GPU to jobs');
+  if (wanted.cores > capacity.cores) return reject(`its owner allows only ${pluralise(capacity.cores, 'core')}`);
+  return (wanted.memoryMb ?? 0) > capacity.memoryMb
+    ? reject(`its owner allows only ${formatBytes(capacity.memoryMb * 2 ** 20)} of memory`)
+    : undefined;
+}
+
+/** Returns why a job cannot run beside the `others`, or undefined. */
+export function checkFreeResources(
+  job: VolunteerCapacity,
+  others: readonly VolunteerCapacity[],
+  capacity: VolunteerCapacity,
+): LendingRejection | undefined {
+  const exceeds = (what: keyof VolunteerCapacity) =>
+    [job, ...others].reduce((sum, one) => sum + Math.ceil(one[what]), 0) > capacity[what];
+  if (exceeds('cores')) return { of: 'busy', reason: 'it has no free slot' };
+  return exceeds('memoryMb') ? { of: 'busy', reason: 'it has too little free memory' } : undefined;
+}
+
+/** A volunteer's only routing rule: each job runs here, with the resources of its assignment. */
+export class AssignedResourceRules extends JobRoutingRules {
+  override readonly isEmpty = false;
+
+  constructor(private readonly resourcesOf: (job: string) => JobResources | undefined) {
+    super(undefined, { cores: 1, memoryMb: null, walltimeMs: null });
+  }
+
+  override route({ job }: JobRoutingInput): JobRoutingResult {
+    const resources = this.resourcesOf(job);
+    if (resources === undefined) return { is: 'fails', reason: 'The job is no longer assigned.', steps: [] };
+    return { is: 'placed', destination: { ...this.withoutRules, ...resources }, steps: [] };
+  }
+}

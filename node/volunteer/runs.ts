@@ -1,0 +1,301 @@
+/**
+ * The jobs that the sponsor has assigned to this volunteer. The node's lender and job manager run them; this file adds
+ * the owner's limits and the delivery to the sponsor. A run is known from its assignment until its outcome is
+ * acknowledged, it is returned, or the sponsor recalls it.
+ */
+import type { JobOutcome } from '../../protocol/account/entries.js';
+import type { BlobStore } from '../../protocol/blobs/blob.js';
+import type { LendingRejection } from '../../protocol/calls/lending.js';
+import {
+  type VolunteerAssignment,
+  type VolunteerJobKind,
+  type VolunteerRunRef,
+  volunteerGaveUpCall,
+  volunteerResultCall,
+} from '../../protocol/calls/volunteer.js';
+import { extractBlobIds } from '../../protocol/log/blob-needs.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { formatDuration } from '../../protocol/runtime/text/amounts.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { measureFolderBytes } from '../jobs/handler/full-disk.js';
+import type { HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
+import { returnJobToBorrower } from '../jobs/lending/job-side.js';
+import type { JobSlotLender } from '../jobs/lending/lender.js';
+import type { JobManager } from '../jobs/manager.js';
+import { readDiscoveredOutputList } from '../jobs/outputs/discovered-list.js';
+import type { TrackedJob } from '../jobs/queue/tracked.js';
+import { listLentJobInputFiles, sumFileSizes } from '../jobs/rules/loan.js';
+import type { RunFileNeeds, VolunteerFileCache } from './cache.js';
+import type { SponsorLink } from './link.js';
+import type { VolunteerCapacity } from './options.js';
+import { checkFreeResources, checkOwnerLimits, type GrantedResources, grantResources } from './resources.js';
+
+/** Installs the tools, programs and reference data that the sponsor's jobs need. */
+export interface VolunteerToolSupplier {
+  /** Changes when an installation has succeeded or failed. It is the report's `toolsRevision`. */
+  readonly revision: number;
+  onChange(listener: () => void): () => void;
+  /** Starts to install what such a job lacks, without waiting for it. Returns the rejection that the sponsor gets. */
+  provide(kind: VolunteerJobKind, rejection: LendingRejection): LendingRejection;
+}
+
+export interface VolunteerRunsDeps {
+  /** The job manager is built later, because it calls this service. */
+  jobs(): Pick<JobManager, 'jobSide' | 'running' | 'abandon' | 'runFolder'>;
+  lender(): Pick<JobSlotLender, 'slot' | 'offer' | 'recall'>;
+  cache(): Pick<VolunteerFileCache, 'roomBytes' | 'isOverfull' | 'use' | 'sweep'>;
+  link: Pick<SponsorLink, 'call' | 'untilConnected' | 'fetchInput'>;
+  blobs: Pick<BlobStore, 'read' | 'size'>;
+  supplier: VolunteerToolSupplier | undefined;
+  clock: Clock;
+  /** Shows a sentence to the owner. */
+  notify(text: string): void;
+}
+
+export interface VolunteerRunsOptions {
+  sponsor: string;
+  capacity: VolunteerCapacity;
+  /** This machine's folders that may appear in outputs. */
+  folders: string[];
+}
+
+export interface VolunteerRunSummary extends VolunteerRunRef {
+  tool: string;
+  cores: number;
+  state: 'fetching inputs' | 'running' | 'sending outputs';
+  /** Unix milliseconds. */
+  acceptedAt: number;
+}
+
+interface Run extends VolunteerRunRef {
+  account: string;
+  tool: string;
+  resources: GrantedResources;
+  inputs: { blob: string; size: number }[];
+  acceptedAt: number;
+  isAccepting: boolean;
+  workBytes: number;
+  outputs?: Set<string>;
+  /** Why the volunteer is returning the job. */
+  returned?: string;
+}
+
+/** The sponsor answers `result` slowly, so these calls must leave streams for the reports. */
+const RESULT_CALLS_MAX = LIBP2P_PROTOCOL_LIMITS.volunteer.outboundStreamsMax - 2;
+const NOTICES_MAX = 1000;
+
+export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
+  /** Emits when a run has ended. */
+  readonly ends = new Listeners();
+  private readonly runs = new Map<string, Run>();
+  private readonly resultCalls = new Semaphore(RESULT_CALLS_MAX);
+  private readonly shownNotices = new Set<string>();
+
+  constructor(
+    private readonly deps: VolunteerRunsDeps,
+    private readonly options: VolunteerRunsOptions,
+  ) {}
+
+  /** Returns why such a job could not run here even if no other did, or undefined. */
+  probe(kind: VolunteerJobKind): LendingRejection | undefined {
+    const { sponsor, capacity } = this.options;
+    const excess = kind.resources && checkOwnerLimits(kind.resources, capacity);
+    if (excess) return excess;
+    const { resources: _, ...query } = kind;
+    const response = this.deps.lender().slot(sponsor, { ...query, files: [] });
+    return 'refusal' in response ? this.supply(kind, response.refusal) : undefined;
+  }
+
+  /** Accepts a job unless there is a `pause`. Returns a rejection, or undefined once the job is stored on disk. */
+  async assign(assignment: VolunteerAssignment, pause: string | undefined): Promise<LendingRejection | undefined> {
+    const { account, attempt, records, toolDigest } = assignment;
+    const { id: job, tool, toolVersion, toolCode, references } = records.job;
+    const { sponsor, capacity } = this.options;
+    const cache = this.deps.cache();
+    const others = this.list();
+    const known = this.runs.get(job);
+    if (known?.attempt === attempt && !known.isAccepting) return undefined;
+    if (known !== undefined) return { of: 'busy', reason: 'it still has an earlier run of this job' };
+    if (pause !== undefined) return { of: 'busy', reason: pause };
+    const resources = grantResources(assignment.resources, capacity);
+    const inputs = listLentJobInputFiles(records);
+    const occupying = others.filter((run) => this.isOccupying(run)).map((run) => run.resources);
+    const rejection =
+      checkOwnerLimits(assignment.resources, capacity) ??
+      checkFreeResources(resources, occupying, capacity) ??
+      this.checkSpace(inputs);
+    if (rejection !== undefined) return rejection;
+    const acceptedAt = this.deps.clock.now();
+    const run: Run = { job, attempt, account, tool, resources, inputs, acceptedAt, isAccepting: true, workBytes: 0 };
+    this.runs.set(job, run);
+    try {
+      cache.use(inputs.map(({ blob }) => blob));
+      if (cache.isOverfull) await cache.sweep();
+      // The sponsor is the only peer, so there is no lease to check.
+      const refusal = await this.deps.lender().offer(sponsor, { ...assignment, lease: '' });
+      if (refusal) return this.supply({ tool, toolVersion, toolDigest, toolCode, references }, refusal);
+      this.deps.notify(`Started a job of ${tool}.`);
+      if (run.returned !== undefined) await this.giveBack(run, run.returned);
+      return undefined;
+    } finally {
+      run.isAccepting = false;
+    }
+  }
+
+  /** Kills a run, or drops its outcome, because the sponsor no longer wants it. */
+  async recall({ job, attempt }: VolunteerRunRef): Promise<void> {
+    const run = this.runs.get(job);
+    if (run?.attempt !== attempt) return;
+    if (this.itemOf(run) === undefined) await this.deps.jobs().abandon(job);
+    else await this.deps.lender().recall(this.options.sponsor, run);
+    this.ends.tell();
+  }
+
+  /** Returns all jobs that have not ended to the sponsor. `reason` is a clause. */
+  async returnAll(reason: string): Promise<void> {
+    await Promise.all(this.list().map((run) => this.giveBack(run, reason)));
+  }
+
+  /** Measures the folders of the running jobs, and returns the largest job if the runs need more space than there is. */
+  async enforceDiskLimit(): Promise<void> {
+    const runs = this.list();
+    for (const run of runs) {
+      const folder = this.deps.jobs().runFolder(run.job);
+      run.workBytes = folder === undefined ? 0 : await measureFolderBytes(folder);
+    }
+    if (this.deps.cache().roomBytes >= 0) return;
+    const [largest] = runs.filter((run) => this.isOccupying(run)).sort((a, b) => b.workBytes - a.workBytes);
+    if (largest) await this.giveBack(largest, 'the job needs more disk space than it allows');
+  }
+
+  /** Forgets all runs, after the job manager has stopped. */
+  clear(): void {
+    this.runs.clear();
+  }
+
+  resourcesOf(job: string): GrantedResources | undefined {
+    return this.runs.get(job)?.resources;
+  }
+
+  summarise(): VolunteerRunSummary[] {
+    return this.list().map((run) => {
+      const { job, attempt, tool, resources, acceptedAt, isAccepting } = run;
+      const phase = this.itemOf(run)?.phase ?? (isAccepting ? 'waiting' : 'ending');
+      const state = phase === 'waiting' ? 'fetching inputs' : phase === 'ending' ? 'sending outputs' : 'running';
+      return { job, attempt, tool, cores: Math.ceil(resources.cores), state, acceptedAt };
+    });
+  }
+
+  files(): Map<string, number> {
+    const files = new Map<string, number>();
+    for (const { inputs, outputs = [] } of this.list()) {
+      for (const { blob, size } of inputs) files.set(blob, size);
+      for (const blob of outputs) files.set(blob, this.deps.blobs.size(blob) ?? 0);
+    }
+    return files;
+  }
+
+  isStoring(): boolean {
+    const isEnding = (run: Run) => !run.isAccepting && (this.itemOf(run)?.phase ?? 'ending') === 'ending';
+    return this.list().some((run) => run.outputs === undefined && isEnding(run));
+  }
+
+  workBytes(): number {
+    return this.list().reduce((sum, run) => sum + (this.isOccupying(run) ? run.workBytes : 0), 0);
+  }
+
+  /** Fetches an input for as long as a run needs it. */
+  async fetchInput(blob: string, size: number | undefined, signal: AbortSignal): Promise<void> {
+    const unwanted = new AbortController();
+    const check = () => {
+      if (signal.aborted || !this.files().has(blob)) unwanted.abort(new Error('the input is no longer needed'));
+    };
+    const release = this.ends.add(check);
+    signal.addEventListener('abort', check);
+    try {
+      await this.deps.link.fetchInput(blob, size, unwanted.signal);
+    } finally {
+      release();
+      signal.removeEventListener('abort', check);
+    }
+  }
+
+  async deliver(_account: string, outcome: JobOutcome, signal: AbortSignal): Promise<void> {
+    const { link, blobs, cache, notify } = this.deps;
+    const run = this.runs.get(outcome.id);
+    if (run?.attempt !== outcome.attempt) return;
+    // The sponsor reads the same list, and runs the job again if it is damaged.
+    const found = await readDiscoveredOutputList(blobs, outcome).catch(() => undefined);
+    run.outputs = extractBlobIds(JSON.stringify([outcome, found]));
+    cache().use(run.outputs);
+    const request = { outcome, folders: this.options.folders };
+    for (let isDone = false; !isDone; ) {
+      if (!this.list().includes(run)) return;
+      await link.untilConnected(signal);
+      ({ isDone } = await this.resultCalls.run(() => link.call(volunteerResultCall, request, signal)));
+    }
+    if (this.runs.get(run.job) === run) this.runs.delete(run.job);
+    const time = formatDuration(outcome.endedAt - (outcome.startedAt ?? outcome.endedAt));
+    notify(`A job of ${run.tool} ${outcome.state === 'ok' ? 'finished' : 'failed'} after ${time}.`);
+    this.ends.tell();
+  }
+
+  async gaveUp(_account: string, job: string, given: string, signal: AbortSignal): Promise<void> {
+    const run = this.runs.get(job);
+    // The call names no attempt, so a late repetition could end a newer run. The next report omits the run anyway.
+    if (run === undefined) return;
+    const reason = run.returned ?? given;
+    this.deps.notify(`Returned a job of ${run.tool}: ${reason.replace(/\.$/, '')}.`);
+    await this.deps.link.call(volunteerGaveUpCall, { job, reason }, signal).catch(() => {});
+  }
+
+  /** Lists the runs, after forgetting those that the job manager has dropped. */
+  private list(): Run[] {
+    if (this.runs.size === 0) return [];
+    const running = this.deps.jobs().running();
+    const undelivered = new Set(running.map(({ job }) => job));
+    for (const run of this.runs.values())
+      if (!run.isAccepting && !undelivered.has(run.job) && this.itemOf(run) === undefined) this.runs.delete(run.job);
+    return [...this.runs.values()];
+  }
+
+  private itemOf({ job }: Run): TrackedJob | undefined {
+    return this.deps.jobs().jobSide.keeper.get(job);
+  }
+
+  /** Whether the run has or awaits its cores. They are free as soon as the tool has ended or is being killed. */
+  private isOccupying(run: Run): boolean {
+    const item = this.itemOf(run);
+    return item === undefined ? run.isAccepting : item.phase !== 'ending' && item.unwanted === undefined;
+  }
+
+  private async giveBack(run: Run, reason: string): Promise<void> {
+    if (!this.isOccupying(run)) return;
+    run.returned = reason;
+    const jobs = this.deps.jobs();
+    const item = this.itemOf(run);
+    if (item === undefined) return;
+    if (jobs.jobSide.keeper.dispatcher.holds(run.job)) await jobs.abandon(run.job);
+    else returnJobToBorrower(jobs.jobSide, item, reason);
+  }
+
+  private checkSpace(inputs: Run['inputs']): LendingRejection | undefined {
+    const needed = this.files();
+    if (sumFileSizes(inputs.filter(({ blob }) => !needed.has(blob))) <= this.deps.cache().roomBytes) return undefined;
+    return { of: 'job', reason: 'it does not have enough disk space for the inputs' };
+  }
+
+  /** Passes a rejection for a missing tool, program or reference data to the supplier, and shows it to the owner. */
+  private supply(kind: VolunteerJobKind, refusal: LendingRejection): LendingRejection {
+    if (refusal.of !== 'tool') return refusal;
+    const rejection = this.deps.supplier?.provide(kind, refusal) ?? refusal;
+    const notice = `This machine takes no jobs of ${kind.tool} for now: ${rejection.reason.replace(/\.$/, '')}.`;
+    if (!this.shownNotices.has(notice) && this.shownNotices.size < NOTICES_MAX) {
+      this.shownNotices.add(notice);
+      this.deps.notify(notice);
+    }
+    return rejection;
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Decides which of the machine's programs a volunteer's job sees, besides the system folders. Folders on the PATH are
+ * visible, except in home folders: there, a job sees only the programs that its tool requires.
+ */
+import { existsSync, realpathSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+
+/** The folders beside `bin` from which its programs load their libraries and data. */
+const INSTALLATION_PARTS = ['bin', 'lib', 'lib64', 'libexec', 'share'];
+/** Files that mark a conda or Python environment, which holds nothing but programs. */
+const ENVIRONMENT_MARKS = ['conda-meta', 'pyvenv.cfg'];
+
+export interface ProgramLocations {
+  /** The absolute folders on the PATH of jobs. */
+  searchFolders: readonly string[];
+  /** The folders in which people keep their files. */
+  homes: readonly string[];
+}
+
+export function isInside(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(folder.endsWith('/') ? folder : `${folder}/`);
+}
+
+/** Returns a path without links, or undefined if it does not exist or cannot be reached. */
+export function findRealPath(path: string): string | undefined {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Lists the folders on the PATH that are outside home folders, with their libraries. */
+export function listSharedProgramFolders(locations: ProgramLocations): string[] {
+  return locations.searchFolders.flatMap(listInstallation).filter((path) => !isPersonal(path, locations));
+}
+
+/** Lists what must be visible for a program to run. `program` is a name on the PATH, or an absolute path. */
+export function listProgramFiles(program: string, locations: ProgramLocations): string[] {
+  const candidates = program.startsWith('/') ? [program] : locations.searchFolders.map((one) => join(one, program));
+  const file = candidates.find((one) => existsSync(one));
+  const real = file && findRealPath(file);
+  if (file === undefined || real === undefined) return [];
+  return [file, real].flatMap((path) => {
+    const folder = dirname(path);
+    const marks = ENVIRONMENT_MARKS.map((name) => join(folder, '..', name)).filter((mark) => existsSync(mark));
+    const isEnvironment = basename(folder) === 'bin' && marks.length > 0;
+    const around = listInstallation(folder).filter((one) => isEnvironment || !isPersonal(one, locations));
+    return [...around, ...marks.filter((mark) => mark.endsWith('.cfg')), path];
+  });
+}
+
+function listInstallation(folder: string): string[] {
+  return basename(folder) === 'bin' ? INSTALLATION_PARTS.map((name) => join(folder, '..', name)) : [folder];
+}
+
+function isPersonal(path: string, { homes }: ProgramLocations): boolean {
+  const real = findRealPath(path) ?? path;
+  return homes.some((home) => isInside(real, home) || isInside(home, real));
+}

@@ -1,0 +1,357 @@
+/**
+ * This folder is a volunteer: a machine that runs jobs for one node, its sponsor, and is no member of the network
+ * (docs/start/volunteer.md). This file keeps in touch with the sponsor and applies the owner's commands and conditions.
+ *
+ * A volunteer is `serving`, then `finishing` (it takes no new jobs), then `leaving` (it returns the remaining ones).
+ */
+import {
+  assignVolunteerJobCall,
+  enrolVolunteerCall,
+  probeVolunteerCall,
+  readVolunteerConsoleCall,
+  recallVolunteerJobCall,
+  reportVolunteerCall,
+  VOLUNTEER_REPORT_INTERVAL_MS,
+  type VolunteerReport,
+  type VolunteerReportResponse,
+} from '../../protocol/calls/volunteer.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { asError, getErrorMessage, isDomainError, throwIfUnexpected } from '../../protocol/runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
+import type { Random } from '../../protocol/runtime/random.js';
+import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
+import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
+import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
+import { defineRpcHandler } from '../../protocol/wire/rpc.js';
+import type { JobManager } from '../jobs/manager.js';
+import type { VolunteerFileCache } from './cache.js';
+import { findUnmetCondition } from './conditions.js';
+import { volunteerMachineErrors } from './errors.js';
+import type { VolunteerEnrolment } from './folder.js';
+import type { SponsorLink } from './link.js';
+import type { VolunteerMachine } from './machine.js';
+import type { VolunteerCapacity, VolunteerOptions } from './options.js';
+import type { VolunteerRuns, VolunteerToolSupplier } from './runs.js';
+import { formatVolunteerState, type VolunteerStatus } from './status.js';
+
+/** How long running jobs may continue after a pause has begun or a condition has ended. */
+export const VOLUNTEER_PAUSE_GRACE_MS = 30_000;
+const CHECK_INTERVAL_MS = 5000;
+const EXPIRY_INTERVAL_MS = 60_000;
+const RECONNECT = { firstMs: 250, mostMs: 5000 };
+/** The delay before repeating a step that waits for the job handler to start, or for a run to store its outputs. */
+const SOON_MS = 50;
+/** How long a finishing volunteer waits for an unreachable sponsor. */
+const FINISH_UNREACHABLE_MS = 60_000;
+/** How long a leaving volunteer waits for killed tools and for outcomes that are being delivered. */
+const LEAVE_MS = 10_000;
+const LAST_REPORT_MS = 2000;
+
+export interface VolunteerServiceDeps {
+  link: SponsorLink;
+  runs: VolunteerRuns;
+  cache: VolunteerFileCache;
+  jobs: Pick<JobManager, 'jobSide' | 'liveLog' | 'onForgotten' | 'bounds'>;
+  supplier: VolunteerToolSupplier | undefined;
+  machine: VolunteerMachine;
+  storedBytes(): number;
+  /** Stores the enrolment durably. */
+  save(enrolment: VolunteerEnrolment): void;
+  notify(text: string): void;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+}
+
+export interface VolunteerServiceOptions {
+  folder: string;
+  owner: VolunteerOptions;
+  capacity: VolunteerCapacity;
+  /** The stored enrolment, or the one to ask for with `secret`. */
+  enrolment: VolunteerEnrolment;
+  secret: string | undefined;
+}
+
+export class VolunteerService implements LifecycleService {
+  /** Resolves at the sponsor's first response. */
+  readonly contact = createDeferred();
+  /** Resolves when the volunteer has no more runs and should exit, because of `failure` if that is set. */
+  readonly exit = createDeferred();
+  failure: Error | undefined;
+  private phase: 'serving' | 'finishing' | 'leaving' = 'serving';
+  private enrolment: VolunteerEnrolment;
+  private secret: string | undefined;
+  private response: VolunteerReportResponse | undefined;
+  /** Why the sponsor cannot be reached, the number of failed attempts, and the monotonic time of the first. */
+  private outage: { reason: string; misses: number; since: number } | undefined;
+  private unmetCondition: string | undefined;
+  /** The monotonic time from which running jobs are returned. */
+  private returnAt: number | undefined;
+  /** The cache's `drops` when this connection last reported the files. */
+  private reportedDrops: number | undefined;
+  private shownState = '';
+  private readonly background: BackgroundTasks;
+  private readonly reports: WakeupSignal;
+  private readonly checks: WakeupSignal;
+  private readonly sweeps: WakeupSignal;
+
+  constructor(
+    private readonly deps: VolunteerServiceDeps,
+    private readonly options: VolunteerServiceOptions,
+  ) {
+    this.enrolment = options.enrolment;
+    this.secret = options.secret;
+    this.background = new BackgroundTasks(deps);
+    this.reports = new WakeupSignal(deps.clock);
+    this.checks = new WakeupSignal(deps.clock);
+    this.sweeps = new WakeupSignal(deps.clock);
+  }
+
+  get name(): string {
+    return this.enrolment.name;
+  }
+
+  async start(): Promise<void> {
+    const { link, runs, jobs, cache, supplier, clock } = this.deps;
+    await this.readConditions();
+    await link.serve([
+      defineRpcHandler(probeVolunteerCall, async (kind) => ({ refusal: runs.probe(kind) })),
+      defineRpcHandler(assignVolunteerJobCall, async (job) => ({ refusal: await runs.assign(job, this.pause) })),
+      defineRpcHandler(recallVolunteerJobCall, (run) => runs.recall(run).then(() => ({}))),
+      defineRpcHandler(readVolunteerConsoleCall, async ({ job, log, ...range }) => ({
+        text: await jobs.liveLog(job, log, range),
+      })),
+    ]);
+    // The dispatcher releases a job just after the tracker has forgotten it.
+    jobs.onForgotten(() => queueMicrotask(() => runs.ends.tell()));
+    runs.ends.add(() => {
+      if (this.phase !== 'serving') this.checks.wake();
+      if (cache.isOverfull) this.sweeps.wake();
+    });
+    this.background.repeat('reporting to the sponsor', {
+      clock,
+      wakeup: this.reports,
+      wakeOn: [
+        (wake) => link.onDisconnect(() => (this.outage === undefined ? wake() : undefined)),
+        ...(supplier ? [(wake: () => void) => supplier.onChange(wake)] : []),
+      ],
+      pass: (signal) => this.keepInTouch(signal),
+    });
+    this.background.repeat("applying the owner's limits", { clock, wakeup: this.checks, pass: () => this.check() });
+    this.background.repeat("deleting a volunteer's files", { clock, wakeup: this.sweeps, pass: () => this.sweep() });
+  }
+
+  /** Returns the remaining jobs, and tells the sponsor. */
+  async stop(): Promise<void> {
+    const { clock, link, runs } = this.deps;
+    this.leave();
+    await this.background.stop();
+    await runs.returnAll(this.pause ?? '');
+    // After a timeout, the job manager's leftovers are killed, and the sponsor notices the lost connection.
+    await runWithTimeout(clock, LEAVE_MS, undefined, async (limit) => {
+      const isAwaited = ({ state }: { state: string }) => state !== 'sending outputs' || link.isConnected;
+      while (runs.summarise().some(isAwaited)) await runs.ends.next(limit);
+    }).catch(() => {});
+    if (this.response === undefined) return;
+    const report = { ...this.buildReport(), runs: [] };
+    await runWithTimeout(clock, LAST_REPORT_MS, undefined, (limit) =>
+      link.call(reportVolunteerCall, report, limit),
+    ).catch(() => {});
+  }
+
+  /** Takes no new jobs, and ends `exit` when the running ones have been delivered. */
+  finish(): void {
+    if (this.phase === 'serving') this.phase = 'finishing';
+    this.applyChange();
+  }
+
+  /** Ends `exit` at once. */
+  leave(failure?: Error): void {
+    this.phase = 'leaving';
+    this.failure ??= failure;
+    this.exit.end();
+  }
+
+  /** With `isUrgent`, running jobs are returned without a grace period. */
+  setPaused(isPaused: boolean, isUrgent = false): void {
+    this.update({ isPaused });
+    if (isPaused && isUrgent) this.returnAt = this.deps.clock.monotonic();
+    this.applyChange();
+  }
+
+  describe(): VolunteerStatus {
+    const { link, jobs } = this.deps;
+    const { name, institution, url } = this.enrolment;
+    const { folder, capacity, owner } = this.options;
+    const { diskBytes, hours, onlyWhenIdle, onlyOnMains } = owner;
+    const runs = this.deps.runs.summarise();
+    const state = this.describeState();
+    return {
+      name,
+      institution,
+      url,
+      folder,
+      ...state,
+      ...(state.state === 'waiting' && runs.length > 0 && { state: 'working' }),
+      standing: this.response?.standing ?? null,
+      limits: { ...capacity, diskBytes, hours, onlyWhenIdle, onlyOnMains, enforcedBy: jobs.bounds },
+      runs,
+      given: this.response?.given ?? { jobs: 0, coreSeconds: 0 },
+      cachedBytes: this.deps.storedBytes(),
+      fetchedBytes: link.fetchedBytes,
+    };
+  }
+
+  private describeState(): Pick<VolunteerStatus, 'state' | 'reason'> {
+    const { response, outage, hindrance } = this;
+    if (this.phase !== 'serving')
+      return { state: 'stopping', reason: this.phase === 'finishing' ? 'running jobs finish first' : null };
+    if (response === undefined || outage) return { state: 'connecting', reason: outage?.reason ?? null };
+    if (response.standing === 'suspended') return { state: 'suspended', reason: response.reason ?? null };
+    return { state: hindrance ? 'paused' : 'waiting', reason: hindrance ?? response.reason ?? null };
+  }
+
+  /** Why the owner allows no jobs now. */
+  private get hindrance(): string | undefined {
+    return this.enrolment.isPaused ? 'its owner has paused it' : this.unmetCondition;
+  }
+
+  /** Why the volunteer takes no new jobs. */
+  private get pause(): string | undefined {
+    return this.phase === 'serving' ? this.hindrance : 'its owner is stopping it';
+  }
+
+  private applyChange(): void {
+    this.showState();
+    this.reports.wake();
+    this.checks.wake();
+  }
+
+  private showState(): void {
+    const text = formatVolunteerState(this.describeState());
+    if (text !== this.shownState) this.deps.notify(text);
+    this.shownState = text;
+  }
+
+  private update(change: Partial<VolunteerEnrolment>): void {
+    const enrolment = { ...this.enrolment, ...change };
+    if (this.secret === undefined) this.deps.save(enrolment);
+    this.enrolment = enrolment;
+  }
+
+  private async keepInTouch(signal: AbortSignal): Promise<NextPass> {
+    const { link, jobs, clock, random } = this.deps;
+    try {
+      if (!link.isConnected) {
+        this.reportedDrops = undefined;
+        await link.connect(signal);
+      }
+      if (this.secret !== undefined && !(await this.enrol(this.secret, signal))) return 'done';
+      // The sponsor assigns jobs right after the first report, and they need a job handler.
+      if (this.response === undefined && jobs.jobSide.executor.free() === 0) return SOON_MS;
+      await this.report(signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      throwIfUnexpected([error]);
+      const { misses = 0, since = clock.monotonic() } = this.outage ?? {};
+      this.outage = { reason: this.describeOutage(error), misses: misses + 1, since };
+      this.showState();
+      // A connection that no longer carries a report may look open for minutes.
+      await link.disconnect();
+      return getExponentialDelayMs(misses, RECONNECT) * (0.5 + random.float() / 2);
+    }
+    this.outage = undefined;
+    this.showState();
+    return this.response?.standing === 'revoked' ? 'done' : VOLUNTEER_REPORT_INTERVAL_MS;
+  }
+
+  private describeOutage(error: unknown): string {
+    const cause = isDomainError(error) ? (error.data.reason ?? error.message) : getErrorMessage(error);
+    return `no contact with ${this.enrolment.url} (${String(cause).replace(/\.$/, '')})`;
+  }
+
+  /** Returns false if the sponsor has rejected the invitation. */
+  private async enrol(secret: string, signal: AbortSignal): Promise<boolean> {
+    let name: string;
+    try {
+      ({ name } = await this.deps.link.call(enrolVolunteerCall, { secret, name: this.name }, signal));
+    } catch (error) {
+      if (!isDomainError(error) || /^(host|wire|store)\//.test(error.code) || error.kind === 'unavailable') throw error;
+      this.leave(asError(error));
+      return false;
+    }
+    this.deps.save({ ...this.enrolment, name });
+    this.enrolment = { ...this.enrolment, name };
+    this.secret = undefined;
+    return true;
+  }
+
+  private buildReport(): VolunteerReport {
+    const { runs, cache, supplier } = this.deps;
+    const { cores, memoryMb } = this.options.capacity;
+    return {
+      release: packageVersion(),
+      pause: this.pause,
+      slots: cores,
+      memoryMb,
+      roomBytes: Math.max(0, cache.roomBytes),
+      runs: runs.summarise().map(({ job, attempt }) => ({ job, attempt })),
+      files: this.reportedDrops === cache.drops ? undefined : cache.list(),
+      toolsRevision: supplier?.revision ?? 0,
+    };
+  }
+
+  private async report(signal: AbortSignal): Promise<void> {
+    const { link, runs, cache } = this.deps;
+    const { drops } = cache;
+    const response = await link.call(reportVolunteerCall, this.buildReport(), signal);
+    this.reportedDrops = drops;
+    this.response = response;
+    const isRevoked = response.standing === 'revoked';
+    for (const run of isRevoked ? runs.summarise() : response.obsolete) await runs.recall(run);
+    if (isRevoked) {
+      this.update({ isRevoked });
+      const { institution } = this.enrolment;
+      return this.leave(volunteerMachineErrors('revoked', { institution, folder: this.options.folder }));
+    }
+    if (response.filesRevision !== this.enrolment.filesRevision) this.sweeps.wake();
+    this.contact.end();
+  }
+
+  private async readConditions(): Promise<void> {
+    const { owner } = this.options;
+    const readings = await this.deps.machine.read(owner);
+    this.unmetCondition = findUnmetCondition(owner, readings, this.deps.clock.now());
+  }
+
+  private async check(): Promise<NextPass> {
+    const { runs, cache, clock } = this.deps;
+    const before = this.unmetCondition;
+    await this.readConditions();
+    if (this.unmetCondition !== before) this.applyChange();
+    const { hindrance, outage } = this;
+    const now = clock.monotonic();
+    this.returnAt = hindrance === undefined ? undefined : (this.returnAt ?? now + VOLUNTEER_PAUSE_GRACE_MS);
+    if (hindrance !== undefined && now >= (this.returnAt ?? now)) await runs.returnAll(hindrance);
+    await runs.enforceDiskLimit();
+    if (cache.isOverfull) this.sweeps.wake();
+    const isCutOff = outage !== undefined && now - outage.since > FINISH_UNREACHABLE_MS;
+    if (this.phase === 'finishing' && (isCutOff || runs.summarise().length === 0)) this.leave();
+    return CHECK_INTERVAL_MS;
+  }
+
+  private async sweep(): Promise<NextPass> {
+    const { cache } = this.deps;
+    const { drops } = cache;
+    const filesRevision = this.response?.filesRevision ?? this.enrolment.filesRevision;
+    const isRevised = filesRevision !== this.enrolment.filesRevision;
+    const isComplete = await cache.sweep(isRevised ? 'all' : 'due');
+    if (isComplete && isRevised) this.update({ filesRevision });
+    if (cache.drops !== drops) this.reports.wake();
+    return isComplete ? EXPIRY_INTERVAL_MS : SOON_MS;
+  }
+}
