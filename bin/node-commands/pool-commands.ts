@@ -74,11 +74,15 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
     );
 
   addCommonFlags(pool.command('reinstate'))
-    .description('Let a suspended volunteer work again. Its next result is checked.')
-    .argument('<name>', "the volunteer's name")
+    .description(
+      'Let a suspended volunteer work again, or volunteers run an excluded tool. The next result is checked.',
+    )
+    .argument('<name>', "the volunteer's name or the tool's id")
     .addHelpText('after', example('reinstate lab-pc-3'))
     .action((name: string, flags: CommonCliFlags) =>
-      run('reinstate', flags, { name }, ({ name }: PoolChange) => [`The volunteer ${name} gets jobs again.`]),
+      run('reinstate', flags, { name }, ({ name, kind }: PoolChange) => [
+        kind === 'tool' ? `Volunteers get jobs of ${name} again.` : `The volunteer ${name} gets jobs again.`,
+      ]),
     );
 }
 
@@ -113,6 +117,9 @@ function formatStatus(status: PoolStatus): string[] {
       : ['There are no volunteers. "galaxy-node pool invite" prints an invitation.']),
     ...volunteers.flatMap(({ name, reason }) =>
       reason === undefined ? [] : sanitiseForDisplay(`${name}: ${reason}.`),
+    ),
+    ...status.unfitTools.map((id) =>
+      sanitiseForDisplay(`The tool ${id} stays at nodes: it gave other results on two volunteers.`),
     ),
     ...invitations.map(
       ({ id, machinesLeft, expiresAt }) =>

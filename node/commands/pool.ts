@@ -27,9 +27,11 @@ type Invitation = Omit<InvitationRecord, 'storeId'>;
 export type PoolStatus = ReturnType<PoolCommandDeps['lending']> & {
   volunteers: VolunteerStatus[];
   invitations: Invitation[];
+  /** Ids of the tools that stay at nodes because they gave other results on two volunteers. */
+  unfitTools: string[];
 };
 export type PoolInvitation = Invitation & { invitation: string; url: string };
-export type PoolChange = { name: string; kind: 'volunteer' | 'invitation' };
+export type PoolChange = { name: string; kind: 'volunteer' | 'invitation' | 'tool' };
 
 const inviteArgs = z.object({
   machines: z.number().int().min(1).max(VOLUNTEERS_MAX),
@@ -46,6 +48,7 @@ export function createPoolCommandHandlers(deps: PoolCommandDeps) {
   const status = async (): Promise<PoolStatus> => ({
     ...deps.lending(),
     volunteers: volunteers.list(),
+    unfitTools: [...new Set(registry.listUnfitTools().map(({ id }) => id))],
     invitations: registry.openInvitations().map(({ storeId: _, ...invitation }) => invitation),
   });
   return {
@@ -84,6 +87,9 @@ export function createPoolCommandHandlers(deps: PoolCommandDeps) {
     },
     'pool-reinstate': async (args: Record<string, unknown>): Promise<PoolChange> => {
       const { name } = parseControlCommandArguments(nameArgs, args);
+      const tools = registry.listUnfitTools().filter(({ id }) => id === name);
+      for (const { key } of tools) await registry.updateTool(key, async () => ({}));
+      if (tools.length > 0) return { name, kind: 'tool' };
       const volunteer = registry.find(name);
       if (volunteer === undefined) throw sponsorErrors('not-found', { name });
       await registry.reinstate(volunteer);

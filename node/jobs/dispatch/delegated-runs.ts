@@ -8,6 +8,7 @@ import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { GroupedSet } from '../../../protocol/runtime/grouped-set.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { JobConsoleTextRange } from '../job.js';
@@ -46,7 +47,7 @@ type NoteChange = Pick<JobQueueRecord, 'check' | 'hasFailedAtLender'>;
 export class DelegatedRuns {
   supervisor: DelegatedRunSupervisor | undefined;
   /** Jobs whose run is on a volunteer or whose result is held back. Whoever removes a job from here releases it. */
-  private readonly open = new Set<TrackedJob>();
+  private readonly open = new GroupedSet<TrackedJob>();
 
   constructor(
     private readonly deps: DelegatedRunsDeps,
@@ -57,8 +58,9 @@ export class DelegatedRuns {
     return this.open.has(item);
   }
 
-  list(): TrackedJob[] {
-    return [...this.open];
+  /** Lists the jobs of one volunteer, or of all. */
+  list(peer?: string): TrackedJob[] {
+    return [...(peer === undefined ? this.open.all() : this.open.of(peer))];
   }
 
   /** Takes a waiting job and durably records its start. Returns false if it cannot start now; it then waits again. */
@@ -81,7 +83,7 @@ export class DelegatedRuns {
       if (!isRecorded) this.release(item, () => this.leave(item, decideNextDispatchStep(item, NOT_STARTED)));
     }
     if (!isRecorded) return false;
-    this.open.add(item);
+    this.open.add(item, run.peer);
     if (item.unwanted !== undefined) this.abort(item);
     return this.open.has(item);
   }
@@ -90,7 +92,7 @@ export class DelegatedRuns {
   follow(item: TrackedJob): void {
     const run = item.note.volunteer as VolunteerRun;
     this.hold(item, run);
-    this.open.add(item);
+    this.open.add(item, run.peer);
     this.report(item, `running on the volunteer ${run.name}`);
     if (run.result !== undefined) this.deps.queue.vacate(item);
   }
@@ -149,6 +151,11 @@ export class DelegatedRuns {
   /** Whether this node can start the job again. It cannot once the account has moved, or for a borrower in a drain. */
   mayRerun(item: TrackedJob): boolean {
     return item.note.loan === undefined ? this.isHome(item) : this.deps.dispatcher.isTaking;
+  }
+
+  /** Whether the job's inputs would allow another run. They may have been deleted since it started. */
+  hasInputs(item: TrackedJob, view: AccountView): boolean {
+    return this.deps.events.mayRun(item, view);
   }
 
   async review(item: TrackedJob, outcome: JobOutcome): Promise<JobOutcome | undefined> {

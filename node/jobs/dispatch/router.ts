@@ -40,7 +40,8 @@ export interface JobRouterOptions {
 
 export type JobRunResources = Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
 
-const CHECK_PRIORITY = Number.MAX_SAFE_INTEGER;
+/** Checks of volunteers go before all other jobs, because results are held back until they end. */
+const CHECK_SHARE = { group: { name: '\0checks', weight: 1e6 } };
 
 export class JobRouter {
   private readonly withoutRules: JobRoutingRules;
@@ -76,9 +77,7 @@ export class JobRouter {
     // A job that needs more cores than the machine has takes all slots.
     const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined ? 1 : cores;
     const cost = lane === 'batch' ? cores : Math.max(1, Math.min(slots, this.deps.executor.slots()));
-    // A check goes first within its account, because other results may be held back until it ends.
-    const claim =
-      destination && item.note.check ? { ...destination.claim, priority: CHECK_PRIORITY } : destination?.claim;
+    const claim = destination && item.note.check ? { ...destination.claim, ...CHECK_SHARE } : destination?.claim;
     Object.assign(item, { destination, lane, cost, claim });
   }
 

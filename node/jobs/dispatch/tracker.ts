@@ -72,6 +72,7 @@ export class JobTracker {
   readonly loans = new Set<TrackedJob>();
   /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
   readonly accepting = new Set<readonly JobQueueRecord[]>();
+  readonly enqueued = new Listeners();
   readonly forgotten = new Listeners<TrackedJob>();
   /** Set by the offloader. Returns true if it has deferred the fetch of these files, and will wake the job. */
   onInputsMissing: ((item: TrackedJob, files: { blob: string; size: number }[]) => boolean) | undefined;
@@ -315,6 +316,7 @@ export class JobTracker {
         return;
       }
       queue.push(item);
+      this.enqueued.tell();
     }
     this.move(item, 'queued', why);
     this.dispatcher.pump();

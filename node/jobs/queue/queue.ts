@@ -61,7 +61,13 @@ export interface VolunteerRun {
   name: string;
   /** When the job was assigned, in Unix milliseconds. */
   startedAt: number;
+  /** Identifies the tool's code. */
+  tool: string;
   resources: JobResources;
+  /** Digest of the inputs' names and other properties. A check whose inputs have changed since gives no verdict. */
+  inputsDigest: string | undefined;
+  /** Whether the tool declares outputs that are discovered after the run. */
+  mayDiscover: boolean;
   /** Input dataset id → the blob of its content, for the outcome. */
   inputBlobs: Record<string, string>;
   /** The only files that the volunteer may read for this job. */
@@ -70,7 +76,7 @@ export interface VolunteerRun {
   result?: ComparedRun | undefined;
 }
 
-export interface VolunteerCheck extends Pick<VolunteerRun, 'peer' | 'name'> {
+export interface VolunteerCheck extends Pick<VolunteerRun, 'peer' | 'name' | 'tool' | 'resources' | 'inputsDigest'> {
   theirs: ComparedRun;
   /** This node's first run, if it differed from the volunteer's. */
   ours?: ComparedRun | undefined;

@@ -42,7 +42,7 @@ export interface VolunteerConsentOptions {
 const LOOKUP_REUSE_MS = 10_000;
 const LOOKUP_TIMEOUT_MS = 3000;
 const CACHED_LOOKUPS_MAX = 10_000;
-const UNKNOWN_OWNER = "the rules of an input's owner are not known on this node";
+export const UNKNOWN_OWNER_REASON = "the rules of an input's owner are not known on this node";
 const RESTRICTED = 'datasets with access restrictions never go to volunteers';
 
 export class VolunteerConsent {
@@ -71,11 +71,11 @@ export class VolunteerConsent {
     if (own !== undefined) return own;
     if (hasRestrictedOutputs(view, job)) return RESTRICTED;
     const owners = await this.owners.find(view, job);
-    if (typeof owners === 'string') return owners === 'restricted' ? RESTRICTED : UNKNOWN_OWNER;
+    if (typeof owners === 'string') return owners === 'restricted' ? RESTRICTED : UNKNOWN_OWNER_REASON;
     for (const owner of owners) {
       if (owner === view.account) continue;
       const current = await this.getCurrentView(owner);
-      const reason = current ? await this.checkOwner(current, sponsor, "an input's owner") : UNKNOWN_OWNER;
+      const reason = current ? await this.checkOwner(current, sponsor, "an input's owner") : UNKNOWN_OWNER_REASON;
       if (reason !== undefined) return reason;
     }
     return undefined;

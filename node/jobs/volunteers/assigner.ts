@@ -22,10 +22,9 @@ import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import { buildVolunteerJobRecords, toJobResources } from './assignment.js';
-import { getCheckedToolKey } from './checks.js';
 import { checkVolunteerFits, checkVolunteerFree, scoreLocality, type VolunteerLoad } from './matching.js';
 import type { PresentVolunteer, VolunteerClient, VolunteerPresence } from './presence.js';
-import type { VolunteerRegistry } from './registry.js';
+import { getCheckedToolKey, type VolunteerRegistry } from './registry.js';
 import type { VolunteerRuns } from './runs.js';
 
 /** After this many attempts on volunteers, a job runs at a node. */
@@ -33,6 +32,8 @@ const ATTEMPTS_PER_JOB_MAX = 5;
 /** A round considers this many jobs from the front of the queue, after looking at no more than `SCANNED_JOBS_MAX`. */
 const CONSIDERED_JOBS_MAX = 300;
 const SCANNED_JOBS_MAX = 5000;
+const MISSES_PER_ROUND_MAX = 8;
+const COMPARED_VOLUNTEERS_MAX = 8;
 /** The number of volunteers that an explanation names. */
 const LISTED_VOLUNTEERS_MAX = 4;
 /** How long a job's exclusion is remembered. The owners' rules may change. */
@@ -73,6 +74,8 @@ export class VolunteerAssigner implements LifecycleService {
   private readonly excludedUntil = new WeakMap<TrackedJob, number>();
   /** Jobs that are being sent, whose slots are reserved. */
   private readonly sending = new Map<TrackedJob, { peer: string; resources: JobResources }>();
+  /** The number of times that a free volunteer has found no job. */
+  private misses = 0;
 
   constructor(private readonly deps: VolunteerAssignerDeps) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
@@ -87,15 +90,15 @@ export class VolunteerAssigner implements LifecycleService {
       clock: side.clock,
       wakeup: this.wakeup,
       wakeOn: [
-        (wake) => side.keeper.onChange(({ state }) => state === 'queued' && wake()),
+        (wake) => side.keeper.enqueued.add(wake),
         (wake) => presence.changes.add(wake),
         (wake) => runs.changes.add(wake),
         (wake) => registry.changes.add(wake),
         () => this.estimates.listen(),
       ],
       pass: async (signal) => {
-        const hasWork = side.queue.size > 0 && side.keeper.dispatcher.isTaking && presence.list().length > 0;
-        rounds = !hasWork || (await this.round()) ? 0 : rounds + 1;
+        const hasWork = side.queue.size > 0 && presence.list().length > 0;
+        rounds = !hasWork || (side.keeper.dispatcher.isTaking && (await this.round())) ? 0 : rounds + 1;
         if (!hasWork) return 'idle';
         // The wait on this node grows without any event when a run takes longer than expected.
         await sleep(side.clock, ROUND_PAUSE_MS * (rounds === 0 ? 1 : 5), signal);
@@ -132,11 +135,16 @@ export class VolunteerAssigner implements LifecycleService {
     let jobs = await this.listWaitingJobs();
     const candidates = this.listCandidates();
     const before = this.sending.size;
-    // The least busy volunteer chooses first, so that a short queue is spread over the machines.
-    for (let open = candidates.filter((one) => this.isFree(one)); open.length > 0 && jobs.length > 0; ) {
+    let open = candidates.filter((one) => this.isFree(one));
+    // A round gives up after a few volunteers have found no job, so each round starts with others.
+    open.push(...open.splice(0, this.misses % Math.max(1, open.length)));
+    const missesMax = this.misses + MISSES_PER_ROUND_MAX;
+    while (open.length > 0 && jobs.length > 0 && this.misses < missesMax) {
+      // The least busy volunteer chooses first, so that a short queue is spread over the machines.
       const candidate = open.reduce((a, b) => (b.load.cores < a.load.cores ? b : a));
-      const choice = this.choose(candidate, jobs, candidates);
-      if (choice !== undefined) {
+      const choice = this.choose(candidate, jobs, open.slice(0, COMPARED_VOLUNTEERS_MAX));
+      if (choice === undefined) this.misses += 1;
+      else {
         jobs = rotateAccounts(jobs, choice.waiting);
         this.send(choice.waiting, choice.candidate);
       }
@@ -243,7 +251,7 @@ export class VolunteerAssigner implements LifecycleService {
     if (hasFailedAtLender || resubmitted) return 'it has failed before';
     if (volunteerAttempts >= ATTEMPTS_PER_JOB_MAX) return 'volunteers have returned it too often';
     if (loan === undefined && !canOffloadJob(side, item)) return "this node is not the account's regular home";
-    if (registry.toolState(getCheckedToolKey(job)) === 'unfit') return 'the tool gives other results on volunteers';
+    if (registry.tool(getCheckedToolKey(job)).state === 'unfit') return 'the tool gives other results on volunteers';
     if (item.destination?.gpus) return 'it needs a GPU';
     return checkToolOffloadable(side, job.tool, job.toolVersion) ?? checkDestinationOffloadable(item.destination);
   }
@@ -323,10 +331,22 @@ export class VolunteerAssigner implements LifecycleService {
       return answers.refusals.remember(peer, job, lack);
     }
     answers.confirmed.add(key);
-    const { records, inputBlobs } = built;
+    const { records, ...facts } = built;
     const files = listLentJobInputFiles(records);
-    const run: VolunteerRun = { peer, name, startedAt: side.clock.now(), resources, inputBlobs, files };
+    const run: VolunteerRun = {
+      peer,
+      name,
+      startedAt: side.clock.now(),
+      tool: getCheckedToolKey(job),
+      resources,
+      files,
+      ...facts,
+    };
     if (side.keeper.get(item.job) !== item || !(await delegated.begin(item, run))) return;
+    // Consent may have been withdrawn during the probe. From now on, the supervision of runs notices that.
+    const withdrawn = await whyForbidden(item).catch((error: unknown) => describeError(error));
+    if (item.note.volunteer !== run || !delegated.has(item)) return;
+    if (withdrawn !== undefined) return runs.takeBack(item, withdrawn);
     presence.addFiles(
       peer,
       files.map(({ blob }) => blob),

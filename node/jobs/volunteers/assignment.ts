@@ -11,13 +11,13 @@ import {
   type JobOffloadCheckDeps,
   renderForComparison,
 } from '../lending/lendable.js';
+import type { VolunteerRun } from '../queue/queue.js';
 import { createLentJobAccountView } from '../rules/loan.js';
 import { checkJobFitsVolunteer } from '../rules/volunteer-limits.js';
 
-export interface VolunteerJobRecords {
+export type VolunteerJobRecords = Pick<VolunteerRun, 'inputBlobs' | 'inputsDigest' | 'mayDiscover'> & {
   records: LentJobAccountData;
-  inputBlobs: Record<string, string>;
-}
+};
 
 /** A volunteer gets the resources of a run on this node, because they can change a tool's result. */
 export function toJobResources({ cores, limits }: JobRunResources): JobResources {
@@ -44,11 +44,14 @@ export async function buildVolunteerJobRecords(
     if (JSON.stringify(own.spec.work) !== JSON.stringify(theirs?.spec.work))
       return { why: "its command uses the user's name or address, or other data that a volunteer does not get" };
     const { work } = own.spec;
-    const configFiles = work.kind === 'command' ? work.command.configFiles.map(({ text }) => text) : [];
+    if (work.kind !== 'command') return { why: 'it runs no command' };
+    const configFiles = work.command.configFiles.map(({ text }) => text);
     const why =
       checkJobFitsVolunteer(tool, job, [own.commandLine, ...configFiles].join('\n')) ??
       checkOffloadedParameters(deps, recordsView, job);
-    return why === undefined ? { records, inputBlobs: own.inputBlobs } : { why };
+    if (why !== undefined) return { why };
+    const mayDiscover = work.collections !== undefined || work.outputs.some(({ discover }) => discover?.length);
+    return { records, inputBlobs: own.inputBlobs, inputsDigest: own.digests?.inputs, mayDiscover };
   } catch (error) {
     return { why: `its command could not be built: ${describeError(error)}` };
   }

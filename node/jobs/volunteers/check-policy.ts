@@ -2,15 +2,22 @@
 
 import type { ResultComparison } from '../rules/result-comparison.js';
 
-/**
- * What checks have shown of a tool on volunteers. `passed`: a result was confirmed. `varies`: its results cannot be
- * compared. `doubted`: its first result differed. `unfit`: that happened on a second machine, so it stays at nodes.
- */
-export type CheckedToolState = 'passed' | 'varies' | 'doubted' | 'unfit';
+/** How long a failed check makes a tool suspect. */
+const SUSPICION_MS = 7 * 24 * 3_600_000;
+
+/** What checks have shown of a tool on volunteers. */
+export interface CheckedToolRecord {
+  /** `passed`: a result was confirmed. `varies`: results cannot be compared. `unfit`: the tool stays at nodes. */
+  state?: 'passed' | 'varies' | 'unfit' | undefined;
+  /** The latest volunteer that failed a check of this tool, and when. */
+  failure?: { peer: string; at: number } | undefined;
+}
 
 export interface ResultHandlingInput {
   volunteer: { hasPassed: boolean; isCheckOwed: boolean; checks: number };
-  tool: CheckedToolState | undefined;
+  tool: CheckedToolRecord['state'];
+  /** False if an input has been deleted since the run, so that a check would pause or fail the job. */
+  hasInputs: boolean;
   /** The checks in progress: of this volunteer, of this tool, and of this volunteer after a difference. */
   running: { ofVolunteer: boolean; ofTool: boolean; afterDifference: boolean };
   checkEvery: number;
@@ -20,13 +27,14 @@ export interface ResultHandlingInput {
 
 /** `hold` means that the decision is repeated when a check has ended. */
 export function decideResultHandling(input: ResultHandlingInput): 'accept' | 'check' | 'hold' {
-  const { volunteer, tool, running, checkEvery, draw } = input;
+  const { volunteer, tool, hasInputs, running, checkEvery, draw } = input;
   if (running.afterDifference) return 'hold';
   if (tool === 'unfit') return 'check';
   // A tool that varies proves nothing, so an unproven volunteer's check stays owed until it runs another.
   const canProve = tool !== 'varies';
   if (!volunteer.hasPassed && (canProve || volunteer.checks === 0)) return running.ofVolunteer ? 'hold' : 'check';
-  if (tool === undefined || tool === 'doubted') return running.ofTool ? 'hold' : 'check';
+  if (tool === undefined) return running.ofTool ? 'hold' : 'check';
+  if (!hasInputs) return 'accept';
   if (canProve && volunteer.isCheckOwed && !running.ofVolunteer) return 'check';
   return draw * checkEvery < 1 ? 'check' : 'accept';
 }
@@ -53,15 +61,21 @@ export function judgeDifference(compared: {
   return { is: 'inconclusive', isPartlyConfirmed: withFirst.same.length > 0 };
 }
 
-/** Returns a tool's state after a verdict, and whether the tool and not the volunteer is to blame for a failure. */
-export function updateToolState(
-  state: CheckedToolState | undefined,
+/**
+ * Returns a tool's record after a verdict. If two machines fail the same tool, it probably depends on its machine, for
+ * example by printing the host's name. The second is then excused, unless it already was since its last pass.
+ */
+export function updateToolRecord(
+  { state, failure }: CheckedToolRecord,
   verdict: CheckVerdict,
-): { state: CheckedToolState; isToolAtFault: boolean } {
+  { peer, wasExcused, now }: { peer: string; wasExcused: boolean; now: number },
+): { tool: CheckedToolRecord; isExcused: boolean } {
   if (verdict.is === 'failed') {
-    const isToolAtFault = state === 'doubted' || state === 'unfit';
-    return { state: isToolAtFault ? 'unfit' : (state ?? 'doubted'), isToolAtFault };
+    const isSuspect = failure !== undefined && failure.peer !== peer && now - failure.at < SUSPICION_MS;
+    const isExcused = state === 'unfit' || (isSuspect && !wasExcused);
+    return { tool: { state: isExcused ? 'unfit' : state, failure: { peer, at: now } }, isExcused };
   }
   const isConfirmed = verdict.is === 'passed' || verdict.isPartlyConfirmed;
-  return { state: isConfirmed || state === 'passed' ? 'passed' : 'varies', isToolAtFault: false };
+  const next = state === 'unfit' ? state : isConfirmed || state === 'passed' ? 'passed' : 'varies';
+  return { tool: { state: next, failure }, isExcused: false };
 }

@@ -6,14 +6,17 @@
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { GroupedSet } from '../../../protocol/runtime/grouped-set.js';
 import type { Random } from '../../../protocol/runtime/random.js';
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
 import type { JobManagerPartsForLending } from '../lending/job-side.js';
 import type { VolunteerCheck, VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import { type ComparedRun, compareJobResults } from '../rules/result-comparison.js';
-import { type CheckVerdict, decideResultHandling, judgeDifference, updateToolState } from './check-policy.js';
+import { type CheckVerdict, decideResultHandling, judgeDifference, updateToolRecord } from './check-policy.js';
 import type { VolunteerRegistry } from './registry.js';
 import { buildUncheckedResultRow } from './warnings.js';
 
@@ -31,14 +34,11 @@ export interface VolunteerChecksDeps {
   onChange(): void;
 }
 
-/** Identifies a tool's code for the state of its checks. */
-export function getCheckedToolKey(job: { tool: string; toolVersion: string; toolCode?: string | undefined }): string {
-  return JSON.stringify([job.tool, job.toolVersion, job.toolCode]);
-}
-
 export class VolunteerChecks {
-  /** The jobs that this node is checking, each with its tool's key. */
-  private readonly running = new Map<TrackedJob, string>();
+  /** The jobs that this node is checking, by volunteer and by tool. */
+  private readonly byVolunteer = new GroupedSet<TrackedJob>();
+  private readonly byTool = new GroupedSet<TrackedJob>();
+  private readonly resumed = createDeferred();
 
   constructor(
     private readonly deps: VolunteerChecksDeps,
@@ -46,50 +46,51 @@ export class VolunteerChecks {
   ) {}
 
   /** Finds the checks from before a restart. Returns a function that ends the observation of jobs. */
-  async resume(): Promise<() => void> {
+  resume(): () => void {
     const { keeper } = this.deps.side;
-    const release = keeper.forgotten.add((item) => this.end(item));
-    for (const item of [...keeper.all()].filter(({ note }) => note.check !== undefined)) {
-      const tool = await this.toolOf(item);
-      if (keeper.get(item.job) === item && item.note.check !== undefined) this.running.set(item, tool);
-    }
-    return release;
+    for (const item of keeper.all()) if (item.note.check !== undefined) this.begin(item, item.note.check);
+    this.resumed.end();
+    return keeper.forgotten.add((item) => this.end(item));
   }
 
   /** Accepts a result, starts its check, or returns false if it must be held back. */
   async settle(item: TrackedJob, run: VolunteerRun, result: ComparedRun): Promise<boolean> {
     const { side, registry, random } = this.deps;
     const { delegated } = side.keeper.dispatcher;
-    const tool = await this.toolOf(item);
-    const volunteer = registry.get(run.peer);
-    if (!delegated.has(item) || item.note.volunteer?.startedAt !== run.startedAt) return true;
+    const view = getLentJobAccountView(item.note) ?? (await side.log.view(item.account));
+    const { peer, name, tool, resources, inputsDigest } = run;
+    const volunteer = registry.get(peer);
+    if (!delegated.has(item) || item.note.volunteer !== run) return true;
     if (volunteer?.standing !== 'active') {
-      delegated.requeue(item, `the volunteer ${run.name} is no longer used`);
+      delegated.requeue(item, `the volunteer ${name} is no longer used`);
       return true;
     }
-    const checks = [...this.running].map(([{ note }, key]) => ({ ...note.check, key }));
-    const own = checks.filter(({ peer }) => peer === run.peer);
+    // A check that is paused or waits for something else must not hold up other results.
+    const isLive = ({ phase }: TrackedJob) => phase !== 'paused' && phase !== 'waiting';
+    const own = [...this.byVolunteer.of(peer)].filter(isLive);
+    const { state } = registry.tool(tool);
     const handling = decideResultHandling({
       volunteer,
-      tool: registry.toolState(tool),
+      tool: state,
+      hasInputs: delegated.hasInputs(item, view),
       running: {
         ofVolunteer: own.length > 0,
-        ofTool: checks.some(({ key }) => key === tool),
-        afterDifference: own.some(({ ours }) => ours !== undefined),
+        ofTool: state === undefined && hasMatch(this.byTool.of(tool), isLive),
+        afterDifference: own.some(({ note }) => note.check?.ours !== undefined),
       },
       checkEvery: this.options.checkEvery,
       draw: random.float(),
     });
     if (handling === 'hold' && side.clock.now() - result.outcome.endedAt < HOLD_MS_MAX) {
-      delegated.report(item, `ran on the volunteer ${run.name}; waiting until this node has checked an earlier result`);
+      delegated.report(item, `ran on the volunteer ${name}; waiting until this node has checked an earlier result`);
       return false;
     }
     if (handling === 'accept') this.accept(item, run, result);
     else {
-      this.running.set(item, tool);
-      const check = { peer: run.peer, name: run.name, theirs: result };
-      delegated.requeue(item, `running the job again to check the volunteer ${run.name}`, { check });
-      await registry.update(run.peer, () => ({ isCheckOwed: true }));
+      const check = { peer, name, tool, resources, inputsDigest, theirs: result };
+      this.begin(item, check);
+      delegated.requeue(item, `running the job again to check the volunteer ${name}`, { check });
+      await registry.update(peer, () => ({ isCheckOwed: true }));
     }
     return true;
   }
@@ -98,12 +99,17 @@ export class VolunteerChecks {
   async review(item: TrackedJob, outcome: JobOutcome): Promise<JobOutcome | undefined> {
     const { side } = this.deps;
     const check = item.note.check as VolunteerCheck;
+    await raceWithAbortSignal(this.resumed.ended, side.background.signal);
     const own = { outcome, folders: this.deps.folders() };
     // After a crash, the first run may be found and finished a second time.
     const first = check.ours?.outcome.startedAt === outcome.startedAt ? undefined : check.ours;
     // A second run that fails has no say, but the first one's result stands.
     if (outcome.state !== 'ok')
       return first ? label({ ...first.outcome, attempt: outcome.attempt }, check, undefined) : outcome;
+    // The user may have renamed an input, or a rule may have given this run other resources.
+    const { digests, metrics } = outcome;
+    if (digests?.inputs !== check.inputsDigest || metrics?.galaxy_slots !== Math.ceil(check.resources.cores))
+      return label(outcome, check, undefined);
     const verdict = await this.judge(check.theirs, first, own).catch((err: unknown) => {
       if (!isDomainError(err)) throw err;
       side.logger.warn({ job: item.job, err }, "failed to compare a volunteer's result");
@@ -133,24 +139,33 @@ export class VolunteerChecks {
     });
   }
 
-  private async record(item: TrackedJob, { peer, name }: VolunteerCheck, verdict: CheckVerdict): Promise<void> {
+  private async record(
+    item: TrackedJob,
+    { peer, name, tool: key }: VolunteerCheck,
+    verdict: CheckVerdict,
+  ): Promise<void> {
     const { registry, side } = this.deps;
     // The verdict has been recorded if saving the outcome failed and is being repeated.
-    const key = this.running.get(item);
-    if (key === undefined) return;
-    const { state, isToolAtFault } = updateToolState(registry.toolState(key), verdict);
-    const isProven = verdict.is === 'passed' || (verdict.is === 'inconclusive' && verdict.isPartlyConfirmed);
-    const isFaulty = verdict.is === 'failed' && !isToolAtFault;
-    const reason = isFaulty ? `its result of job ${item.job} differs from two runs at a node, in ${verdict.part}` : '';
-    await registry.update(peer, ({ checks }) => ({
-      checks: checks + 1,
-      ...(isProven && { hasPassed: true, isCheckOwed: false }),
-      ...(isFaulty && { standing: 'suspended', reason: reason.slice(0, 400), owesWarnings: true }),
-    }));
-    await registry.setToolState(key, state);
-    const details = { job: item.job, tool: item.tool, volunteer: name };
-    if (isFaulty) side.logger.warn({ ...details, reason }, 'suspended a volunteer');
-    if (isToolAtFault) side.logger.warn(details, 'a tool gives other results on volunteers, and stays at nodes');
+    if (!this.byTool.has(item)) return;
+    await registry.updateTool(key, async (known) => {
+      const machine = { peer, wasExcused: registry.get(peer)?.wasExcused ?? false, now: side.clock.now() };
+      const { tool, isExcused } = updateToolRecord(known, verdict, machine);
+      const isProven = verdict.is === 'passed' || (verdict.is === 'inconclusive' && verdict.isPartlyConfirmed);
+      const isFaulty = verdict.is === 'failed' && !isExcused;
+      const reason = isFaulty
+        ? `its result of job ${item.job} differs from two runs at a node, in ${verdict.part}`
+        : '';
+      await registry.update(peer, ({ checks }) => ({
+        checks: checks + 1,
+        ...(isProven && { hasPassed: true, isCheckOwed: false, wasExcused: false }),
+        ...(isExcused && { hasPassed: false, wasExcused: true }),
+        ...(isFaulty && { standing: 'suspended', reason: reason.slice(0, 400), owesWarnings: true }),
+      }));
+      const details = { job: item.job, tool: item.tool, volunteer: name };
+      if (isFaulty) side.logger.warn({ ...details, reason }, 'suspended a volunteer');
+      if (isExcused) side.logger.warn(details, 'a tool gives other results on volunteers, and stays at nodes');
+      return tool;
+    });
     this.end(item);
   }
 
@@ -168,14 +183,20 @@ export class VolunteerChecks {
     );
   }
 
-  private end(item: TrackedJob): void {
-    if (this.running.delete(item)) this.deps.onChange();
+  private begin(item: TrackedJob, { peer, tool }: VolunteerCheck): void {
+    this.byVolunteer.add(item, peer);
+    this.byTool.add(item, tool);
   }
 
-  private async toolOf(item: TrackedJob): Promise<string> {
-    const view = getLentJobAccountView(item.note) ?? (await this.deps.side.log.view(item.account));
-    return getCheckedToolKey(view.get('job', item.job) ?? { tool: item.tool, toolVersion: '' });
+  private end(item: TrackedJob): void {
+    this.byVolunteer.delete(item);
+    if (this.byTool.delete(item)) this.deps.onChange();
   }
+}
+
+function hasMatch<T>(items: Iterable<T>, matches: (item: T) => boolean): boolean {
+  for (const item of items) if (matches(item)) return true;
+  return false;
 }
 
 function label(outcome: JobOutcome, { name }: VolunteerCheck, verdict: CheckVerdict | undefined): JobOutcome {

@@ -68,6 +68,12 @@ export class VolunteerPresence {
       ? known.answers
       : { confirmed: new Set<string>(), refusals: new JobLendingRejectionCache(this.deps) };
     const heardAt = this.deps.clock.monotonic();
+    // Free space changes all the time, and the assigner's polling notices that.
+    const isNews =
+      !isSame ||
+      heardAt - known.heardAt >= VOLUNTEER_SILENCE_MS ||
+      known.report.pause !== report.pause ||
+      known.report.slots !== report.slots;
     const next = { peer, report, heardAt, isConnected: true, answers };
     const volunteer = Object.assign(known ?? { files: new Set<string>() }, next);
     this.present.set(peer, volunteer);
@@ -75,7 +81,7 @@ export class VolunteerPresence {
       this.forgetFiles(volunteer, [...volunteer.files]);
       this.addFiles(peer, files);
     }
-    this.changes.tell();
+    if (isNews) this.changes.tell();
   }
 
   disconnect(peer: string): void {

@@ -13,7 +13,7 @@ import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { hashInvitationSecret } from '../../../protocol/trust/invitation.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
-import type { CheckedToolState } from './check-policy.js';
+import type { CheckedToolRecord } from './check-policy.js';
 import { sponsorErrors } from './errors.js';
 
 export const VOLUNTEERS_MAX = 1000;
@@ -41,6 +41,8 @@ export interface VolunteerRecord {
   hasPassed: boolean;
   /** Whether a check has begun that has not reached a verdict. */
   isCheckOwed: boolean;
+  /** Whether it has failed a check for which the tool was blamed, and passed none since. */
+  wasExcused?: boolean | undefined;
   /** Whether the owners of its unchecked results are still to be told that it was faulty. */
   owesWarnings?: boolean | undefined;
   checks: number;
@@ -55,6 +57,11 @@ export interface VolunteerRegistryDeps {
   random: Random;
 }
 
+/** Identifies a tool's code for the record of its checks. */
+export function getCheckedToolKey(job: { tool: string; toolVersion: string; toolCode?: string | undefined }): string {
+  return JSON.stringify([job.tool, job.toolVersion, job.toolCode]);
+}
+
 export class VolunteerRegistry {
   /** Tells of a volunteer that was enrolled or whose standing has changed. */
   readonly changes = new Listeners<VolunteerRecord>();
@@ -62,7 +69,7 @@ export class VolunteerRegistry {
   filesRevision = 0;
   private readonly invitations = new Map<string, InvitationRecord>();
   private readonly volunteers = new Map<string, VolunteerRecord>();
-  private readonly tools = new Map<string, CheckedToolState>();
+  private readonly tools = new Map<string, CheckedToolRecord>();
   private readonly mutex = new KeyedMutex();
 
   constructor(
@@ -77,7 +84,7 @@ export class VolunteerRegistry {
       const value = parseStoredJson<unknown>(bytes);
       if (kind === 'invitation') this.invitations.set(id, value as InvitationRecord);
       else if (kind === 'volunteer') this.volunteers.set(id, value as VolunteerRecord);
-      else if (kind === 'tool') this.tools.set(id, value as CheckedToolState);
+      else if (kind === 'tool') this.tools.set(id, value as CheckedToolRecord);
       else if (kind === 'files') this.filesRevision = value as number;
     }
     for (const one of this.list().filter((one) => one.storeId !== storeId && one.standing === 'active'))
@@ -183,14 +190,22 @@ export class VolunteerRegistry {
     await this.update(peer, () => ({ standing: 'active', reason: undefined, hasPassed: false, checks: 0, storeId }));
   }
 
-  toolState(tool: string): CheckedToolState | undefined {
-    return this.tools.get(tool);
+  tool(key: string): CheckedToolRecord {
+    return this.tools.get(key) ?? {};
   }
 
-  async setToolState(tool: string, state: CheckedToolState): Promise<void> {
-    if (this.tools.get(tool) === state) return;
-    await this.deps.store.commit([toRow(`tool/${tool}`, state)]);
-    this.tools.set(tool, state);
+  /** Changes a tool's record. Changes of one tool are made one after the other. */
+  updateTool(key: string, change: (known: CheckedToolRecord) => Promise<CheckedToolRecord>): Promise<void> {
+    return this.mutex.take(`tool/${key}`, async () => {
+      const next = await change(this.tool(key));
+      await this.deps.store.commit([toRow(`tool/${key}`, next)]);
+      this.tools.set(key, next);
+    });
+  }
+
+  /** Lists the tools that stay at nodes because of failed checks, each with its key. */
+  listUnfitTools(): { key: string; id: string }[] {
+    return [...this.tools].flatMap(([key, { state }]) => (state === 'unfit' ? { key, id: JSON.parse(key)[0] } : []));
   }
 
   /** Makes every volunteer delete the users' files that it keeps, at its next report. */

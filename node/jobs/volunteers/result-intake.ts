@@ -4,14 +4,17 @@
  */
 
 import type { DatasetContent, DatasetContentFile, JobOutcome } from '../../../protocol/account/entries.js';
-import type { JobRecord } from '../../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isBlobId } from '../../../protocol/blobs/manifest.js';
 import { InFlightTaskAndByteLimiter } from '../../../protocol/blobs/window.js';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { clipText } from '../../data/datasets/outcome-size.js';
+import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
+import { buildOutcomeEntries } from '../handover/outbox.js';
 import {
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
+  type DiscoveredOutputList,
   listDiscoveredFiles,
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
@@ -72,7 +75,7 @@ export interface ResultFileDeps {
 }
 
 /**
- * Stores the outcome's files. `received` has the size of each file that the volunteer is known to have, and gains those
+ * Stores the outcome's files, and returns its list of discovered outputs. `received` has the size of each file that the volunteer is known to have, and gains those
  * that arrive, so that a second call continues the first.
  * @throws `sponsor/bad-result`, `jobs/bad-outcome`, or the error of a transfer
  */
@@ -81,7 +84,7 @@ export async function receiveResultFiles(
   outcome: JobOutcome,
   { received, outputBytesMax }: { received: Map<string, number>; outputBytesMax: number | null },
   signal: AbortSignal,
-): Promise<void> {
+): Promise<DiscoveredOutputList | undefined> {
   const receive = async (blob: string, sizeMax: number) => {
     if (!isBlobId(blob)) throw reject('it names a file with an invalid id');
     if (received.has(blob) && (await deps.blobs.keep([blob])).has(blob)) return;
@@ -112,6 +115,26 @@ export async function receiveResultFiles(
   for (const log of [outcome.stdoutBlob, outcome.stderrBlob]) if (log !== undefined) await receive(log, LOG_BYTES_MAX);
   if ([...files, ...(outcome.found ? [outcome.found] : [])].some(({ blob, size }) => received.get(blob) !== size))
     throw reject("a file's size is not the announced one");
+  return list;
+}
+
+/**
+ * Rejects discoveries that the tool does not declare, and an outcome that the account log would reject. That would fail
+ * the job.
+ * @throws `sponsor/bad-result`
+ */
+export function assertRecordable(
+  view: AccountView,
+  outcome: JobOutcome,
+  list: DiscoveredOutputList | undefined,
+  { mayDiscover }: Pick<VolunteerRun, 'mayDiscover'>,
+): void {
+  if (!mayDiscover && list?.datasets.length) throw reject('it has outputs that the tool does not declare');
+  try {
+    for (const draft of buildOutcomeEntries(view, shrinkOutcomeToFit(outcome), list)) validateDraftEntry(draft);
+  } catch (error) {
+    throw reject(describeError(error));
+  }
 }
 
 /** Rejects content that would make a node open a path or a URL, or that it would put into commands unescaped. */
@@ -120,7 +143,9 @@ function assertPlainContent(content: DatasetContent): void {
     throw reject('an output is not a plain file');
   if (!SAFE_EXTENSION.test(content.extension)) throw reject('a datatype has an invalid name');
   const primary = content.files.filter(({ role }) => role === 'primary');
-  if (primary.length > 1 || content.size !== sumFileSizes(primary)) throw reject("an output's size is not its file's");
+  if (content.state !== 'ok' && content.state !== 'empty') throw reject('an output has failed');
+  if (primary.length !== 1 || content.size !== sumFileSizes(primary))
+    throw reject("an output's size is not its file's");
   assertSafePaths(content.files);
 }
 

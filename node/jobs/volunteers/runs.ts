@@ -7,6 +7,7 @@ import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
 import type { VolunteerRunRef } from '../../../protocol/calls/volunteer.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
@@ -16,10 +17,11 @@ import type { JobManagerPartsForLending } from '../lending/job-side.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView, sumFileSizes } from '../rules/loan.js';
+import { UNKNOWN_OWNER_REASON } from '../rules/volunteer-consent.js';
 import type { VolunteerChecks } from './checks.js';
 import { VOLUNTEER_SILENCE_MS, type VolunteerClient, type VolunteerPresence } from './presence.js';
 import type { VolunteerRegistry } from './registry.js';
-import { buildVolunteerOutcome, type ResultFileDeps, receiveResultFiles } from './result-intake.js';
+import { assertRecordable, buildVolunteerOutcome, type ResultFileDeps, receiveResultFiles } from './result-intake.js';
 
 const PASS_MS = 1000;
 /** How often the owners' rules are applied again to running jobs, for example to notice new access roles. */
@@ -74,6 +76,7 @@ export class VolunteerRuns implements LifecycleService {
   private readonly progress = new WeakMap<VolunteerRun, RunProgress>();
   /** When the owners' rules are next applied to all runs, on the monotonic clock. */
   private rulesDueAt = 0;
+  private areHeldDue = false;
 
   constructor(private readonly deps: VolunteerRunsDeps) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
@@ -102,12 +105,13 @@ export class VolunteerRuns implements LifecycleService {
   /** Repeats the decisions on held results now. With `areRulesDue`, also applies the owners' rules to all runs. */
   look(areRulesDue = false): void {
     if (areRulesDue) this.rulesDueAt = 0;
+    this.areHeldDue = true;
     this.wakeup.wake();
   }
 
   /** Lists the runs, including those whose results are being received or held back. */
-  list(): { item: TrackedJob; run: VolunteerRun; hasEnded: boolean }[] {
-    return this.delegated.list().flatMap((item) => {
+  list(peer?: string): { item: TrackedJob; run: VolunteerRun; hasEnded: boolean }[] {
+    return this.delegated.list(peer).flatMap((item) => {
       const run = item.note.volunteer;
       return run
         ? { item, run, hasEnded: run.result !== undefined || this.progress.get(run)?.intake !== undefined }
@@ -126,8 +130,8 @@ export class VolunteerRuns implements LifecycleService {
   /** Compares a report with this node's records, and returns the reported runs that are no longer wanted. */
   reconcile(peer: string, reported: readonly VolunteerRunRef[]): VolunteerRunRef[] {
     const named = new Set(reported.map(({ job, attempt }) => `${job}-${attempt}`));
-    for (const { item, run } of this.list()) {
-      if (run.peer !== peer || run.result !== undefined) continue;
+    for (const { item, run } of this.list(peer)) {
+      if (run.result !== undefined) continue;
       const progress = this.progressOf(run);
       // One report may have been written just before the volunteer accepted the job.
       progress.misses = named.has(`${item.job}-${item.attempt}`) || !progress.isAccepted ? 0 : progress.misses + 1;
@@ -175,9 +179,7 @@ export class VolunteerRuns implements LifecycleService {
 
   /** Whether the blob is an input of one of the volunteer's jobs. */
   mayRead(peer: string, blob: string): boolean {
-    return this.list().some(
-      ({ run, hasEnded }) => run.peer === peer && !hasEnded && run.files.some((file) => file.blob === blob),
-    );
+    return this.list(peer).some(({ run, hasEnded }) => !hasEnded && run.files.some((file) => file.blob === blob));
   }
 
   /** Tells the volunteer, without retrying, to drop a run. Otherwise the response to its next report does. */
@@ -233,19 +235,25 @@ export class VolunteerRuns implements LifecycleService {
       const { received } = intake;
       const [knownFiles, began] = [received.size, side.clock.monotonic()];
       const read = (blob: string, signal: AbortSignal) => client.readFile(run.peer, blob, signal);
-      await receiveResultFiles(
+      const list = await receiveResultFiles(
         { blobs, read },
         outcome,
         { received, outputBytesMax: run.resources.outputBytesMax },
         intake.abort.signal,
       );
+      assertRecordable(view, outcome, list, run);
       const bytes = [...received.values()].slice(knownFiles).reduce((sum, size) => sum + size, 0);
       speeds.record(run.peer, bytes, side.clock.monotonic() - began);
       presence.addFiles(run.peer, received.keys());
       if (!this.isCurrent(item, run)) return;
       const result = { outcome, folders: reported.folders };
-      if (!(await checks.settle(item, run, result))) await this.delegated.keepResult(item, result);
-      this.wakeup.wake();
+      if (!(await checks.settle(item, run, result))) {
+        await this.delegated.keepResult(item, result);
+        // The check may have ended while the result was being stored.
+        const held = item.note.volunteer;
+        if (held?.result === result) await checks.settle(item, held, result);
+      }
+      this.changes.tell();
       const coreSeconds = (Math.ceil(run.resources.cores) * (outcome.endedAt - (outcome.startedAt ?? 0))) / 1000;
       await registry.update(run.peer, (known) => ({
         jobs: known.jobs + 1,
@@ -266,12 +274,18 @@ export class VolunteerRuns implements LifecycleService {
     const { side, registry, checks, whyForbidden } = this.deps;
     const areRulesDue = this.rulesDueAt <= side.clock.monotonic();
     if (areRulesDue) this.rulesDueAt = side.clock.monotonic() + RULES_MS;
+    const areHeldDue = this.areHeldDue || areRulesDue;
+    this.areHeldDue = false;
+    const slices = new EventLoopYielder('supervising volunteers');
     for (const { item, run } of this.list()) {
-      const forbidden = areRulesDue && !run.result ? await whyForbidden(item) : undefined;
+      if (slices.isDue()) await slices.pause();
+      const answer = areRulesDue && !run.result ? await whyForbidden(item) : undefined;
+      // An owner's node that is briefly unreachable has not withdrawn its consent.
+      const forbidden = answer === UNKNOWN_OWNER_REASON ? undefined : answer;
       if (!this.isCurrent(item, run)) continue;
       const why = forbidden ?? this.whyOver(run);
       if (why !== undefined) this.takeBack(item, why);
-      else if (run.result !== undefined && (await checks.settle(item, run, run.result))) this.changes.tell();
+      else if (areHeldDue && run.result && (await checks.settle(item, run, run.result))) this.changes.tell();
       if (forbidden !== undefined) await registry.dropFiles();
     }
   }

@@ -191,7 +191,7 @@ export class VolunteerSponsor implements LifecycleService {
   private async activate(): Promise<void> {
     if (!this.isActive) {
       this.isActive = true;
-      this.parts.add('volunteer checks', { start: async () => void this.releases.push(await this.checks.resume()) });
+      this.releases.push(this.checks.resume());
       this.releases.push(this.deps.onRulesChange(() => this.applyRules()));
       this.parts.add('volunteer runs', this.runs);
       this.parts.add('volunteer assigner', this.assigner);

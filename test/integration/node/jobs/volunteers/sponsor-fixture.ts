@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
 import { getDeclaredRunOutputs } from '../../../../../node/jobs/dispatch/prepared-run.js';
 import type { VolunteerClient } from '../../../../../node/jobs/volunteers/presence.js';
+import { getCheckedToolKey } from '../../../../../node/jobs/volunteers/registry.js';
 import { VolunteerSponsor } from '../../../../../node/jobs/volunteers/sponsor.js';
 import type { ResultWarning } from '../../../../../node/jobs/volunteers/warnings.js';
 import type { DatasetContent, JobOutcome } from '../../../../../protocol/account/entries.js';
@@ -119,7 +120,9 @@ export class SponsorFixture {
   async addProvenVolunteer(peer: string, slots = 1): Promise<PlayedVolunteer> {
     const volunteer = await this.addVolunteer(peer, { slots });
     await this.sponsor.registry.update(peer, () => ({ hasPassed: true, checks: 1 }));
-    await this.sponsor.registry.setToolState(JSON.stringify(['sh', '1', undefined]), 'passed');
+    await this.sponsor.registry.updateTool(getCheckedToolKey({ tool: 'sh', toolVersion: '1' }), async () => ({
+      state: 'passed',
+    }));
     return volunteer;
   }
 

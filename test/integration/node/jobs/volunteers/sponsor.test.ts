@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { JobOutcome } from '../../../../../protocol/account/entries.js';
-import { ANNA_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import { ANNA_ACCOUNT_ID, buildShellSubmission } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { SponsorFixture, toContent } from './sponsor-fixture.js';
 
 afterEach(() => SponsorFixture.removeAll());
@@ -148,6 +148,8 @@ describe("a volunteer's result", () => {
     ['a failure', (outcome) => ({ ...outcome, state: 'error', exitCode: 1 })],
     ['a link to a file of the node', withOutput({ linked })],
     ['a datatype with shell syntax', withOutput({ extension: 'txt;id' })],
+    ['a failed output', withOutput({ state: 'error' })],
+    ['an output without a file', withOutput({ files: [], size: 0 })],
     ['a false size', withOutput({ size: 0 })],
     [
       'an undeclared output',
@@ -207,6 +209,23 @@ describe("a volunteer's result", () => {
     await waitUntilQueued(at, held.job);
     await at.until(() => at.warnings.length > 0);
     expect(at.warnings).toEqual([{ account: ANNA_ACCOUNT_ID, volunteer: 'pc', jobs: [earlier.job] }]);
+  });
+
+  it('does not suspend its machine if an input was renamed before the check', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addVolunteer('pc');
+    const { input } = await at.dataset('abc');
+    const submission = {
+      ...buildShellSubmission('name $in', { input }),
+      state: { script: 'name $in', input: { src: 'hda', id: input } },
+    };
+    const [{ job = '' } = {}] = await at.node.jobs.submit(ANNA_ACCOUNT_ID, [submission]);
+    await at.until(() => pc.runs.has(job));
+    await at.node.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.updated', payload: { id: input, name: 'new' } }]);
+    await at.finishThere(pc, job, 'in');
+    await at.finishHere(job, 'new');
+    expect((await at.outcome(job)).metrics?.volunteer_check).toBe('inconclusive');
+    expect(at.sponsor.registry.get('pc')).toMatchObject({ standing: 'active', isCheckOwed: true });
   });
 
   it('does not suspend its machine if the tool varies', async () => {

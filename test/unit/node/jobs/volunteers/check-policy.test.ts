@@ -3,19 +3,27 @@ import {
   decideResultHandling,
   judgeDifference,
   type ResultHandlingInput,
-  updateToolState,
+  updateToolRecord,
 } from '../../../../../node/jobs/volunteers/check-policy.js';
 
 const PROVEN = { hasPassed: true, isCheckOwed: false, checks: 1 };
 const NEW = { hasPassed: false, isCheckOwed: false, checks: 0 };
 const NONE = { ofVolunteer: false, ofTool: false, afterDifference: false };
-const usual: ResultHandlingInput = { volunteer: PROVEN, tool: 'passed', running: NONE, checkEvery: 20, draw: 0.5 };
+const usual: ResultHandlingInput = {
+  volunteer: PROVEN,
+  tool: 'passed',
+  hasInputs: true,
+  running: NONE,
+  checkEvery: 20,
+  draw: 0.5,
+};
 
 describe("a volunteer's result", () => {
   it.each<[string, string, Partial<ResultHandlingInput>]>([
     ['accept', 'usually', {}],
     ['check', 'one time in twenty', { draw: 0.049 }],
     ['accept', 'the other nineteen', { draw: 0.05 }],
+    ['accept', 'if a routine check could not run', { draw: 0, hasInputs: false }],
     ['check', 'if all are checked', { checkEvery: 1, draw: 0.999 }],
     ['check', "if it is the machine's first", { volunteer: NEW }],
     ['check', "if it is the machine's first, of a tool that varies", { volunteer: NEW, tool: 'varies' }],
@@ -54,10 +62,18 @@ describe('a difference', () => {
     expect(judge([[], ['x1', 'x2']], [[], ['x2', 'x3']])).toEqual({ is: 'inconclusive', isPartlyConfirmed: false });
   });
 
-  it('is blamed on a tool that has never passed once it occurs on a second machine', () => {
-    const failed = { is: 'failed', part: 'table' } as const;
-    expect(updateToolState(undefined, failed)).toEqual({ state: 'doubted', isToolAtFault: false });
-    expect(updateToolState('doubted', failed)).toEqual({ state: 'unfit', isToolAtFault: true });
-    expect(updateToolState('passed', failed)).toEqual({ state: 'passed', isToolAtFault: false });
+  it('is blamed on the tool if another machine has just failed it, unless this one was already excused', () => {
+    const tool = { state: 'passed', failure: { peer: 'first', at: 0 } } as const;
+    const blame = (machine: object) => {
+      const { tool: next, isExcused } = updateToolRecord(
+        tool,
+        { is: 'failed', part: 'table' },
+        { peer: 'second', wasExcused: false, now: 1000, ...machine },
+      );
+      return [next.state, isExcused];
+    };
+    expect(blame({})).toEqual(['unfit', true]);
+    for (const machine of [{ peer: 'first' }, { wasExcused: true }, { now: 8 * 24 * 3_600_000 }])
+      expect(blame(machine)).toEqual(['passed', false]);
   });
 });
