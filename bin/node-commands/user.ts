@@ -13,6 +13,7 @@ import { importNodeServerLazily } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
 import { addUserEraseCommand } from './user-erase.js';
 import { addUserLocalOnlyDataCommand } from './user-local-only.js';
+import { addUserVolunteersCommand } from './user-volunteers.js';
 
 interface CreatedUser {
   id: string;
@@ -87,6 +88,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
   addUserLocalOnlyDataCommand(user, (flags, args) =>
     sendControlCommand(optionsOf(flags).folder, 'user-local-only', args),
   );
+  addUserVolunteersCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-volunteers', args));
   addUserEraseCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-erase', args));
 }
 

@@ -59,6 +59,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createUserAdminHandlers({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
+    'user-volunteers': domain.userPlacement.volunteersCommand,
     ...createWorkflowCliSocketHandlers(accounts, toolbox, deps.url, deps.siteUrl),
     'workflow-check': (args) =>
       checkWorkflowOnNode({ accounts, toolbox, tables: domain.tables, log: core.log, blobs, folder }, args),

@@ -116,6 +116,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
       policy: core.placement,
       signer: core.key,
       accounts,
+      log,
       isOwnUser: core.isOwnUser,
       notifications,
       neighbours,

@@ -1,5 +1,6 @@
 /** Builds the rules that decide which jobs a volunteer may see. Part of the composition root. */
 import { getInstitutionRoleGroupQuotaLogId, isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
+import { findLibraryContributor } from '../jobs/rules/data-owners.js';
 import { VolunteerConsent } from '../jobs/rules/volunteer-consent.js';
 import type { NodeCore } from './core.js';
 
@@ -20,7 +21,11 @@ export function createVolunteerRules(core: NodeCore): Pick<VolunteerConsent, 'wh
         await institutions.affiliations.learn(account);
         return institutions.nameOf(account);
       },
-      ownerOf: async (dataset) => (await log.ownerOf(dataset)) ?? neighbours.now.otherHomes.ownerOf(dataset),
+      async ownerOf(dataset) {
+        const owner = (await log.ownerOf(dataset)) ?? (await neighbours.now.otherHomes.ownerOf(dataset));
+        if (owner === undefined || !isRoleGroupQuotaLogId(owner)) return owner;
+        return (await findLibraryContributor(log, owner, dataset)) ?? owner;
+      },
       async confirm(account) {
         if (!isRoleGroupQuotaLogId(account)) return (await neighbours.now.otherHomes.currentAmong([account])).size > 0;
         await institutions.refresh(account);

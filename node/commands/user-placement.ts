@@ -1,6 +1,10 @@
-/** Shows and changes where an account's data may be stored, for `galaxy-node user local-only` and its API routes. */
+/**
+ * Shows and changes where an account's data may go, for `galaxy-node user local-only`, `user volunteers` and their API
+ * routes.
+ */
 import { z } from 'zod';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
@@ -9,6 +13,7 @@ import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
+import { buildVolunteerChoice, hasOptedOutOfVolunteers } from '../accounts/volunteer-choice.js';
 import type { NetworkClient, NetworkClientRef } from '../network/network-client.js';
 import type { OutsideInstitutionErasureStatus } from '../network/placement/outside-copies.js';
 import { findAdministeredAccount } from './user-admin.js';
@@ -20,6 +25,8 @@ export interface UserDataPlacementReport {
   localOnly: boolean;
   /** The other institutions that may hold the user's data, or null for all. */
   maySendTo: readonly string[] | null;
+  /** False if the user has opted out of volunteers. Other rules may exclude them too. */
+  volunteers: boolean;
   /** A plain-language explanation of where the data may be stored, shown to the user. */
   explanation: string;
   /** Number of other serving nodes of this institution that may hold the user's data. */
@@ -35,6 +42,8 @@ export interface UserDataPlacementServiceDeps {
   policy: DataPlacementPolicy;
   signer: Signer;
   accounts: Accounts;
+  /** Programs written against 0.3.0 may omit it. */
+  log: Pick<AccountLog, 'view'>;
   isOwnUser(account: string): boolean;
   notifications: Pick<Notifications, 'send'>;
   neighbours: NetworkClientRef<Pick<NetworkClient, 'outsideCopies' | 'facts'>>;
@@ -42,6 +51,7 @@ export interface UserDataPlacementServiceDeps {
 }
 
 const commandArgs = z.object({ login: z.string().max(320), localOnly: z.boolean().optional() });
+const volunteersArgs = z.object({ login: z.string().max(320), allowed: z.boolean().optional() });
 
 export class UserDataPlacementService {
   private readonly locks = new KeyedMutex();
@@ -57,8 +67,16 @@ export class UserDataPlacementService {
     return localOnly === undefined ? this.report(account) : this.set(account, localOnly, login);
   };
 
+  readonly volunteersCommand = async (args: Record<string, unknown>): Promise<UserDataPlacementReport> => {
+    const { login, allowed } = parseControlCommandArguments(volunteersArgs, args);
+    const account = await findAdministeredAccount(this.deps.accounts, login);
+    return allowed === undefined ? this.report(account) : this.setVolunteers(account, allowed);
+  };
+
   async report(account: string): Promise<UserDataPlacementReport> {
     const { policy, neighbours } = this.deps;
+    const record = (await this.deps.log?.view(account))?.get('account', account);
+    const volunteers = record !== undefined && !hasOptedOutOfVolunteers(record);
     await policy.learn(account);
     const { institution = null, isLocalOnly: localOnly, maySendTo } = policy.factsOf(account);
     const own = policy.institutionOfPeer(policy.self);
@@ -69,7 +87,32 @@ export class UserDataPlacementService {
     const placement = { id: account, institution, localOnly, maySendTo: localOnly ? [] : maySendTo, siblings };
     const listed =
       policy.ruleOf(account)?.signer === policy.self ? (neighbours.now.outsideCopies?.list(account) ?? []) : null;
-    return { ...placement, explanation: explain(placement), outside: localOnly ? listed : [] };
+    return { ...placement, volunteers, explanation: explain(placement), outside: localOnly ? listed : [] };
+  }
+
+  /**
+   * Sets whether volunteers may see the user's data. The user is notified of a change by another `actor`.
+   * @throws the errors of `runAdminActionOnUser`
+   */
+  async setVolunteers(account: string, allowed: boolean, actor?: string): Promise<UserDataPlacementReport> {
+    const { accounts, notifications } = this.deps;
+    if (actor === account) {
+      await accounts.setPreferences(account, buildVolunteerChoice(allowed));
+      return this.report(account);
+    }
+    const before = await this.report(account);
+    await runAdminActionOnUser({ accounts }, account, { type: 'volunteers', allowed });
+    if (before.volunteers !== allowed) {
+      const content = {
+        subject: `Volunteers' computers ${allowed ? 'may now' : 'no longer'} run your jobs`,
+        message: 'An administrator changed this setting. You can change it under Preferences > Manage Information.',
+      };
+      await runAdminActionOnUser({ accounts, notifications }, account, {
+        type: 'notify',
+        notification: { source: 'admin', variant: 'info', category: 'message', content },
+      });
+    }
+    return { ...before, volunteers: allowed };
   }
 
   /**
@@ -112,7 +155,7 @@ function explain({
   localOnly,
   maySendTo,
   siblings,
-}: Omit<UserDataPlacementReport, 'explanation' | 'outside'>): string {
+}: Omit<UserDataPlacementReport, 'explanation' | 'outside' | 'volunteers'>): string {
   const own = institution ?? 'your institution';
   if (localOnly) {
     return [

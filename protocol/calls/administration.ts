@@ -31,6 +31,8 @@ const userAction = z.discriminatedUnion('type', [
   /** Signs out one session, or all of them if `session` is omitted. */
   z.object({ type: z.literal('sign-out'), session: entityId.optional() }),
   z.object({ type: z.literal('notify'), notification }),
+  /** Sets whether volunteers may see the user's data. Since 0.4.0. */
+  z.object({ type: z.literal('volunteers'), allowed: z.boolean() }),
 ]);
 export type AdminActionOnUser = z.output<typeof userAction>;
 
@@ -48,6 +50,7 @@ export const adminActionResultSchemas = {
   'revoke-access': z.object({ keys: z.number(), networkSessionsEnded: z.boolean() }),
   'sign-out': nothing,
   notify: z.object({ sent: z.boolean() }),
+  volunteers: nothing,
 };
 export type AdminActionResult<A extends AdminActionOnUser> = z.output<(typeof adminActionResultSchemas)[A['type']]>;
 

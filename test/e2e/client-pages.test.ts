@@ -91,4 +91,20 @@ describe('pages of the client', () => {
     }
     expect(failures).toEqual([]);
   });
+
+  it('let a user opt out of volunteers', async () => {
+    const { page } = browser;
+    const openForm = async () => {
+      await page.goto(`${url}/user/information`);
+      const field = page.locator('#form-element-allow_volunteers');
+      await field.getByText("Let volunteers' computers run my jobs").waitFor();
+      return field;
+    };
+    await (await openForm()).getByText('Yes', { exact: true }).click();
+    await browser.screenshot('volunteers');
+    await page.locator('#submit').click();
+    await page.waitForURL(/\/user\?message=/);
+    expect(await (await page.request.get(`${url}/api/node/placement`)).json()).toMatchObject({ volunteers: false });
+    expect(await (await openForm()).locator('input').isChecked()).toBe(false);
+  });
 });

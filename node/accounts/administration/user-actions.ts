@@ -12,6 +12,7 @@ import type { PasswordResetLinks } from '../auth/password-links.js';
 import { accountErrors } from '../errors.js';
 import type { Notifications } from '../notifications/notifications.js';
 import { type PurgeUserDeps, purgeUser } from '../purge-user.js';
+import { buildVolunteerChoice } from '../volunteer-choice.js';
 import type { RemoteUserAdministration } from './remote-users.js';
 
 /** Services for administrative actions on users. Callers may omit those that their action does not need. */
@@ -142,6 +143,9 @@ async function runLocally(
     case 'sign-out':
       if (action.session === undefined) await accounts.signOutEverywhere(account);
       else await accounts.signOut({ account, id: action.session });
+      return {};
+    case 'volunteers':
+      await accounts.setPreferences(account, buildVolunteerChoice(action.allowed));
       return {};
     case 'notify':
       return { sent: await requireService(notifications).send(account, action.notification) };

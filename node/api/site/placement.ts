@@ -1,4 +1,7 @@
-/** Routes for data placement rules. Users can read their own; their administrators can make an account local-only. */
+/**
+ * Routes for data placement rules. Users can read their own and opt out of volunteers; their administrators can also
+ * make an account local-only.
+ */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isAccountPurged } from '../../../protocol/account/records.js';
@@ -15,7 +18,13 @@ import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const user = z.object({ user_id: entityIdSchema });
-const change = z.strictObject({ localOnly: z.boolean() });
+const change = z.strictObject({ localOnly: z.boolean(), volunteers: z.boolean().optional() });
+const volunteersChange = z.strictObject({ volunteers: z.boolean() });
+
+function isOwnAccount({ caller, params }: FastifyRequest): boolean {
+  const { user_id: id } = params as { user_id: string };
+  return caller.account !== undefined && (id === 'current' || id === caller.account);
+}
 
 export function dataPlacementRoutes(users: UserDataPlacementService): ApiRouteModuleInstaller {
   return (app, { accounts }) => {
@@ -25,14 +34,24 @@ export function dataPlacementRoutes(users: UserDataPlacementService): ApiRouteMo
       if (isAccountPurged((await accounts.administration.user(id)).view)) throw accountErrors('not-found', { id });
       return id;
     };
+    const ownOrAdministered = async (request: FastifyRequest) =>
+      isOwnAccount(request) ? requireSignedInUser(request).account : administered(request);
     app.get('/api/node/placement', async (request, reply) => {
       reply.header('cache-control', 'no-store');
       return users.report(requireSignedInUser(request).account);
     });
-    app.get('/api/users/:user_id/placement', async (request) => users.report(await administered(request)));
-    app.put('/api/users/:user_id/placement', async (request) =>
-      users.set(await administered(request), parseRequestInput(change, request.body).localOnly),
-    );
+    app.get('/api/users/:user_id/placement', async (request) => users.report(await ownOrAdministered(request)));
+    app.put('/api/users/:user_id/placement', async (request) => {
+      const { body, caller } = request;
+      if (typeof body === 'object' && body !== null && 'volunteers' in body && !('localOnly' in body)) {
+        const account = await ownOrAdministered(request);
+        return users.setVolunteers(account, parseRequestInput(volunteersChange, body).volunteers, caller.account);
+      }
+      const account = await administered(request);
+      const { localOnly, volunteers } = parseRequestInput(change, body);
+      const report = await users.set(account, localOnly);
+      return volunteers === undefined ? report : users.setVolunteers(account, volunteers, caller.account);
+    });
   };
 }
 

@@ -4,6 +4,7 @@ import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import { resetUserPassword, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
+import { buildVolunteerChoice, hasOptedOutOfVolunteers } from '../../accounts/volunteer-choice.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { requireAuthenticated, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
@@ -13,7 +14,11 @@ import { isWebClient } from '../http/web-client.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 const text = z.string().max(2048);
-const informationBody = z.object({ email: text.nullish(), username: text.nullish() });
+const informationBody = z.object({
+  email: text.nullish(),
+  username: text.nullish(),
+  allow_volunteers: booleanParam.nullish(),
+});
 const passwordBody = z.object({
   current: text.nullish(),
   password: text,
@@ -30,6 +35,13 @@ export const REVOKE_KEYS_INPUT = {
   help: 'Choose this if someone else may have used the account. Scripts then need a new key.',
 };
 
+const VOLUNTEERS_INPUT = {
+  name: 'allow_volunteers',
+  type: 'boolean',
+  label: "Let volunteers' computers run my jobs",
+  help: "Your institution may invite workstations to help with jobs, which then finish sooner. A volunteer can read the inputs and results of the jobs that it runs. Choose No to keep your data on the institutions' servers, also when colleagues use it. Datasets with access restrictions never go to volunteers.",
+};
+
 export function userFormRoutes(
   app: FastifyInstance,
   deps: Pick<ApiDeps, 'accounts' | 'options' | 'log' | 'verification'>,
@@ -37,7 +49,11 @@ export function userFormRoutes(
   const { accounts, verification, options, log } = deps;
 
   app.get('/api/users/:id/information/inputs', async (request) => {
-    const { email, username } = (await accounts.administration.user(requireSelfOrAdmin(request))).record;
+    const account = requireSelfOrAdmin(request);
+    const { record } = await accounts.administration.user(account);
+    const { email, username } = record;
+    // Released scripts may fill in every field that they are given.
+    const hasChoice = account === request.caller.account && isWebClient(request);
     return {
       email,
       username,
@@ -52,12 +68,18 @@ export function userFormRoutes(
           value: username,
           help: "Shown to others where you share or publish. Use lower-case letters, numbers, '.', '_' and '-'.",
         },
+        ...(hasChoice ? [{ ...VOLUNTEERS_INPUT, value: !hasOptedOutOfVolunteers(record) }] : []),
       ],
     };
   });
   app.put('/api/users/:id/information/inputs', async (request) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
-    const { email, username } = parseRequestInput(informationBody, request.body);
+    const { email, username, allow_volunteers: allowed } = parseRequestInput(informationBody, request.body);
+    if (typeof allowed === 'boolean') {
+      if (account === request.caller.account) await accounts.setPreferences(account, buildVolunteerChoice(allowed));
+      else
+        throw apiErrors('bad-parameter', { parameter: 'allow_volunteers', reason: 'applies only to your own account' });
+    }
     const source = request.caller.admin ? 'admin' : 'user';
     const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
     if (request.caller.admin && (await accounts.remote.has(account))) {

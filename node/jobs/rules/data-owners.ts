@@ -2,9 +2,13 @@
  * Finds whose data a job reads: the owners of its inputs' originals, and of every dataset from which an input was
  * computed, also in other accounts. Data that was downloaded and uploaded again has no such trail.
  */
+import { deriveLibraryPartMarkerId } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { getCandidateLibraryIdsForItem } from '../../data/libraries/library-finder.js';
 import { findContentSources } from '../../data/sharing/content-sources.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { listJobInputDatasets } from './job-inputs.js';
@@ -51,7 +55,8 @@ export class JobDataOwnerFinder {
     for (const { view, record } of chain) {
       if (this.yielder.isDue()) await this.yielder.pause();
       for (const id of record.copiedFrom === undefined ? findContentSources(view, record) : [record.copiedFrom]) {
-        const holder = view.get('dataset', id) ? view : await this.deps.viewWith(id);
+        const holder =
+          view.get('dataset', id) && !isRoleGroupQuotaLogId(view.account) ? view : await this.deps.viewWith(id);
         const original = holder?.get('dataset', id);
         if (holder === undefined || original === undefined) return undefined;
         if (chain.push({ view: holder, record: original }) > COPIED_FROM_CHAIN_LENGTH_MAX) return undefined;
@@ -63,7 +68,7 @@ export class JobDataOwnerFinder {
   /** Adds the owners of the datasets and of their ancestors. Returns whether all of them are known. */
   private async addOwners(owners: Set<string>, chain: readonly OwnedDataset[], depth: number): Promise<boolean> {
     for (const { view, record } of chain) {
-      owners.add(view.account);
+      for (const owner of [view.account, ...listLibraryOwners(view, record.id)]) owners.add(owner);
       // A copy's job is a redacted copy too, or a collection operation that read unrelated datasets.
       if (record.job === undefined || record.copiedFrom !== undefined) continue;
       const ancestors = await this.findOwnersBehind(view, record.job, depth + 1);
@@ -92,6 +97,33 @@ export class JobDataOwnerFinder {
     if (job.outcome?.state === 'ok') this.finished.set(key, owners);
     return owners;
   }
+}
+
+/**
+ * Returns the user whose log has the dataset that an institution's log mirrors, if this node has that log. The mirror
+ * does not say who added the dataset.
+ */
+export async function findLibraryContributor(
+  log: Pick<AccountLog, 'view' | 'listedFor'>,
+  institution: string,
+  dataset: string,
+): Promise<string | undefined> {
+  const mirror = await log.view(institution);
+  const accounts = listLibraryOwners(mirror, dataset);
+  for (const library of getCandidateLibraryIdsForItem(mirror, dataset)) {
+    for await (const { account } of log.listedFor(library, 'libraryLink')) accounts.push(account);
+  }
+  for (const account of accounts.filter((one) => !isRoleGroupQuotaLogId(one))) {
+    if ((await log.view(account, { inPassing: true })).get('dataset', dataset)) return account;
+  }
+  return undefined;
+}
+
+/** Returns the owners of other accounts' libraries that may contain a dataset. */
+function listLibraryOwners(view: AccountView, dataset: string): string[] {
+  return getCandidateLibraryIdsForItem(view, dataset).flatMap(
+    (library) => view.get('libraryLink', deriveLibraryPartMarkerId(library, view.account))?.curator ?? [],
+  );
 }
 
 function listReadDatasets(view: AccountView, job: JobRecord): (DatasetRecord | undefined)[] {

@@ -94,8 +94,9 @@ export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
       } catch (cause) {
         if (!isDomainError(cause)) throw cause;
         const { code } = cause;
-        // Version 0.3.0 knows the call, but cannot revoke a single key.
-        const isUnknown = code === 'wire/unknown-method' || (code === 'wire/malformed' && action.type === 'revoke-key');
+        // Version 0.3.0 knows the call, but not these actions.
+        const isNewAction = action.type === 'revoke-key' || action.type === 'volunteers';
+        const isUnknown = code === 'wire/unknown-method' || (code === 'wire/malformed' && isNewAction);
         if (isUnknown) throw accountErrors('older-home', { home: nameOf(home) }, { cause });
         // An interrupted call may have taken effect, so it is not retried.
         if (/^(wire\/(timeout|closed)|stream\/)/.test(code)) throw accountErrors('home-silent', {}, { cause });
