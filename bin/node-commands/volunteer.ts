@@ -31,7 +31,7 @@ export function addVolunteerCommands(program: Command): void {
     .option('--no-only-when-idle', 'work also while it is in use (the default)')
     .option('--only-on-mains', 'work only on mains power (the default)')
     .option('--no-only-on-mains', 'work also on battery power')
-    .option('--set <option=value>', 'set any option of a volunteer; may be repeated', collectRepeatedFlag, [])
+    .option('--set <name=value>', 'set any option of a volunteer; may be repeated', collectRepeatedFlag, [])
     .allowExcessArguments()
     .addHelpText(
       'after',

@@ -17,6 +17,8 @@ import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 export const VOLUNTEER_FILE_LIFETIME_MS = DAY_MS;
 /** How long deleted records and small files may remain in the store's own files. */
 const COMPACTION_INTERVAL_MS = 60 * 60_000;
+/** A time that lies before every lifetime and interval. */
+const EXPIRED = Number.MIN_SAFE_INTEGER;
 
 export interface CachedFile {
   size: number;
@@ -80,7 +82,8 @@ export class VolunteerFileCache implements LifecycleService {
 
   /** A stopped volunteer could not delete files when they expire, so it keeps none. */
   async stop(): Promise<void> {
-    await this.sweep('all');
+    this.expireAll();
+    await this.sweep();
   }
 
   use(blobs: Iterable<string>): void {
@@ -107,30 +110,39 @@ export class VolunteerFileCache implements LifecycleService {
     return this.deps.blobs.usage().bytes > this.bytesMax;
   }
 
-  /**
-   * Deletes the files that are due, or `all` that no run needs. Returns false if it must be repeated, because a run was
-   * storing its outputs.
-   */
-  sweep(extent: 'due' | 'all' = 'due'): Promise<boolean> {
+  /** Whether a file that `expireAll` has marked is still stored, because a run needs it. */
+  get hasExpiredFiles(): boolean {
+    return [...this.files.values()].some(({ usedAt }) => usedAt === EXPIRED);
+  }
+
+  /** Makes every file due. One that a run needs goes when the run has ended, unless a later job uses it. */
+  expireAll(): void {
+    for (const file of this.files.values()) file.usedAt = EXPIRED;
+    this.compactedAt = EXPIRED;
+    this.isCompactionDue = true;
+  }
+
+  /** Deletes the files that are due. Returns false if it must be repeated, because a run was storing its outputs. */
+  sweep(): Promise<boolean> {
     return this.sweeps.run(async () => {
       const { blobs, needs, clock, store } = this.deps;
-      const limits = { bytesMax: extent === 'all' ? -1 : this.bytesMax, now: clock.now() };
       const isUnneeded = (blob: string) => !needs.isStoring() && !needs.files().has(blob);
-      const selected = selectFilesToDrop(this.files, needs.files(), limits);
+      const selected = selectFilesToDrop(this.files, needs.files(), { bytesMax: this.bytesMax, now: clock.now() });
       for (const blob of selected) await blobs.remove(blob, async () => isUnneeded(blob));
       const dropped = selected.filter((blob) => !blobs.has(blob));
-      for (const blob of dropped) this.files.delete(blob);
+      for (const blob of dropped) {
+        if (this.files.get(blob)?.usedAt === EXPIRED) this.compactedAt = EXPIRED;
+        this.files.delete(blob);
+        this.isCompactionDue = true;
+      }
       if (dropped.length > 0) this.drops += 1;
       for (const blob of await this.listRemnants()) if (isUnneeded(blob)) await blobs.removeRemnants?.(blob);
-      this.isCompactionDue ||= dropped.length > 0;
-      const isComplete = dropped.length === selected.length;
-      const isLate = this.isCompactionDue && clock.monotonic() - this.compactedAt > COMPACTION_INTERVAL_MS;
-      if (isComplete && (extent === 'all' || isLate)) {
+      if (this.isCompactionDue && clock.monotonic() - this.compactedAt > COMPACTION_INTERVAL_MS) {
+        await store.compact?.([]);
         this.isCompactionDue = false;
         this.compactedAt = clock.monotonic();
-        await store.compact?.([]);
       }
-      return isComplete;
+      return dropped.length === selected.length;
     });
   }
 

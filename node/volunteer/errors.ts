@@ -41,6 +41,11 @@ export const volunteerMachineErrors = defineErrors('volunteer-machine', {
     say: 'The invitation cannot be read from {source}: {reason}.',
     mend: 'Save the line that `galaxy-node pool invite` printed in a file, and name it with --invitation-file.',
   },
+  'not-admitted': {
+    kind: 'forbidden',
+    say: '{url} does not admit this machine. The invitation has probably expired, or was used up or withdrawn.',
+    mend: "Ask the institution's administrator for a new one. If it is new, check that no proxy blocks the address.",
+  },
   revoked: {
     kind: 'forbidden',
     say: "{institution} has revoked this volunteer. Its users' files were deleted from this machine.",

@@ -16,7 +16,7 @@ import {
   type VolunteerReportResponse,
 } from '../../protocol/calls/volunteer.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { asError, getErrorMessage, isDomainError, throwIfUnexpected } from '../../protocol/runtime/errors.js';
+import { getErrorMessage, isDomainError, throwIfUnexpected } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -50,6 +50,8 @@ const FINISH_UNREACHABLE_MS = 60_000;
 /** How long a leaving volunteer waits for killed tools and for outcomes that are being delivered. */
 const LEAVE_MS = 10_000;
 const LAST_REPORT_MS = 2000;
+/** A connection that breaks while it opens looks refused, so an enrolment is repeated this many times. */
+const REFUSALS_MAX = 3;
 
 export interface VolunteerServiceDeps {
   link: SponsorLink;
@@ -93,6 +95,8 @@ export class VolunteerService implements LifecycleService {
   private returnAt: number | undefined;
   /** The cache's `drops` when this connection last reported the files. */
   private reportedDrops: number | undefined;
+  /** The `filesRevision` for which the files have been marked. It is stored once the last of them is gone. */
+  private expiredRevision: number | undefined;
   private shownState = '';
   private readonly background: BackgroundTasks;
   private readonly reports: WakeupSignal;
@@ -105,6 +109,7 @@ export class VolunteerService implements LifecycleService {
   ) {
     this.enrolment = options.enrolment;
     this.secret = options.secret;
+    this.expiredRevision = options.enrolment.filesRevision;
     this.background = new BackgroundTasks(deps);
     this.reports = new WakeupSignal(deps.clock);
     this.checks = new WakeupSignal(deps.clock);
@@ -130,7 +135,7 @@ export class VolunteerService implements LifecycleService {
     jobs.onForgotten(() => queueMicrotask(() => runs.ends.tell()));
     runs.ends.add(() => {
       if (this.phase !== 'serving') this.checks.wake();
-      if (cache.isOverfull) this.sweeps.wake();
+      if (cache.isOverfull || this.expiredRevision !== this.enrolment.filesRevision) this.sweeps.wake();
     });
     this.background.repeat('reporting to the sponsor', {
       clock,
@@ -212,7 +217,10 @@ export class VolunteerService implements LifecycleService {
       return { state: 'stopping', reason: this.phase === 'finishing' ? 'running jobs finish first' : null };
     if (response === undefined || outage) return { state: 'connecting', reason: outage?.reason ?? null };
     if (response.standing === 'suspended') return { state: 'suspended', reason: response.reason ?? null };
-    return { state: hindrance ? 'paused' : 'waiting', reason: hindrance ?? response.reason ?? null };
+    const { release = packageVersion() } = response;
+    const mismatch = `this is release ${packageVersion()} of galaxy-node, but the sponsor runs ${release}. Install that`;
+    const reason = release === packageVersion() ? (hindrance ?? response.reason) : `${mismatch}, and start again`;
+    return { state: reason === undefined ? 'waiting' : 'paused', reason: reason ?? null };
   }
 
   /** Why the owner allows no jobs now. */
@@ -259,6 +267,10 @@ export class VolunteerService implements LifecycleService {
       throwIfUnexpected([error]);
       const { misses = 0, since = clock.monotonic() } = this.outage ?? {};
       this.outage = { reason: this.describeOutage(error), misses: misses + 1, since };
+      if (this.secret !== undefined && misses >= REFUSALS_MAX && isRefusal(error)) {
+        this.leave(volunteerMachineErrors('not-admitted', { url: this.enrolment.url }, { cause: error }));
+        return 'done';
+      }
       this.showState();
       // A connection that no longer carries a report may look open for minutes.
       await link.disconnect();
@@ -281,7 +293,7 @@ export class VolunteerService implements LifecycleService {
       ({ name } = await this.deps.link.call(enrolVolunteerCall, { secret, name: this.name }, signal));
     } catch (error) {
       if (!isDomainError(error) || /^(host|wire|store)\//.test(error.code) || error.kind === 'unavailable') throw error;
-      this.leave(asError(error));
+      this.leave(error);
       return false;
     }
     this.deps.save({ ...this.enrolment, name });
@@ -318,7 +330,7 @@ export class VolunteerService implements LifecycleService {
       const { institution } = this.enrolment;
       return this.leave(volunteerMachineErrors('revoked', { institution, folder: this.options.folder }));
     }
-    if (response.filesRevision !== this.enrolment.filesRevision) this.sweeps.wake();
+    if (response.filesRevision !== this.expiredRevision) this.sweeps.wake();
     this.contact.end();
   }
 
@@ -345,13 +357,22 @@ export class VolunteerService implements LifecycleService {
   }
 
   private async sweep(): Promise<NextPass> {
-    const { cache } = this.deps;
+    const { cache, runs } = this.deps;
     const { drops } = cache;
     const filesRevision = this.response?.filesRevision ?? this.enrolment.filesRevision;
-    const isRevised = filesRevision !== this.enrolment.filesRevision;
-    const isComplete = await cache.sweep(isRevised ? 'all' : 'due');
-    if (isComplete && isRevised) this.update({ filesRevision });
+    if (filesRevision !== this.expiredRevision) {
+      if (runs.isStoring()) return SOON_MS;
+      cache.expireAll();
+      this.expiredRevision = filesRevision;
+    }
+    const isComplete = await cache.sweep();
+    if (filesRevision !== this.enrolment.filesRevision && !cache.hasExpiredFiles) this.update({ filesRevision });
     if (cache.drops !== drops) this.reports.wake();
     return isComplete ? EXPIRY_INTERVAL_MS : SOON_MS;
   }
+}
+
+/** Whether the sponsor has turned the connection away, as it does with strangers while no invitation is open. */
+function isRefusal(error: unknown): boolean {
+  return isDomainError(error, 'host/refused') || /\bHTTP status 403\b/.test(getErrorMessage(error));
 }

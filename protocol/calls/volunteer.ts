@@ -55,6 +55,8 @@ export type VolunteerStanding = z.output<typeof volunteerStandingSchema>;
 
 const reportResponse = z.object({
   standing: volunteerStandingSchema,
+  /** The sponsor's release. A volunteer with another one gets no jobs. */
+  release: version.optional(),
   /** Why it gets no jobs, as a clause. */
   reason: shortTextSchema.optional(),
   /** The reported runs that are no longer wanted. */

@@ -30,6 +30,8 @@ const LINES = [
   ['status --data fo', 'status --data folder'],
   ['tool lint a.xml wr', 'tool lint a.xml wrapper.xml'],
   ['user passwd wr', 'user passwd wr'],
+  ['volunteer pau', 'volunteer pause'],
+  ['volunteer --invitation-file wr', 'volunteer --invitation-file wrapper.xml'],
   ['service unin', 'service uninstall'],
 ] as const;
 const completed = LINES.map(([, after]) => after);

@@ -129,6 +129,7 @@ export class VolunteerSponsor implements LifecycleService {
     if (standing !== 'revoked') this.presence.hear(peer, { ...report, pause: mismatch ?? report.pause });
     return {
       standing,
+      release,
       reason: standing === 'suspended' ? reason : mismatch,
       obsolete: standing === 'active' ? this.runs.reconcile(peer, report.runs) : report.runs,
       filesRevision: this.registry.filesRevision,

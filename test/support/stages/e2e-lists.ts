@@ -49,6 +49,7 @@ export const NODE_E2E_FILES = [
   'upgrade-privacy',
   'users-text',
   'visualize',
+  'volunteers',
   'workflow-editor',
   'workflow-install',
   'workflow-run',

@@ -123,7 +123,9 @@ describe('commands mentioned in the documentation', () => {
       const below = new Map(
         top.map((command) => [
           command.path[1],
-          isGroup(command) ? new Set(command.commands.map(({ path }) => path[2])) : undefined,
+          isGroup(command)
+            ? new Set([...command.commands.map(({ path }) => path[2]), ...command.flags.flatMap(({ names }) => names)])
+            : undefined,
         ]),
       );
       const texts = [
