@@ -65,6 +65,16 @@ export const COORDINATOR_OPTIONS = {
     [],
     'Addresses to advertise to members instead of the listen addresses.',
   ),
+  'network.relay': defineOption(
+    z.boolean(),
+    true,
+    'Relay encrypted connections between members that cannot dial each other.',
+  ),
+  'network.relayBytesPerSecond': defineLiveOption(
+    z.number().int().min(1_000_000).nullable(),
+    50_000_000,
+    'Bandwidth limit for all relayed connections together, in bytes per second. null: no limit.',
+  ),
   'network.fastLane': defineOption(
     z.boolean(),
     true,

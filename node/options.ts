@@ -431,6 +431,16 @@ export const NODE_OPTIONS = {
     [],
     'Multiaddrs to announce to peers instead of the listen addresses, for example behind a NAT.',
   ),
+  'network.relay': defineOption(
+    z.boolean(),
+    false,
+    'Whether this node relays encrypted connections between members that cannot dial each other. They must be able to dial this node.',
+  ),
+  'network.relayBytesPerSecond': defineLiveOption(
+    z.number().int().min(1_000_000).nullable(),
+    50_000_000,
+    'Bandwidth limit for all relayed connections together, in bytes per second. null: no limit.',
+  ),
   'network.fastLane': defineOption(
     z.boolean(),
     true,

@@ -121,18 +121,20 @@ export function assessCoordinatorConnection(
   }
   return createDoctorFailure(
     `The coordinator is not responding${failure === null ? '.' : `: ${failure}`}`,
-    "Check that the coordinator is running, and that the firewall allows outgoing connections to the coordinator's network.listen port.",
+    "Check that the coordinator is running, and that the firewall allows outgoing connections to the coordinator's network.listen port, or WebSockets to the network's address (through HTTPS_PROXY, if set).",
   );
 }
 
 export function assessPeerConnections(peers: NodeStatusReport['peers']): DoctorCheckResult {
   const expected = peers.filter(({ kind, liveness }) => kind === 'node' && liveness === 'alive');
   const disconnected = expected.filter(({ connected, onDemand }) => !connected && !onDemand).map(({ name }) => name);
+  const relayed = expected.filter(({ route }) => route === 'relay').map(({ name }) => name);
+  const slower = relayed.length === 0 ? '' : `, ${formatNames(relayed)} only through a relay, which is slower`;
   if (disconnected.length === 0)
-    return createDoctorOkResult(`${pluralise(expected.length, 'other node')} can be reached.`);
+    return createDoctorOkResult(`${pluralise(expected.length, 'other node')} can be reached${slower}.`);
   return createDoctorWarning(
     `There is no connection to ${formatNames(disconnected)}.`,
-    'Give network.listen a fixed port and open it in the firewall; behind a NAT set network.announce.',
+    'Give network.listen a fixed port and open it in the firewall; behind a NAT set network.announce. A relay also works if both nodes run 0.4.0 or later, and the coordinator or a reachable member has network.relay.',
   );
 }
 

@@ -126,6 +126,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
         listing: () => buildPeerListing(core, statusSource, 'public'),
         more: page.mount,
       }),
+      hosts: { coordinator: host, lobby },
       screenRequests: (server) => enforceProxySecret(server, options, log),
     },
     { listen: options.listen, trustedProxies },

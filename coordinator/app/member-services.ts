@@ -235,8 +235,11 @@ export async function createCoordinatorLibp2pHosts(
   const gate: PeerConnectionGate = {
     admits: (peer) => membersOnly.admits(peer) || isOrWasCoordinatorMachine(base.seat.roster, peer),
   };
+  const relay = options['network.relay']
+    ? { admits: membersOnly.admits, bytesPerSecond: () => options['network.relayBytesPerSecond'] }
+    : undefined;
   const host = await createHost(
-    { ...hostDeps, gate },
+    { ...hostDeps, gate, relay },
     {
       listen: options['network.listen'],
       announce: options['network.announce'],

@@ -17,6 +17,7 @@ export function inviteNode(
     location: at === undefined ? null : parseLocation(at),
     lifeMs: (days ?? options.invitationDays) * DAY_MS,
     lobby: lobby.addresses(),
+    networkUrl: options.publicUrl ?? undefined,
   });
 }
 

@@ -114,6 +114,7 @@ export class NodeInvitationService implements LifecycleService {
     location: LatLon | null;
     lifeMs: number;
     lobby: readonly string[];
+    networkUrl?: string | undefined;
   }): Promise<{ line: string; expiresAt: number }> {
     // A coordinator recreated from its key withdraws all invitations when the first member registers, so create none
     // before then.
@@ -132,6 +133,7 @@ export class NodeInvitationService implements LifecycleService {
     const line = issueInvitation(this.deps.signer, {
       network: this.options.network,
       lobby: [...invitation.lobby],
+      networkUrl: invitation.networkUrl,
       secret,
       name,
       location,

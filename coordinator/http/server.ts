@@ -8,6 +8,7 @@ import type { Server } from 'node:http';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { PEER_SOCKET_PATHS } from '../../protocol/calls/peer-sockets.js';
 import type { HealthAndMetricsHttpHooks } from '../../protocol/ops/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -17,7 +18,9 @@ import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-sheddi
 import { ensureRequestId, REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
 import { discardBodyAfterResponse } from '../../protocol/runtime/http/rest-of-body.js';
 import { TCP_LISTEN_BACKLOG } from '../../protocol/runtime/http/web-connections.js';
+import { addWebSocketRoute, getUpgradeClientAddress } from '../../protocol/runtime/http/web-sockets.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
@@ -48,6 +51,8 @@ export interface CoordinatorHttpServerDeps {
   status: () => object;
   /** Adds the routes of the dashboard and the public node list (coordinator/dashboard). */
   pages: (app: FastifyInstance) => void;
+  /** The libp2p hosts that accept WebSockets at this address. */
+  hosts?: Record<'coordinator' | 'lobby', Pick<P2pHost, 'acceptWebSocket'>>;
   /** Adds the listener that checks the reverse proxy's secret, ahead of all others. */
   screenRequests?: (server: FastifyInstance['server']) => void;
 }
@@ -108,6 +113,15 @@ export function buildCoordinatorHttpApp(
     http: getGatewayServerOptions(limits),
     clientErrorHandler: (error, socket) => rejectMalformedRequest(error, socket, deps.clock),
   });
+  for (const kind of ['coordinator', 'lobby'] as const) {
+    const host = deps.hosts?.[kind];
+    if (host?.acceptWebSocket === undefined) continue;
+    addWebSocketRoute(app, {
+      matches: (path) => path === PEER_SOCKET_PATHS[kind],
+      handle: (request, socket, head) =>
+        host.acceptWebSocket?.(request, socket, head, getUpgradeClientAddress(request, options.trustedProxies)),
+    });
+  }
   applyGatewayConnectionLimits(app.server, limits, options.trustedProxies, deps.clock);
   deps.screenRequests?.(app.server);
   app.removeAllContentTypeParsers();

@@ -3,6 +3,7 @@
  * Called by node.ts.
  */
 
+import { PEER_SOCKET_PATHS } from '../../protocol/calls/peer-sockets.js';
 import { VOLUNTEER_SOCKET_PATH } from '../../protocol/calls/volunteer.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { refuseUpgrade } from '../../protocol/runtime/http/web-sockets.js';
@@ -110,6 +111,12 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         dataPlacementRoutes(domain.userPlacement),
         enforceDataPlacementOnProxies(core.placement),
         trackActiveRequests(deps.onRequest),
+        // Members do not wait for the end of the start, which may need them.
+        peerSocketRoute(PEER_SOCKET_PATHS.member, async (request, socket, head) => {
+          const host = core.neighbours.now.peerSockets;
+          if (host?.acceptWebSocket === undefined) refuseUpgrade(socket, 404);
+          else host.acceptWebSocket(request, socket, head);
+        }),
         peerSocketRoute(VOLUNTEER_SOCKET_PATH, async (request, socket, head) => {
           await deps.opening;
           if (deps.acceptVolunteer === undefined) refuseUpgrade(socket, 404);

@@ -122,6 +122,8 @@ export function createNodePeerNetwork(
       listen: options['network.listen'],
       announce: options['network.announce'],
       fastLane: options['network.fastLane'],
+      relay: options['network.relay'],
+      relayBytesPerSecond: options['network.relayBytesPerSecond'],
       publicUrl: options.publicUrl,
       heartbeatMs: options['network.heartbeatMs'],
       capacityBytes: options['storage.capacityBytes'] ?? freeBytes,

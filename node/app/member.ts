@@ -8,6 +8,7 @@ import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
@@ -116,6 +117,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   get erasures(): AccountErasureAuthority | undefined {
     return this.services.erasures;
+  }
+
+  get peerSockets(): Pick<P2pHost, 'acceptWebSocket'> {
+    return this.network.host;
   }
 
   get waitingIds(): UnreachableNodeItemDetector {
@@ -242,6 +247,8 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
         missing: this.holders.missing(),
         comparedAgoMs: this.services.inventories.endedAgoMs(),
       },
+      routeTo: (peer) => network.peers.routeTo(peer),
+      relay: this.deps.core.options['network.relay'] ? network.host.figures?.()?.relay : undefined,
       livenessOf: (peer) => network.peers.liveness(peer),
       unfetched: separate.listUnfetched().map(({ peer, ...rest }) => ({ ...rest, name: nameOf(peer) })),
       waitingFor: (account) => [

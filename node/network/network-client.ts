@@ -11,7 +11,7 @@ import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import type { AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import type { P2pHostStats } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost, P2pHostStats } from '../../protocol/runtime/p2p/host.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
 import type { HomeNodePasswordResetClient } from '../accounts/auth/password-links.js';
@@ -112,6 +112,8 @@ export interface NetworkAccountsClient {
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
   readonly userHomes?: RemoteUserAdministrationClient;
   readonly libraryLinks?: Pick<DataLibraryAccountLogLocator, 'of'>;
+  /** The host that takes other members' WebSockets. Absent on a standalone node. */
+  readonly peerSockets?: Pick<P2pHost, 'acceptWebSocket'>;
   /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
   readonly waitingIds?: Pick<UnreachableNodeItemDetector, 'explain'>;
   /**

@@ -1,7 +1,8 @@
 /** Types that describe a member node's view of its network, for status pages and metrics. */
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
-import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
+import type { CircuitRelayCounters, FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
+import type { PeerRouteKind } from '../../protocol/runtime/p2p/routes.js';
 import type { BlobRepairBacklogTotals } from './replication/blob-replicator.js';
 import type { UnreachableReplicaHolder } from './replication/holder-watch.js';
 import type { ReplicaHolder } from './replication/holders.js';
@@ -32,6 +33,9 @@ export interface PeerNetworkStatusSnapshot {
   repair?: ReplicaRepairStatus;
   /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
+  routeTo?: (peer: string) => PeerRouteKind | undefined;
+  /** What this node relays for other members. Absent unless it has agreed to. */
+  relay?: CircuitRelayCounters | undefined;
   /** The changes to restricted accounts that other holders have, and that this node cannot fetch at the moment. */
   unfetched?: { name: string; changes: number; reason: string }[];
   /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */

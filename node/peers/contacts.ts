@@ -10,6 +10,7 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { getRouteTo } from '../../protocol/runtime/p2p/routes.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { getExponentialDelayMs, getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -17,6 +18,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { startSupervisedTimer } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
+import { BetterRouteSeeker } from './better-routes.js';
 
 const DIAL_MS = 8000;
 const CONCURRENT_DIALS_MAX = 8;
@@ -43,7 +45,8 @@ export interface DialableMemberNode extends GossipContactCandidate {
 }
 
 export interface PeerConnectionManagerDeps {
-  host: Pick<P2pHost, 'connect' | 'isConnected' | 'onPeer' | 'peerId'> & Partial<Pick<P2pHost, 'disconnect'>>;
+  host: Pick<P2pHost, 'connect' | 'isConnected' | 'onPeer' | 'peerId'> &
+    Partial<Pick<P2pHost, 'disconnect' | 'remoteAddress' | 'carriesCircuits' | 'improveRoute'>>;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -60,6 +63,8 @@ interface ConnectionState {
   nextDialAt: number;
   /** Whether the connection was lost and no redial has finished since. */
   isLost: boolean;
+  /** Whether the last connection began at a relay. Its end then says nothing about the peer's process. */
+  wasRelayed?: boolean;
   usedAt: number;
   /** The streams and calls in progress on the connection. */
   uses: Set<Use>;
@@ -82,6 +87,7 @@ export class PeerConnectionManager implements LifecycleService {
   private readonly backoffTimers = new Map<string, Cancel>();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
+  private readonly betterRoutes: BetterRouteSeeker;
   private readonly releases: Cancel[] = [];
   private readonly losses = new Listeners<LostPeerConnection>();
   private readonly choices = new Listeners<readonly string[]>();
@@ -91,6 +97,8 @@ export class PeerConnectionManager implements LifecycleService {
   constructor(private readonly deps: PeerConnectionManagerDeps) {
     this.background = new BackgroundTasks({ log: deps.log });
     this.wakeup = new WakeupSignal(deps.clock);
+    const addressesOf = (peer: string) => this.members.get(peer)?.addresses ?? [];
+    this.betterRoutes = new BetterRouteSeeker({ ...deps, addressesOf, background: this.background });
   }
 
   async start(): Promise<void> {
@@ -100,6 +108,7 @@ export class PeerConnectionManager implements LifecycleService {
       host.onPeer(({ peer, connected }) => {
         if (connected) this.onConnected(peer);
         else this.onDisconnected(peer);
+        this.betterRoutes.noteConnectionChange(peer);
         this.deps.onChange();
         this.wakeup.wake();
       }),
@@ -231,6 +240,7 @@ export class PeerConnectionManager implements LifecycleService {
     const now = this.deps.clock.monotonic();
     line.failures = 0;
     line.isLost = false;
+    line.wasRelayed = getRouteTo(this.deps.host, peer) === 'relay';
     line.usedAt = now;
     line.nextDialAt = 0;
     if (now - line.endedAt < IDLE_CHECK_MS && !this.dials.has(peer)) line.wantedUntil = now + WANTED_MS;
@@ -247,7 +257,7 @@ export class PeerConnectionManager implements LifecycleService {
 
   private dialDue(): NextPass {
     const now = this.deps.clock.monotonic();
-    let next = Number.POSITIVE_INFINITY;
+    let next = this.betterRoutes.dialDue();
     const due: { member: DialableMemberNode; line: ConnectionState }[] = [];
     for (const peer of this.chosen) {
       const member = this.members.get(peer);
@@ -301,7 +311,7 @@ export class PeerConnectionManager implements LifecycleService {
       clock.monotonic() + (isContact ? getJitteredBackoffMs(line.failures + 1, random.float()) : delayMs);
     if (line.isLost && isContact) {
       line.isLost = false;
-      this.losses.tell({ peer, isRefused: isConnectionRefused(error) });
+      this.losses.tell({ peer, isRefused: !line.wasRelayed && isConnectionRefused(error) });
     }
     // Replace the unreachable contact with another member.
     if (line.failures === FAILURES_MAX && isContact && this.members.size > this.chosen.size) this.choose();
@@ -327,7 +337,7 @@ export class PeerConnectionManager implements LifecycleService {
     for (const [peer, line] of this.connections) {
       pruneClosed(line.uses);
       if (this.chosen.has(peer) || now < line.wantedUntil || line.uses.size > 0 || !host.isConnected(peer)) continue;
-      if (now - line.usedAt < IDLE_MS) continue;
+      if (now - line.usedAt < IDLE_MS || host.carriesCircuits?.(peer)) continue;
       line.endedAt = now;
       host
         .disconnect?.(peer)
@@ -356,16 +366,22 @@ function isConnectionRefused(error: unknown): boolean {
   return matches(error);
 }
 
-/** Wraps a host so that opening a stream first dials the peer if it is not connected. */
+/**
+ * Wraps a host so that opening a stream first dials the peer if it is not connected, and `connect` also tries the
+ * addresses from `addressesOf`.
+ */
 export function dialOnDemand(
   host: P2pHost,
   contacts: () => Pick<PeerConnectionManager, 'reach' | 'use' | 'unuse'>,
+  addressesOf: (peer: string) => readonly string[] = () => [],
 ): P2pHost {
   return {
     peerId: host.peerId,
     clock: host.clock,
     addresses: () => host.addresses(),
-    connect: (peer, addresses, signal) => host.connect(peer, addresses, signal),
+    connect: (peer, addresses, signal) =>
+      host.connect(peer, [...new Set([...addresses, ...addressesOf(peer)])], signal),
+    acceptWebSocket: host.acceptWebSocket?.bind(host),
     disconnect: (peer) => host.disconnect(peer),
     connectedPeers: () => host.connectedPeers(),
     isConnected: (peer) => host.isConnected(peer),

@@ -5,6 +5,7 @@
  */
 
 import { joinCall, ownNodeRevocationStatusCall, type PublicUrlReachability } from '../../protocol/calls/join.js';
+import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
@@ -102,7 +103,8 @@ export async function joinNetwork(
     await lobby.start();
     reportStep(1, `connecting to the coordinator of "${invitation.network}"`);
     const response = await runWithTimeout(clock, LIBP2P_PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
-      await lobby.connect(invitation.coordinator, invitation.lobby, limit).catch((cause: unknown) => {
+      const addresses = [...invitation.lobby, ...listPeerSocketAddresses(invitation.networkUrl, 'lobby')];
+      await lobby.connect(invitation.coordinator, addresses, limit).catch((cause: unknown) => {
         throw joinErrors('unreachable', { network: invitation.network, reason: reasonOf(cause) }, { cause });
       });
       reportStep(2, 'sending the invitation; the coordinator is testing the connection back to this node');

@@ -10,6 +10,7 @@ import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
 import type { ServableExternalBlobs } from '../../protocol/blobs/serve.js';
 import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
+import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
 import type { AccountErasureSyncDigest } from '../../protocol/calls/register.js';
 import {
   type CoordinatorAccountCommand,
@@ -127,6 +128,9 @@ export interface NodePeerNetworkOptions extends PeerAccessPolicyOptions {
   listen: readonly string[];
   announce: readonly string[];
   fastLane?: boolean;
+  /** Whether this node relays connections between other members, and its bandwidth limit for that. */
+  relay?: boolean;
+  relayBytesPerSecond?: number | null;
   publicUrl: string | null;
   heartbeatMs: number;
   capacityBytes: number;
@@ -173,9 +177,13 @@ export class NodePeerNetwork implements LifecycleService {
     };
     const faults = new GameDayFaultInjector({ die: deps.die, clock, log }, record);
     const { listen, announce, fastLane = false } = options;
+    const relay = options.relay
+      ? { admits: membersOnly.admits, bytesPerSecond: () => options.relayBytesPerSecond ?? null }
+      : undefined;
+    const circuits = { lastResort: record.coordinator };
     const host = await deps.createHost(
-      { key, gate: faults.around(connecting), log, clock },
-      { listen, announce, fastLane, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
+      { key, gate: faults.around(connecting), relay, log, clock },
+      { listen, announce, fastLane, circuits, gossip: true, dht: true, peersMax: TRACKED_PEERS_MAX },
     );
     const network: NodePeerNetwork = new NodePeerNetwork(deps, options, members, admitting, host, faults);
     return network;
@@ -198,7 +206,8 @@ export class NodePeerNetwork implements LifecycleService {
       accountLog: deps.accountLog,
       onWritten: () => this.registration.news(),
     });
-    const host = dialOnDemand(connected, () => this.peers.contacts);
+    const addressesOf = (peer: string) => this.peers.addressesOf(peer);
+    const host = dialOnDemand(connected, () => this.peers.contacts, addressesOf);
     this.host = host;
     const counts = () => !this.registration.registered;
     this.peers = new KnownMemberNodes({
@@ -337,7 +346,10 @@ export class NodePeerNetwork implements LifecycleService {
         random,
         log,
         coordinator: record.coordinator,
-        addresses: () => this.coordinators.addresses('addresses', this.record.addresses),
+        addresses: () => [
+          ...this.coordinators.addresses('addresses', this.record.addresses),
+          ...listPeerSocketAddresses(this.record.networkUrl, 'coordinator'),
+        ],
         checkTerm: (from) => this.coordinators.accept(from),
         hello: async (requestedStart) => {
           await lineage.announce();
@@ -374,7 +386,10 @@ export class NodePeerNetwork implements LifecycleService {
             {
               ...this.record,
               credential: this.credential,
-              lobby: this.coordinators.addresses('lobby', this.record.lobby),
+              lobby: [
+                ...this.coordinators.addresses('lobby', this.record.lobby),
+                ...listPeerSocketAddresses(this.record.networkUrl, 'lobby'),
+              ],
             },
             signal,
           ),

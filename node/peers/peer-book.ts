@@ -6,6 +6,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { z } from 'zod';
+import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
 import { type PeerStatus, peerStatusSchema } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -13,12 +14,17 @@ import { writeDurably } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { ANY_RELAY_ADDRESS, getRouteTo, type PeerRouteKind } from '../../protocol/runtime/p2p/routes.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
-import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
+import {
+  acceptsIndirectConnections,
+  isAtLeastVersion030,
+  isMemberReadyForVersion030,
+} from '../../protocol/wire/versions.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/holders.js';
 import { PeerConnectionManager } from './contacts.js';
 import type { FailureDetectionService } from './detection.js';
@@ -190,6 +196,18 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     return [...this.known.values()].some(({ version }) => version !== undefined);
   }
 
+  /** Returns every address at which a member can be dialled: its own, its verified web address, and the relays. */
+  addressesOf(peer: string, status = this.status(peer)): readonly string[] {
+    if (status === undefined) return [];
+    const version = status.version ?? this.deps.word?.().get(peer)?.announcement?.version;
+    if (!acceptsIndirectConnections(version)) return status.addresses;
+    return [...status.addresses, ...listPeerSocketAddresses(status.publicUrl, 'member'), ANY_RELAY_ADDRESS];
+  }
+
+  routeTo(peer: string): PeerRouteKind | undefined {
+    return getRouteTo(this.deps.host, peer);
+  }
+
   statuses(): PeerStatus[] {
     // Without the coordinator a member may be known by its own announcement alone.
     const peers = new Set([...this.known.keys(), ...this.deps.members.list().map(({ peerId }) => peerId)]);
@@ -299,6 +317,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     const wall = this.deps.clock.now();
     return this.statuses()
       .filter(({ peerId, state }) => state !== 'revoked' && this.deps.members.admits(peerId, wall))
+      .map((status) => ({ ...status, addresses: this.addressesOf(status.peerId, status) }))
       .map(({ peerId, state, routable, addresses }) => ({
         peer: peerId,
         domain: this.nameOf(peerId),

@@ -16,6 +16,8 @@ import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deleti
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FailingTask, TaskMonitor } from '../../protocol/runtime/logging/task-monitor.js';
+import type { CircuitRelayCounters } from '../../protocol/runtime/p2p/host.js';
+import type { PeerRouteKind } from '../../protocol/runtime/p2p/routes.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { HistoryContentsQuery } from '../data/datasets/contents.js';
@@ -61,6 +63,8 @@ export interface NodeStatusPeerEntry {
   kind: 'node' | 'repository';
   state: PeerStatus['state'] | 'unknown';
   connected: boolean;
+  /** How the peer is connected, unless by plain TCP. */
+  route?: Exclude<PeerRouteKind, 'tcp'>;
   /**
    * The peer's liveness according to the coordinator, or to the members while the coordinator is down. Null if unknown.
    */
@@ -101,6 +105,8 @@ export interface NodeStatusReport {
     reachable: { ok: boolean; reason: string } | null;
     /** Number of failed-over accounts that this node serves as a temporary home. Absent if there are none. */
     guests?: number;
+    /** What this node relays for other members. Absent unless `network.relay` is set. */
+    relay?: CircuitRelayCounters;
     /**
      * The coordinator's version. `isBehind` is true if this node's is older. Both are absent until the node has
      * registered.
@@ -195,6 +201,7 @@ export class NodeStatusReporter {
               problem: network.problem ?? null,
               reachable: network.reachable ?? null,
               ...(network.guests ? { guests: network.guests } : {}),
+              ...(network.relay && { relay: network.relay }),
               ...versionsOf(version, network),
             },
       peers: network === undefined ? [] : buildNodeStatusPeerEntries(network, admin),
@@ -276,7 +283,12 @@ export class NodeStatusReporter {
 
 /** Combines each holder with its status from the coordinator. Lists the repository first, then nodes by name. */
 export function buildNodeStatusPeerEntries(
-  { holders, statuses, livenessOf }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf'>,
+  {
+    holders,
+    statuses,
+    livenessOf,
+    routeTo,
+  }: Pick<PeerNetworkStatusSnapshot, 'holders' | 'statuses' | 'livenessOf' | 'routeTo'>,
   admin: boolean,
 ): NodeStatusPeerEntry[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
@@ -285,6 +297,7 @@ export function buildNodeStatusPeerEntries(
     .slice(0, PEERS_MAX)
     .map(({ peer, domain, kind, connected, reachable, capacityBytes, freeBytes }) => {
       const status = byId.get(peer);
+      const route = routeTo?.(peer) ?? 'tcp';
       const details = {
         peerId: peer,
         publicUrl: status?.publicUrl ?? null,
@@ -299,6 +312,7 @@ export function buildNodeStatusPeerEntries(
         kind,
         state: kind === 'repository' ? ('serving' as const) : (status?.state ?? ('unknown' as const)),
         connected,
+        ...(route !== 'tcp' && { route }),
         liveness: kind === 'repository' ? (connected ? 'alive' : null) : (livenessOf?.(peer) ?? null),
         onDemand: !connected && reachable === true,
         ...(status?.awayUntil === undefined ? {} : { awayUntil: status.awayUntil }),

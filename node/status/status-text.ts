@@ -39,6 +39,7 @@ export function formatNodeStatus(
       const by = network.registered ? 'the coordinator' : 'the members';
       lines.push(`Down, according to ${by}: ${formatNames(gone)}`);
     }
+    lines.push(...connectionText(report));
     for (const { name, awayUntil } of peers) {
       if (awayUntil !== undefined)
         lines.push(
@@ -85,6 +86,24 @@ export function formatNodeStatus(
   lines.push(...(report.failingTasks ?? []).map(formatFailingTask));
   for (const { file, message } of problems.slice(0, 20)) lines.push(`Tool not loaded: ${file}: ${message}`);
   return lines;
+}
+
+function connectionText({ node, network, peers, copies }: NodeStatusReport): string[] {
+  const line = (label: string, matches: (peer: NodeStatusReport['peers'][number]) => boolean) => {
+    const names = peers.filter(matches).map(({ name }) => describeOtherNode(name, node.name));
+    return names.length === 0 ? [] : [`${label}: ${formatNames(names)}`];
+  };
+  const isWaiting = copies.atRisk.objects > 0 || copies.logEntriesAtRisk > 0;
+  const { circuits = 0, bytes = 0 } = network?.relay ?? {};
+  return [
+    ...line('Connected by WebSocket', ({ route }) => route === 'web-socket'),
+    ...line('Connected through a relay', ({ route }) => route === 'relay'),
+    ...line(
+      `${isWaiting ? 'Copies may be waiting for nodes that are up' : 'Up'}, but reachable neither directly nor through a relay`,
+      ({ liveness, connected, onDemand }) => liveness === 'alive' && !connected && !onDemand,
+    ),
+    ...(network?.relay ? [`Relaying ${pluralise(circuits, 'connection')}; ${formatBytes(bytes)} since the start`] : []),
+  ];
 }
 
 function repairText({ awaited, due, missing }: ReplicaRepairStatus): string[] {

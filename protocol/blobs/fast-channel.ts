@@ -101,9 +101,11 @@ export class FastTransferChannel {
     private readonly carries: keyof typeof CHANNEL_KINDS = 'blob',
   ) {}
 
-  /** Whether fast channels are enabled and the peer is not in a back-off period. */
+  /** Whether fast channels are enabled, and the peer is neither connected indirectly nor in a back-off period. */
   mayOpen(peer: string): boolean {
-    return this.deps.host.lanes !== undefined && (this.backoffUntil.get(peer) ?? 0) <= this.deps.clock.monotonic();
+    const { lanes } = this.deps.host;
+    if (lanes === undefined || lanes.isIndirect?.(peer)) return false;
+    return (this.backoffUntil.get(peer) ?? 0) <= this.deps.clock.monotonic();
   }
 
   /** Opens a fast channel to a peer. Returns undefined on failure or abort; never rejects. */
@@ -121,7 +123,7 @@ export class FastTransferChannel {
         this.request(lanes, peer, { receives: role === 'receiver', tunnel }, limit),
       );
     } catch (error) {
-      if (signal?.aborted) return undefined;
+      if (signal?.aborted || lanes.isIndirect?.(peer)) return undefined;
       // Do not back off if the peer is unreachable altogether: that is not a failure of the fast channel.
       const isUnreachable =
         isDomainError(error) && error.code.startsWith('host/') && error.code !== 'host/not-supported';
@@ -184,6 +186,8 @@ export class FastTransferChannel {
     const stripes = isStriped ? (lanes.stripesFor?.(peer) ?? 1) : 1;
     const control = await openChannel(host, peer, negotiation, limit, clock);
     try {
+      // Opening the stream may have dialled the peer.
+      if (lanes.isIndirect?.(peer)) throw new Error('the peer is not connected directly');
       const lane = await this.invite(lanes, peer, stripes, async (ours, expected) => {
         await control.send({ type: 'ask', receives, tunnel, ...ours });
         const theirs = await control.receive(limit);

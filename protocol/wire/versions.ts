@@ -18,6 +18,11 @@ export function isAtLeastVersion030(version: string | undefined): boolean {
   return version !== undefined && compareVersions(version, UPGRADED_VERSION) >= 0;
 }
 
+/** Whether a member of this version accepts relayed connections and WebSockets. */
+export function acceptsIndirectConnections(version: string | undefined): boolean {
+  return version !== undefined && compareVersions(version, '0.4.0') >= 0;
+}
+
 /**
  * Whether a member is compatible with the log entries of 0.3.0. Also true for members that never registered or have
  * left.

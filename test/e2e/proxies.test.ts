@@ -122,10 +122,10 @@ itWithPrograms('caddy', 'nginx', 'openssl').each([
   expect(String(await next(response, 'data'))).toBe('early');
   reply.end();
   await next(response, 'end');
-  if (kind === 'coordinator') return;
 
   const headers = { host: domain, connection: 'Upgrade', upgrade: 'websocket' };
-  const opening = request({ ...front, path: '/interactivetool/x', headers }).end();
+  const path = kind === 'node' ? '/interactivetool/x' : '/api/network/coordinator';
+  const opening = request({ ...front, path, headers }).end();
   const [, inner] = (await next(backend, 'upgrade')) as [IncomingMessage, Socket];
   inner.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
   const [, outer] = (await next(opening, 'upgrade')) as [IncomingMessage, Socket];

@@ -1,12 +1,15 @@
 /**
  * The simulated network and its `Host` implementation. Every message is delayed, and links can be cut in one or both
  * directions. Data sent over a cut link is buffered, as in TCP, until each end times out independently. Gossip can be
- * lost, delayed and reordered.
+ * lost, delayed and reordered. Machines can be behind NAT, and hosts can relay. WebSockets are not simulated.
  */
 
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
+import { NEXT_ROUTE_AFTER_MS } from '../../protocol/runtime/p2p/first-route.js';
 import type {
+  CircuitRelayPolicy,
   ConcurrentP2pStreamLimits,
   GossipValidationResult,
   InboundP2pStreamHandler,
@@ -14,9 +17,11 @@ import type {
   PeerConnectionGate,
 } from '../../protocol/runtime/p2p/host.js';
 import { p2pHostErrors } from '../../protocol/runtime/p2p/host-errors.js';
+import { ANY_RELAY_ADDRESS, getRouteKind } from '../../protocol/runtime/p2p/routes.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
+import { Link, type LinkEnd } from './link.js';
 import type { SimRandom } from './random.js';
-import { SimStream, type SimStreamFrame } from './stream.js';
+import type { SimStream } from './stream.js';
 
 type Time = Pick<Clock, 'monotonic' | 'after'>;
 
@@ -49,6 +54,10 @@ export class SimNetwork {
   readonly providers = new Map<string, Map<string, string[]>>();
   /** Describes the first time that a host exceeded a protocol's stream limit. */
   excess: string | undefined;
+  /** Whether hosts use relays. If not, as with an older coordinator, a cut link separates two nodes entirely. */
+  hasRelays = false;
+  /** The machines that drop incoming dials, as behind NAT. */
+  readonly dialsOutOnly = new Set<string>();
   private readonly ports = new Map<string, number>();
   private streams = 0;
 
@@ -63,8 +72,10 @@ export class SimNetwork {
    * `notifiesPeers()`.
    */
   hosts(machine: string, alive: AbortSignal, notifiesPeers: () => boolean): P2pHostFactory {
-    return async ({ key, gate, clock }, { announce, listen }) => {
+    return async ({ key, gate, clock, relay }, { announce, listen, circuits }) => {
       const host = new SimHost(this, machine, clock, key.peerId, gate, { announce, listen });
+      host.relay = relay;
+      host.usesRelays = circuits !== undefined;
       alive.addEventListener('abort', () => host.die(notifiesPeers()), { once: true });
       return host;
     };
@@ -114,8 +125,9 @@ export class SimNetwork {
     return this.listening.get(address);
   }
 
-  join(from: SimHost, to: SimHost): void {
-    const link = new Link(this, from, to, () => this.links.delete(link));
+  /** Connects two hosts. A relayed connection runs over `legs`: the relay's ends of its connections to both. */
+  join(from: SimHost, to: SimHost, legs?: readonly [LinkEnd, LinkEnd]): void {
+    const link = new Link(this, from, to, () => this.links.delete(link), legs);
     this.links.add(link);
     link.open();
   }
@@ -128,132 +140,6 @@ export class SimNetwork {
     }
     seen.delete(from);
     return [...seen];
-  }
-}
-
-/** A connection between two hosts. One end can be closed without the other knowing. */
-class Link {
-  private readonly ends: [LinkEnd, LinkEnd];
-  private watching = false;
-
-  constructor(
-    private readonly network: SimNetwork,
-    from: SimHost,
-    to: SimHost,
-    private readonly onGone: () => void,
-  ) {
-    this.ends = [new LinkEnd(this, from), new LinkEnd(this, to)];
-  }
-
-  open(): void {
-    for (const end of this.ends) end.host.connected(end);
-  }
-
-  other(end: LinkEnd): LinkEnd {
-    return end === this.ends[0] ? this.ends[1] : this.ends[0];
-  }
-
-  send(from: LinkEnd, arrive: () => void, bytes = 0): void {
-    // A closed or dead end sends nothing.
-    if (!from.isClosed) this.put(from, arrive, bytes);
-  }
-
-  private put(from: LinkEnd, arrive: () => void, bytes: number): void {
-    const { time, options } = this.network;
-    const to = this.other(from);
-    const deliver = () => {
-      // Round to whole milliseconds. Commands contain the checkout's path, whose length must not change the simulation.
-      const sendingMs = Math.floor(bytes / options.bytesPerMs);
-      const at = Math.max(time.monotonic() + this.network.delay() + sendingMs, from.lastArrival);
-      from.lastArrival = at;
-      time.after(at - time.monotonic(), () => {
-        if (!to.isClosed) arrive();
-      });
-    };
-    if (this.network.passes(from.host.machine, to.host.machine)) deliver();
-    else from.held.push(deliver);
-  }
-
-  flush(): void {
-    for (const end of this.ends) {
-      if (this.network.passes(end.host.machine, this.other(end).host.machine)) {
-        for (const deliver of end.held.splice(0)) deliver();
-      }
-    }
-  }
-
-  /** Simulates keep-alive pings: each end closes a broken connection after a timeout. */
-  watch(): void {
-    if (this.watching || this.works()) return;
-    this.watching = true;
-    const { time, chance, options } = this.network;
-    for (const end of this.ends) {
-      time.after(chance.int(options.deafMs.min, options.deafMs.max), () => {
-        this.watching = false;
-        if (end.isClosed) return;
-        if (!this.works()) end.close('the peer is not responding');
-      });
-    }
-  }
-
-  works(): boolean {
-    const [{ host: a, isClosed: isAClosed }, { host: b, isClosed: isBClosed }] = this.ends;
-    const { network } = this;
-    return !isAClosed && !isBClosed && network.passes(a.machine, b.machine) && network.passes(b.machine, a.machine);
-  }
-
-  closed(end: LinkEnd, notifiesPeers: boolean): void {
-    const other = this.other(end);
-    if (other.isClosed) this.onGone();
-    else if (notifiesPeers) this.put(end, () => other.close('the peer closed the connection'), 0);
-    else this.watch();
-  }
-}
-
-class LinkEnd {
-  readonly streams = new Map<number, SimStream>();
-  /** Number of open outbound streams, by protocol. */
-  readonly opened = new Map<string, number>();
-  readonly held: (() => void)[] = [];
-  lastArrival = 0;
-  isClosed = false;
-
-  constructor(
-    readonly link: Link,
-    readonly host: SimHost,
-  ) {}
-
-  get remote(): SimHost {
-    return this.link.other(this).host;
-  }
-
-  close(reason: string, notifiesPeers = true): void {
-    if (this.isClosed) return;
-    this.isClosed = true;
-    this.link.closed(this, notifiesPeers);
-    for (const stream of [...this.streams.values()]) stream.fail(new Error(reason));
-    this.streams.clear();
-    this.host.disconnected(this);
-  }
-
-  /** Closes this end because its process exited, without running any local callbacks. */
-  die(notifiesPeers: boolean): void {
-    if (this.isClosed) return;
-    this.isClosed = true;
-    this.link.closed(this, notifiesPeers);
-  }
-
-  stream(id: number, protocol: string, onClosed: () => void): SimStream {
-    const send = (frame: SimStreamFrame) => {
-      const bytes = typeof frame === 'object' && 'bytes' in frame ? frame.bytes.length : 0;
-      this.link.send(this, () => this.link.other(this).streams.get(id)?.hear(frame), bytes);
-    };
-    const stream = new SimStream(this.remote.peerId, protocol, send, () => {
-      this.streams.delete(id);
-      onClosed();
-    });
-    this.streams.set(id, stream);
-    return stream;
   }
 }
 
@@ -287,6 +173,10 @@ export class SimHost implements P2pHost {
   private readonly known = new Map<string, string[]>();
   private readonly dialling = new Map<string, Promise<void>>();
   private readonly own: string[];
+  relay: CircuitRelayPolicy | undefined;
+  usesRelays = false;
+  /** When the relay has forwarded everything that it has received. */
+  private forwardedAt = 0;
   private running = false;
   private isDead = false;
 
@@ -342,16 +232,71 @@ export class SimHost implements P2pHost {
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
     let dial = this.dialling.get(peer);
     if (dial === undefined) {
-      dial = this.dial(peer, addresses).finally(() => this.dialling.delete(peer));
+      dial = this.dialAnyRoute(peer, addresses).finally(() => this.dialling.delete(peer));
       this.dialling.set(peer, dial);
     }
     return raceWithAbortSignal(dial, signal, () => unreachable(peer, signal));
   }
 
-  private async dial(peer: string, addresses: readonly string[]): Promise<void> {
+  get isAlive(): boolean {
+    return !this.isDead;
+  }
+
+  async improveRoute(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
+    await raceWithAbortSignal(this.dial(peer, addresses.filter(isTcp), DIAL_MS), signal);
+  }
+
+  carriesCircuits(peer: string): boolean {
+    return this.connections.get(peer)?.some(({ link }) => link.carriesCircuits) ?? false;
+  }
+
+  /** Forwards relayed bytes in order, within the bandwidth limit. */
+  pace(bytes: number, forward: () => void): void {
+    const now = this.network.time.monotonic();
+    const perSecond = this.relay?.bytesPerSecond() ?? Infinity;
+    this.forwardedAt = Math.max(this.forwardedAt, now) + Math.floor((bytes * 1000) / perSecond);
+    this.network.time.after(this.forwardedAt - now, forward);
+  }
+
+  private async dialAnyRoute(peer: string, addresses: readonly string[]): Promise<void> {
+    if (this.running && this.isConnected(peer)) return;
+    const mayRelay = this.network.hasRelays && this.usesRelays && addresses.includes(ANY_RELAY_ADDRESS);
+    try {
+      await this.dial(peer, addresses.filter(isTcp), mayRelay ? NEXT_ROUTE_AFTER_MS : DIAL_MS);
+    } catch (error) {
+      if (!mayRelay || !isDomainError(error, 'host/unreachable')) throw error;
+      await this.wait(4 * this.network.delay());
+      if (!this.isConnected(peer) && !this.dialThroughRelay(peer)) throw error;
+    }
+  }
+
+  private dialThroughRelay(peer: string): boolean {
+    // Like libp2p-circuits.ts, prefer members to the coordinator, which uses no relays itself.
+    const ends = [...this.connections.keys()].flatMap((relay) => this.directEnd(relay) ?? []);
+    for (const own of ends.sort((a, b) => Number(b.remote.usesRelays) - Number(a.remote.usesRelays))) {
+      const { remote: relay } = own;
+      const onward = relay.directEnd(peer);
+      if (!relay.relay?.admits(this.peerId) || !relay.relay.admits(peer)) continue;
+      if (!own.link.works() || !onward?.link.works()) continue;
+      const { remote: target } = onward;
+      if (!target.usesRelays || !target.gate.admits(this.peerId) || !this.gate.admits(peer)) continue;
+      this.network.join(this, target, [own.link.other(own), onward]);
+      return true;
+    }
+    return false;
+  }
+
+  private directEnd(peer: string): LinkEnd | undefined {
+    return this.connections.get(peer)?.find(({ link }) => link.legs === undefined);
+  }
+
+  private bestEnd(peer: string): LinkEnd | undefined {
+    return this.directEnd(peer) ?? this.connections.get(peer)?.[0];
+  }
+
+  private async dial(peer: string, addresses: readonly string[], timeoutMs: number): Promise<void> {
     const { network } = this;
     if (!this.running) throw p2pHostErrors('stopped');
-    if (this.isConnected(peer)) return;
     if (!this.gate.admits(peer)) throw p2pHostErrors('not-admitted', { peer });
     for (const address of addresses) {
       const named = /\/p2p\/([^/]+)$/.exec(address)?.[1];
@@ -365,10 +310,10 @@ export class SimHost implements P2pHost {
     for (const endpoint of endpoints) {
       await this.wait(network.delay());
       const remote = network.at(endpoint);
-      const isSilent = remote !== undefined && !(this.canReceiveFrom(remote) && remote.canReceiveFrom(this));
+      const isSilent = remote !== undefined && !(this.canReceiveFrom(remote) && remote.acceptsDialsFrom(this));
       if (isSilent) {
         // A dial across a partition gets no response and times out.
-        await this.wait(Math.max(0, DIAL_MS - (network.time.monotonic() - startedAt)));
+        await this.wait(Math.max(0, timeoutMs - (network.time.monotonic() - startedAt)));
         throw p2pHostErrors('unreachable', { peer, reason: 'the connection timed out' });
       }
       await this.wait(network.delay());
@@ -389,6 +334,10 @@ export class SimHost implements P2pHost {
     return this.network.passes(remote.machine, this.machine);
   }
 
+  private acceptsDialsFrom(remote: SimHost): boolean {
+    return this.canReceiveFrom(remote) && !this.network.dialsOutOnly.has(this.machine);
+  }
+
   private wait(ms: number): Promise<void> {
     return new Promise((resolve) => this.network.time.after(ms, resolve));
   }
@@ -406,7 +355,8 @@ export class SimHost implements P2pHost {
   }
 
   remoteAddress(peer: string): string | undefined {
-    return this.connections.get(peer)?.[0]?.remote.own[0];
+    const end = this.bestEnd(peer);
+    return end?.link.legs === undefined ? end?.remote.own[0] : `${ANY_RELAY_ADDRESS}/p2p/${peer}`;
   }
 
   neighbours(): SimHost[] {
@@ -435,7 +385,7 @@ export class SimHost implements P2pHost {
   }
 
   async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<SimStream> {
-    const end = this.connections.get(peer)?.[0];
+    const end = this.bestEnd(peer);
     if (end === undefined) throw p2pHostErrors('not-connected', { peer });
     signal.throwIfAborted();
     const id = this.network.nextStream();
@@ -544,6 +494,10 @@ export class SimHost implements P2pHost {
     if (!this.connections.size) return;
     for (const [peer, addresses] of this.network.providers.get(key) ?? []) yield { peer, addresses };
   }
+}
+
+function isTcp(address: string): boolean {
+  return getRouteKind(address) === 'tcp';
 }
 
 function stripPeerId(address: string): string {

@@ -58,6 +58,8 @@ export interface NodeSetup {
   failingTools?: readonly string[];
   /** Whether some uploads and jobs run long enough to be interrupted by a fault. */
   hasLongRuns?: boolean;
+  /** Whether the node is behind NAT, so that no peer can dial it. */
+  dialsOutOnly?: boolean;
   options?: Partial<NodeOptions>;
 }
 

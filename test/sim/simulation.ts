@@ -7,11 +7,11 @@ import { SIM_MASTER_API_KEY } from './activities/rights.js';
 import { checkAllDataSafe, checkCorruptionRepaired, checkTasksResumed, InvariantViolation } from './checks.js';
 import { FaultInjector } from './faults.js';
 import { RandomInstitutions } from './institutions.js';
-import type { NodeMachine } from './node-machine.js';
+import type { NodeMachine, NodeSetup } from './node-machine.js';
 import { SimRandom } from './random.js';
 import type { SimResearcher } from './researcher.js';
 import { SimUserPopulation } from './user-population.js';
-import { SimCluster, type SimClusterOptions } from './world.js';
+import { getSimNodeName, SimCluster, type SimClusterOptions } from './world.js';
 
 export interface SimulationOptions extends Omit<SimClusterOptions, 'seed' | 'nodes'> {
   seed: number;
@@ -54,6 +54,8 @@ const REPAIR_MS_MAX = 60 * 60_000;
 const PACES_MS = [6000, 12_000, 30_000, 300_000];
 const OFF_MS = 2 * DAY_MS;
 const OFF_SHARE = 0.4;
+/** The share of seeds with relays. In these, the shares of nodes that only dial out, and of the others that relay. */
+const RELAY_SHARES = { seeds: 0.35, dialsOutOnly: 0.6, relays: 0.5 };
 /** Options with short periods, so that repairs, deletions and scrubs occur within a simulation. */
 export const COMMON_OPTIONS = {
   nodeOptions: {
@@ -74,7 +76,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const institutions = new RandomInstitutions(nodes, new SimRandom(`${seed} institutions`));
   const world = await SimCluster.create({
     ...COMMON_OPTIONS,
-    setups: institutions.setups,
+    ...drawConnections(institutions.setups, nodes, new SimRandom(`${seed} connections`)),
     successorOf: (node) => institutions.successorOf(node),
     ...options,
     nodes,
@@ -119,6 +121,22 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   } finally {
     await world.end();
   }
+}
+
+function drawConnections(
+  given: Readonly<Record<string, NodeSetup>>,
+  nodes: number,
+  chance: SimRandom,
+): Pick<SimClusterOptions, 'setups' | 'hasRelays'> {
+  if (!chance.is(RELAY_SHARES.seeds)) return { setups: given };
+  const setups = { ...given };
+  for (let index = 0; index < nodes; index++) {
+    const name = getSimNodeName(index);
+    const dialsOutOnly = chance.is(RELAY_SHARES.dialsOutOnly);
+    const options = { ...given[name]?.options, 'network.relay': !dialsOutOnly && chance.is(RELAY_SHARES.relays) };
+    setups[name] = { ...given[name], dialsOutOnly, options };
+  }
+  return { setups, hasRelays: true };
 }
 
 async function runRound(

@@ -56,6 +56,8 @@ export interface SimClusterOptions {
   /** The setup of the node that replaces a lost or drained one. */
   successorOf?: (node: NodeMachine) => NodeSetup;
   coordinatorOptions?: Partial<CoordinatorOptions>;
+  /** Whether nodes fall back to relays. */
+  hasRelays?: boolean;
 }
 
 export class SimCluster {
@@ -89,6 +91,7 @@ export class SimCluster {
       { monotonic: () => this.time.now, after: (...given) => this.time.after(...given) },
       new SimRandom(`${seed} network`),
     );
+    this.network.hasRelays = options.hasRelays ?? false;
     const restorers = [
       this.time.takeOver(),
       installSynchronousFileIo(),
@@ -132,6 +135,7 @@ export class SimCluster {
       options: { ...this.options.nodeOptions, ...own?.options },
     });
     node.onEnd = (problem) => this.onEnd(node, problem);
+    if (own?.dialsOutOnly) this.network.dialsOutOnly.add(name);
     node.place = { lat, lon };
     this.nodes.push(node);
     for (const prepare of this.preparations) prepare(node);

@@ -32,7 +32,7 @@ import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
-import { explainTooFewAllowedHolders } from './restrictions.js';
+import { explainTooFewAllowedHolders, explainUnreachableHolders } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
 /** The operations of the blob replicator that a drain uses. */
@@ -427,6 +427,8 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     if (serving < this.wanted) {
       parts.push(`${pluralise(serving, 'institution')} reachable, ${this.wanted} required`);
     }
+    const unreachable = explainUnreachableHolders(this.deps.holders);
+    if (unreachable !== undefined) parts.push(unreachable);
     let largest = 0;
     for (const size of lacking.values()) largest = Math.max(largest, size);
     const full = this.deps.holders.list().filter((holder) => holder.serving && holder.freeBytes < largest).length;

@@ -9,6 +9,8 @@ import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import {
   createServingFailureDomainLookup,
+  excludeHolders,
+  isHolderReachable,
   listServingHolders,
   type ReplicaHolderList,
 } from '../replication/holders.js';
@@ -21,7 +23,7 @@ import {
   type ReplicationTimeEstimate,
 } from './estimate.js';
 import { formatLinkedFilesSummary, type LinkedInPlaceFilesSummary } from './linked-files.js';
-import { findDrainPlacementBlockers } from './restrictions.js';
+import { explainUnreachableHolders, findDrainPlacementBlockers } from './restrictions.js';
 import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
 export interface BlobCountAndSize {
@@ -92,8 +94,10 @@ export async function buildDrainDryRunReport(
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
   const domainOf = createServingFailureDomainLookup(deps.holders);
-  const serving = listServingHolders(deps.holders);
-  const domains = terms?.domains ?? new Set(serving.map((holder) => holder.domain)).size;
+  // The coordinator counts the holders that it can reach, but this node has to send them the data.
+  const reachable = excludeHolders(deps.holders, (holder) => !isHolderReachable(holder));
+  const serving = listServingHolders(reachable);
+  const domains = Math.min(terms?.domains ?? Infinity, new Set(serving.map((holder) => holder.domain)).size);
   const accounts = { home: 0, held: 0 };
   for await (const account of deps.log.accounts()) {
     if (deps.leases.current(account) === undefined) accounts.held += 1;
@@ -126,6 +130,8 @@ export async function buildDrainDryRunReport(
       `${pluralise(domains, 'other institution or repository', 'other institutions or repositories')} ${domains === 1 ? 'is' : 'are'} available to hold copies, but the drain needs ${copies}`,
     );
   }
+  const unreachable = explainUnreachableHolders(deps.holders);
+  if (unreachable !== undefined) reasons.push(`this node has ${unreachable}`);
   if (terms === undefined) reasons.push('the coordinator cannot be reached now; a drain would wait for it');
   const withSpace = new Set(
     serving.filter(({ freeBytes }) => freeBytes >= lacking.bytes).map((holder) => holder.domain),
@@ -136,7 +142,11 @@ export async function buildDrainDryRunReport(
     );
   }
   const isHome = (account: string) => deps.leases.current(account) !== undefined;
-  const obstacles = await findDrainPlacementBlockers(deps, { all: deps.log.accounts(), isHome }, copies);
+  const obstacles = await findDrainPlacementBlockers(
+    { ...deps, holders: reachable },
+    { all: deps.log.accounts(), isHome },
+    copies,
+  );
   reasons.push(...obstacles);
   const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");

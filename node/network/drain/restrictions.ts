@@ -1,7 +1,19 @@
-/** Explains how placement rules prevent a drain from completing. */
+/** Explains how placement rules and missing connections prevent a drain from completing. */
 import type { BlobPlacementRule, BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { listServingHolders, type ReplicaHolderList } from '../replication/holders.js';
+import { describeOtherNode } from '../node-names.js';
+import { isHolderReachable, listServingHolders, type ReplicaHolderList } from '../replication/holders.js';
+
+const NAMED_MAX = 5;
+
+/** Names the serving holders that this node cannot reach, as a clause. Returns undefined if there are none. */
+export function explainUnreachableHolders(holders: ReplicaHolderList): string | undefined {
+  const unreachable = listServingHolders({ list: () => holders.list() }).filter((one) => !isHolderReachable(one));
+  const names = [...new Set(unreachable.map(({ domain }) => describeOtherNode(domain, holders.domain ?? '')))];
+  if (names.length === 0) return undefined;
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `no connection to ${names.slice(0, NAMED_MAX).join(', ')}${more}, directly or through a relay`;
+}
 
 export function explainTooFewAllowedHolders(
   rule: BlobPlacementRule | undefined,

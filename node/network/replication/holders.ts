@@ -85,7 +85,15 @@ export function listServingHolders(holders: Pick<ReplicaHolderList, 'domain' | '
  * copies.
  */
 export function excludeOfflineHolders(holders: ReplicaHolderList): ReplicaHolderList {
-  const seen = (holder: ReplicaHolder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder);
+  return excludeHolders(holders, ({ absence }) => absence === 'away');
+}
+
+/** Returns a view of the holders in which those that `isExcluded` selects do not serve. */
+export function excludeHolders(
+  holders: ReplicaHolderList,
+  isExcluded: (holder: ReplicaHolder) => boolean,
+): ReplicaHolderList {
+  const seen = (holder: ReplicaHolder) => (isExcluded(holder) ? { ...holder, serving: false } : holder);
   return {
     get domain() {
       return holders.domain;

@@ -4,6 +4,7 @@
  */
 import { type IncomingMessage, type Server, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { type Cidr, resolveClientAddress } from '../addresses.js';
 
 /** Takes over an upgrade's socket. `head` holds the bytes that followed the request. */
 export type WebSocketUpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
@@ -29,6 +30,11 @@ export function addWebSocketRoute(app: WebApp, route: WebSocketRoute): void {
   const routes = routesByServer.get(app.server) ?? listenForUpgrades(app);
   routesByServer.set(app.server, routes);
   routes.push(route);
+}
+
+/** Returns the client's IP address, as far as trusted proxies report it. */
+export function getUpgradeClientAddress({ socket, headers }: IncomingMessage, proxies: readonly Cidr[]): string {
+  return resolveClientAddress(socket.remoteAddress ?? '', headers['x-forwarded-for'], proxies);
 }
 
 /** Responds to an upgrade request with an error status, and closes the socket. */

@@ -4,6 +4,7 @@
  */
 import { parseIpAddress } from '../addresses.js';
 import type { TcpAddress } from './first-to-answer.js';
+import { getRouteKind } from './routes.js';
 
 export interface PeerConnectionAddressAndRtt {
   /** The remote's multiaddr. */
@@ -21,7 +22,7 @@ export function selectFastChannelAddress(
   connections: readonly PeerConnectionAddressAndRtt[],
   announced: readonly string[],
 ): TcpAddress | undefined {
-  const outbound = connections.find(({ isOutbound }) => isOutbound);
+  const outbound = connections.find(({ address, isOutbound }) => isOutbound && getRouteKind(address) === 'tcp');
   if (outbound !== undefined) return tcpAddress(outbound.address);
   for (const { address } of connections) {
     const host = tcpAddress(address)?.host;

@@ -20,6 +20,7 @@ import {
   type FastChannelPreSharedKey,
   type FastChannelStream,
 } from './host.js';
+import { getRouteKind } from './routes.js';
 import { StripedChannelStream } from './striped-channel.js';
 
 /** The first byte of a TLS handshake. A libp2p connection starts with 0x13, the length of its greeting. */
@@ -99,6 +100,11 @@ export class TlsFastChannelTransport implements BulkTransferTlsTransport {
         this.tlsServer().emit('connection', socket);
       }
     });
+  }
+
+  isIndirect(peer: string): boolean {
+    const connections = this.deps.connectionsTo(peer);
+    return connections.length > 0 && connections.every(({ address }) => getRouteKind(address) !== 'tcp');
   }
 
   stripesFor(peer: string): number {

@@ -47,7 +47,7 @@ export function dialFirstRoute<T>(routes: readonly DialRoute<T>[], clock: Clock,
           },
         );
     };
-    if (routes.length === 0) reject(new Error('no address is known'));
+    if (routes.length === 0) reject(new Error('no address is known, and no relay is connected'));
     startNext();
   });
 }

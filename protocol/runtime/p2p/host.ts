@@ -79,6 +79,8 @@ export interface FastChannelCounters {
 
 export interface BulkTransferTlsTransport {
   readonly counts: FastChannelCounters;
+  /** Whether the peer is connected only by WebSocket or relay, whose addresses do not lead to its own port. */
+  isIndirect?(peer: string): boolean;
   /** Returns the recommended number of parallel connections for a fast channel to the peer. */
   stripesFor?(peer: string): number;
   /** Accepts the first inbound connection that has the key, and attributes it to `peer`. */
@@ -119,12 +121,20 @@ export interface DhtOperationCounts {
   lookups: { found: number; none: number };
 }
 
+export interface CircuitRelayCounters {
+  /** The connections that are being relayed. */
+  circuits: number;
+  /** Bytes forwarded since the host was created. */
+  bytes: number;
+}
+
 export interface P2pHostStats {
   peers: number;
   streams: number;
   topics: Record<string, GossipTopicCounters & { subscribers: number }>;
   dht: (DhtOperationCounts & { peers: number }) | undefined;
   lanes?: (FastChannelCounters & { open: number }) | undefined;
+  relay?: CircuitRelayCounters | undefined;
 }
 
 export interface P2pHost {
@@ -135,10 +145,18 @@ export interface P2pHost {
   addresses(): string[];
   /**
    * Connects to a peer if necessary. `addresses` may be empty for a known peer. TCP addresses are preferred to those
-   * from `toWebSocketAddress`. Resolves only after the peer has admitted this node.
+   * from `toWebSocketAddress`, and those to `ANY_RELAY_ADDRESS`. Resolves only after the peer has admitted this node.
    * @throws `host/unreachable`, `host/refused`, `host/stopped`
    */
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void>;
+  /**
+   * Dials those of a connected peer's addresses that are of a better kind than its connection. New streams then use the
+   * new connection, and the old one closes when it is idle.
+   * @throws The errors of `connect`
+   */
+  improveRoute?(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void>;
+  /** Whether relayed connections run over the connection to this peer, and would end with it. */
+  carriesCircuits?(peer: string): boolean;
   /**
    * Takes over a WebSocket upgrade from a web server, as an inbound connection that must pass the gate like any other.
    * Responds with status 503 unless the host is running. `clientAddress` is the IP address behind a trusted proxy.
@@ -147,7 +165,7 @@ export interface P2pHost {
   disconnect(peer: string): Promise<void>;
   connectedPeers(): string[];
   isConnected(peer: string): boolean;
-  /** The remote's address on an open connection, as a multiaddr. */
+  /** The remote's address on the best open connection, as a multiaddr. */
   remoteAddress(peer: string): string | undefined;
   /**
    * Opens a stream to a connected peer. The signal cancels only the opening.
@@ -181,4 +199,11 @@ export interface P2pHost {
 /** Decides whether a peer may connect, before any stream can be opened. See docs/design/trust.md. */
 export interface PeerConnectionGate {
   admits(peer: string): boolean;
+}
+
+export interface CircuitRelayPolicy {
+  /** Whether the peer may be an end of a relayed connection. */
+  admits(peer: string): boolean;
+  /** Returns the limit for all relayed traffic together, or null if there is none. */
+  bytesPerSecond(): number | null;
 }

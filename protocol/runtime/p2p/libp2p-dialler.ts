@@ -1,6 +1,6 @@
 /**
- * Opens libp2p connections by TCP or WebSocket. WebSockets bypass libp2p's transports and address book, so that the DHT
- * neither dials nor spreads their addresses.
+ * Opens libp2p connections by TCP, WebSocket or relay. The last two bypass libp2p's transports and address book, so that
+ * the DHT neither dials nor spreads their addresses.
  */
 import { setMaxListeners } from 'node:events';
 import type { Connection, Libp2p, MultiaddrConnection } from '@libp2p/interface';
@@ -11,17 +11,24 @@ import { asError } from '../errors.js';
 import { type DialRoute, dialFirstRoute } from './first-route.js';
 import { findFirstResponsiveAddress, type TcpAddress } from './first-to-answer.js';
 import { p2pHostErrors } from './host-errors.js';
+import type { Libp2pCircuits } from './libp2p-circuits.js';
+import type { Libp2pConnections } from './libp2p-connections.js';
 import type { Libp2pServices } from './libp2p-node.js';
 import { dialWebSocket } from './libp2p-web-socket.js';
+import { ANY_RELAY_ADDRESS, isBetterRoute, type PeerRouteKind } from './routes.js';
 import { parseWebSocketAddress } from './web-socket-address.js';
+
+export interface Libp2pDiallerDeps {
+  node: Libp2p<Libp2pServices>;
+  connections: Libp2pConnections;
+  circuits: Libp2pCircuits | undefined;
+  clock: Clock;
+}
 
 export class Libp2pDialler {
   private readonly stopping = new AbortController();
 
-  constructor(
-    private readonly node: Libp2p<Libp2pServices>,
-    private readonly clock: Clock,
-  ) {
+  constructor(private readonly deps: Libp2pDiallerDeps) {
     setMaxListeners(0, this.stopping.signal);
   }
 
@@ -35,31 +42,43 @@ export class Libp2pDialler {
    * @throws `host/bad-address`
    */
   listRoutes(peer: string, addresses: readonly string[]): DialRoute<Connection>[] {
+    const { circuits } = this.deps;
     const tcp: Multiaddr[] = [];
     const routes: DialRoute<Connection>[] = [];
-    for (const address of addresses) {
+    // The peer may dial this host while an earlier route is tried.
+    const add = (kind: PeerRouteKind, open: DialRoute<MultiaddrConnection>) =>
+      routes.push(async (signal) => this.findAsGood(peer, kind) ?? this.upgradeOutbound(await open(signal), signal));
+    for (const address of addresses.filter((one) => one !== ANY_RELAY_ADDRESS)) {
       const target = toPeerMultiaddr(peer, address);
       const url = parseWebSocketAddress(address);
       if (url === undefined) tcp.push(target);
-      else routes.push(async (signal) => this.upgradeOutbound(await dialWebSocket(url, target, signal), signal));
+      else add('web-socket', (signal) => dialWebSocket(url, target, signal));
     }
-    if (tcp.length > 0 || routes.length === 0) routes.unshift((signal) => this.dialTcp(peer, tcp, signal));
+    if (tcp.length > 0 || addresses.length === 0) routes.unshift((signal) => this.dialTcp(peer, tcp, signal));
+    if (circuits !== undefined && addresses.includes(ANY_RELAY_ADDRESS))
+      for (const relay of circuits.chooseRelays(peer)) add('relay', (signal) => circuits.dial(relay, peer, signal));
     return routes;
   }
 
   dial(routes: readonly DialRoute<Connection>[]): Promise<Connection> {
-    return dialFirstRoute(routes, this.clock, this.stopping.signal);
+    return dialFirstRoute(routes, this.deps.clock, this.stopping.signal);
   }
 
   /** Authenticates an inbound connection within libp2p's time limit, and closes it unless the gate admits the peer. */
   accept(raw: MultiaddrConnection): void {
-    const { upgrader } = this.node.services.internals;
+    const { upgrader } = this.deps.node.services.internals;
     upgrader.upgradeInbound(raw, { signal: this.stopping.signal }).catch((error) => raw.abort(asError(error)));
+  }
+
+  private findAsGood(peer: string, kind: PeerRouteKind): Connection | undefined {
+    const { connections } = this.deps;
+    const best = connections.best(peer);
+    return best && !isBetterRoute(kind, connections.routeOf(best)) ? best : undefined;
   }
 
   private async upgradeOutbound(raw: MultiaddrConnection, signal: AbortSignal): Promise<Connection> {
     try {
-      return await this.node.services.internals.upgrader.upgradeOutbound(raw, { signal });
+      return await this.deps.node.services.internals.upgrader.upgradeOutbound(raw, { signal });
     } catch (error) {
       raw.abort(asError(error));
       throw error;
@@ -70,20 +89,24 @@ export class Libp2pDialler {
   private async dialTcp(peer: string, targets: readonly Multiaddr[], signal: AbortSignal): Promise<Connection> {
     const left = new Map(targets.map((target) => [target.toString(), target]));
     const failures: unknown[] = [];
+    const { node, connections } = this.deps;
+    // Unless forced, libp2p returns any open connection, even a worse one.
+    const dial = (target: Parameters<Libp2p['dial']>[0]) =>
+      this.findAsGood(peer, 'tcp') ?? node.dial(target, { signal, force: connections.best(peer) !== undefined });
     try {
       while (left.size > 1) {
         const addresses = [...left.values()].flatMap((target) => toTcpAddress(target) ?? []);
         if (addresses.length < left.size) break;
-        const { target } = await findFirstResponsiveAddress(addresses, this.clock, signal);
+        const { target } = await findFirstResponsiveAddress(addresses, this.deps.clock, signal);
         try {
-          return await this.node.dial(target, { signal });
+          return await dial(target);
         } catch (cause) {
           signal.throwIfAborted();
           failures.push(cause);
           left.delete(target.toString());
         }
       }
-      return await this.node.dial(left.size > 0 ? [...left.values()] : peerIdFromString(peer), { signal });
+      return await dial(left.size > 0 ? [...left.values()] : peerIdFromString(peer));
     } catch (cause) {
       throw failures.length === 0 ? cause : new AggregateError([...failures, cause]);
     }

@@ -6,7 +6,6 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
-import { peerIdFromString } from '@libp2p/peer-id';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from '../clock.js';
@@ -15,6 +14,7 @@ import { refuseUpgrade } from '../http/web-sockets.js';
 import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { Listeners } from '../waiting/listeners.js';
 import { TlsFastChannelTransport } from './channel-sockets.js';
+import { CircuitRelay } from './circuit-relay.js';
 import { DIAL_MS } from './first-route.js';
 import type {
   ConcurrentP2pStreamLimits,
@@ -27,6 +27,8 @@ import type {
   P2pHostStats,
 } from './host.js';
 import { p2pHostErrors } from './host-errors.js';
+import { Libp2pCircuits } from './libp2p-circuits.js';
+import { isUsable, Libp2pConnections } from './libp2p-connections.js';
 import { Libp2pDialler } from './libp2p-dialler.js';
 import {
   createLibp2pNode,
@@ -42,6 +44,7 @@ import { completeWebSocketUpgrade } from './libp2p-web-socket.js';
 import { toP2pListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
 import { type ResizableYamuxStream, YamuxReceiveWindowSizer } from './receive-windows.js';
+import { getRouteKind, getRouteTo, isBetterRoute } from './routes.js';
 
 /** Multicodec codes for raw binary and SHA-256. */
 const RAW_CODEC = 0x55;
@@ -61,9 +64,6 @@ function dhtKey(text: string): CID {
   return CID.createV1(RAW_CODEC, createDigest(SHA2_256, createHash('sha256').update(text).digest()));
 }
 
-/** Size of the cache of parsed PeerIds, which exceeds the maximum number of members. */
-const PEER_IDS_MAX = 20_000;
-
 /** The fastest stream opening on each connection, as an estimate of its round-trip time without queueing. */
 type RoundTrips = WeakMap<Connection, number>;
 
@@ -75,8 +75,8 @@ interface YamuxStream extends ResizableYamuxStream {
 export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<P2pHost> {
   const roundTrips: RoundTrips = new WeakMap();
   const connectionsTo = (peer: string) =>
-    node
-      .getConnections(peerIdFromString(peer))
+    connections
+      .all(peer)
       .filter(isUsable)
       .map((connection) => ({
         address: connection.remoteAddr.toString(),
@@ -85,7 +85,8 @@ export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHost
       }));
   const lanes = options.fastLane ? new TlsFastChannelTransport({ clock: deps.clock, connectionsTo }) : undefined;
   const node: Libp2p<Libp2pServices> = await createLibp2pNode(deps, options, lanes?.sort.bind(lanes));
-  return new Libp2pHost(node, lanes, roundTrips, deps, options);
+  const connections = new Libp2pConnections(node, deps.clock);
+  return new Libp2pHost(node, connections, lanes, roundTrips, deps, options);
 }
 
 class Libp2pHost implements P2pHost {
@@ -94,18 +95,20 @@ class Libp2pHost implements P2pHost {
   private readonly open = new Set<MuxedStream>();
   private readonly handling = new Set<Promise<void>>();
   private readonly connecting = new Map<string, Promise<void>>();
-  private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private readonly topicCounts = new Map<string, GossipTopicCounters>();
   private readonly dhtCounts: DhtOperationCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
   private readonly windows: YamuxReceiveWindowSizer;
   private readonly dialler: Libp2pDialler;
+  private readonly circuits: Libp2pCircuits | undefined;
+  private readonly relay: CircuitRelay | undefined;
   private running = false;
   private stopping: Promise<void> | undefined;
 
   constructor(
     private readonly node: Libp2p<Libp2pServices>,
+    private readonly connections: Libp2pConnections,
     readonly lanes: TlsFastChannelTransport | undefined,
     private readonly roundTrips: RoundTrips,
     private readonly deps: Libp2pHostDeps,
@@ -114,7 +117,9 @@ class Libp2pHost implements P2pHost {
     this.peerId = deps.key.peerId;
     this.clock = deps.clock;
     this.windows = new YamuxReceiveWindowSizer(deps.clock);
-    this.dialler = new Libp2pDialler(node, deps.clock);
+    this.relay = deps.relay && new CircuitRelay(this, deps.relay);
+    this.circuits = options.circuits && new Libp2pCircuits(node, this, { gate: deps.gate, ...options.circuits });
+    this.dialler = new Libp2pDialler({ node, connections, circuits: this.circuits, clock: deps.clock });
     node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
     node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
@@ -127,6 +132,8 @@ class Libp2pHost implements P2pHost {
     if (this.running) return;
     if (this.stopping !== undefined) throw p2pHostErrors('stopped');
     try {
+      await this.relay?.serve();
+      await this.circuits?.serve((raw) => this.dialler.accept(raw));
       await this.node.start();
       // Add this node to its own peer store. kad-dht looks up providers there, and would otherwise omit this node from
       // responses.
@@ -149,6 +156,7 @@ class Libp2pHost implements P2pHost {
     this.lanes?.stop();
     for (const stream of [...this.open]) stream.abort(new Error('the host is stopping'));
     await this.node.stop();
+    this.connections.stop();
     await this.awaitWithLimit(STOP_WAIT_MS, Promise.allSettled([...this.handling])).catch(() => {
       this.deps.log.warn({ handlers: this.handling.size }, 'stream handlers did not finish before shutdown');
     });
@@ -173,10 +181,14 @@ class Libp2pHost implements P2pHost {
   private async dial(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
     if (!this.running) throw p2pHostErrors('stopped');
     if (this.isConnected(peer)) return;
+    await this.dialAndProbe(peer, addresses, signal);
+  }
+
+  private async dialAndProbe(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
     if (!this.deps.gate.admits(peer)) throw p2pHostErrors('not-admitted', { peer });
     const routes = this.dialler.listRoutes(peer, addresses);
     // Abort half-closed connections, which libp2p would otherwise reuse.
-    for (const connection of this.node.getConnections(peerIdFromString(peer))) {
+    for (const connection of this.connections.all(peer)) {
       if (!isUsable(connection)) connection.abort(new Error('half closed'));
     }
     let connection: Connection;
@@ -197,6 +209,16 @@ class Libp2pHost implements P2pHost {
     }
   }
 
+  async improveRoute(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
+    const current = getRouteTo(this, peer);
+    const better = addresses.filter((address) => current && isBetterRoute(getRouteKind(address), current));
+    if (better.length > 0) await this.dialAndProbe(peer, better, signal);
+  }
+
+  carriesCircuits(peer: string): boolean {
+    return this.connections.carriesCircuits(peer);
+  }
+
   acceptWebSocket(request: IncomingMessage, socket: Duplex, head: Buffer, clientAddress?: string): void {
     if (!this.running) refuseUpgrade(socket, 503);
     else completeWebSocketUpgrade({ request, socket, head }, clientAddress, (raw) => this.dialler.accept(raw));
@@ -204,7 +226,7 @@ class Libp2pHost implements P2pHost {
 
   async disconnect(peer: string): Promise<void> {
     // Abort instead of closing gracefully, which would wait for the peer.
-    for (const connection of this.node.getConnections(peerIdFromString(peer))) {
+    for (const connection of this.connections.all(peer)) {
       connection.abort(new Error('disconnected'));
     }
   }
@@ -214,15 +236,15 @@ class Libp2pHost implements P2pHost {
   }
 
   isConnected(peer: string): boolean {
-    return this.connectionTo(peer) !== undefined;
+    return this.connections.best(peer) !== undefined;
   }
 
   remoteAddress(peer: string): string | undefined {
-    return this.connectionTo(peer)?.remoteAddr.toString();
+    return this.connections.best(peer)?.remoteAddr.toString();
   }
 
   async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<P2pByteStream> {
-    const connection = this.connectionTo(peer);
+    const connection = this.connections.best(peer);
     if (connection === undefined) throw p2pHostErrors('not-connected', { peer });
     try {
       const since = this.clock.monotonic();
@@ -340,7 +362,7 @@ class Libp2pHost implements P2pHost {
     const peers = this.node.getPeers().length;
     const lanes = this.lanes && { ...this.lanes.counts, open: this.lanes.open };
     const table = dht && { ...this.dhtCounts, peers: routingTableSize(dht) };
-    return { peers, streams: this.open.size, topics, dht: table, lanes };
+    return { peers, streams: this.open.size, topics, dht: table, lanes, relay: this.relay && { ...this.relay.counts } };
   }
 
   private awaitWithLimit<T>(ms: number, work: Promise<T>): Promise<T> {
@@ -354,17 +376,6 @@ class Libp2pHost implements P2pHost {
   private requireGossip(): NonNullable<Libp2pServices['gossip']> {
     if (this.gossip === undefined) throw new Error('gossip is not enabled on this host');
     return this.gossip;
-  }
-
-  private connectionTo(peer: string): Connection | undefined {
-    // Cache parsed PeerIds: parsing is slow, and listing holders calls this for every member.
-    let id = this.peerIds.get(peer);
-    if (id === undefined) {
-      if (this.peerIds.size >= PEER_IDS_MAX) this.peerIds.clear();
-      id = peerIdFromString(peer);
-      this.peerIds.set(peer, id);
-    }
-    return this.node.getConnections(id).find(isUsable);
   }
 
   private wrap(stream: Stream, connection: Connection, onClosed?: () => void): MuxedStream {
@@ -395,15 +406,6 @@ class Libp2pHost implements P2pHost {
     const reason = signal.aborted ? 'the connection timed out' : describeCause(cause);
     return p2pHostErrors('unreachable', { peer, reason }, { cause });
   }
-}
-
-/**
- * Whether a connection and its muxer are open. After the peer disconnects, the connection alone briefly still reports
- * open.
- */
-function isUsable(connection: Connection): boolean {
-  const { muxer } = connection as unknown as { muxer?: { status: string } };
-  return connection.status === 'open' && muxer?.status === 'open';
 }
 
 function isTimeout(reason: unknown): boolean {

@@ -13,6 +13,7 @@ import type { PeerScoreParams, TopicScoreParams } from '@libp2p/gossipsub/score'
 import { identify } from '@libp2p/identify';
 import type {
   ComponentLogger,
+  Connection,
   Libp2p,
   Logger as Libp2pLogger,
   PrivateKey,
@@ -27,7 +28,7 @@ import { yamux } from '@libp2p/yamux';
 import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
-import { DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionGate } from './host.js';
+import { type CircuitRelayPolicy, DHT_PROTOCOL, type GossipValidationResult, type PeerConnectionGate } from './host.js';
 import { coalesceSocketWrites, type Libp2pTcpConnectionInternals } from './joined-writes.js';
 import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
@@ -37,6 +38,8 @@ export interface Libp2pHostDeps {
   gate: PeerConnectionGate;
   log: Logger;
   clock: Clock;
+  /** If given, the host relays connections between its peers. */
+  relay?: CircuitRelayPolicy | undefined;
 }
 
 export interface Libp2pHostOptions {
@@ -50,6 +53,8 @@ export interface Libp2pHostOptions {
   peersMax?: number;
   /** Whether to enable fast transfer channels for large blobs, on the same ports. */
   fastLane?: boolean;
+  /** If given, the host dials and accepts relayed connections. It tries the relay `lastResort` after others. */
+  circuits?: { lastResort: string } | undefined;
 }
 
 /**
@@ -233,7 +238,8 @@ const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
   for (const method of ['secureInbound', 'secureOutbound'] as const) {
     const secure = encrypter[method].bind(encrypter);
     encrypter[method] = (connection, options) => {
-      coalesceSocketWrites(connection as unknown as Libp2pTcpConnectionInternals);
+      // A relayed connection has no socket.
+      if ('socket' in connection) coalesceSocketWrites(connection as unknown as Libp2pTcpConnectionInternals);
       return secure(connection, options);
     };
   }
@@ -246,6 +252,15 @@ const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
 export function enableTopicScoring(gossip: GossipSub, topic: string): void {
   const { opts } = gossip as unknown as { opts: { scoreParams: PeerScoreParams } };
   opts.scoreParams.topics[topic] = TOPIC_SCORE;
+}
+
+/**
+ * Lets gossip to a peer continue on `connection`. Gossipsub uses only one of a peer's connections, and does not move to
+ * another when that one closes.
+ */
+export function resumeGossip(gossip: GossipSub, connection: Connection): void {
+  type Internals = { onPeerConnected(peer: Connection['remotePeer'], connection: Connection): void };
+  (gossip as unknown as Internals).onPeerConnected(connection.remotePeer, connection);
 }
 
 /** Returns the number of peers in the DHT routing table, which kad-dht's public type omits. */

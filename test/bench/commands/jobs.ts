@@ -2,6 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
+import { benchPool } from '../bench-pool.js';
 import { benchThousandUsers, THOUSAND_USERS_CASES } from '../bench-thousand.js';
 import { benchTools } from '../bench-tools.js';
 import { benchWorkflows, type WorkflowsBenchOptions } from '../bench-workflows.js';
@@ -26,6 +27,15 @@ export function addJobBenchmarks(program: Command): void {
       const notes: string[] = [];
       const rows = await benchDispatch({ runs: options.runs, onSkipped: (note) => notes.push(note) });
       printReport({ bench: 'dispatch', machine, rows, notes, probes: await probeDispatch() }, options);
+    });
+
+  addBenchmark(program, 'pool', { runs: 1 })
+    .description('Measure pooled computing and relays. Needs root.')
+    .addHelpText('after', '\nExample:\n  npm run bench -- pool --json')
+    .action(async (options: CommonOptions) => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchPool({ runs: options.runs, signal: interrupted.signal });
+      printReport({ bench: 'pool', machine, rows }, options);
     });
 
   addBenchmark(program, 'thousand', { runs: 1 })

@@ -90,6 +90,28 @@ it('replication follows changes to the copy count, hours, bandwidth limits, capa
     },
   }));
 
+it('a relay follows changes to its bandwidth limit', () =>
+  runSimScenario(
+    {
+      nodes: 2,
+      setups: { Uppsala: { dialsOutOnly: true }, Freiburg: { dialsOutOnly: true } },
+      async play(scene) {
+        const { setCentrally, statusOf } = createOptionControls(scene);
+        const home = scene.node('Uppsala');
+        const anna = await scene.user('anna', home);
+        const atRiskAfterUpload = async (line: string) => {
+          for (const part of [1, 2, 3, 4]) await scene.upload(anna, `${part} ${line}`.repeat(36_000));
+          await scene.world.pass(2000);
+          return (await statusOf(home)).copies.atRisk.objects;
+        };
+        expect(await atRiskAfterUpload('a line of a large file\n')).toBe(0);
+        await setCentrally('network.relayBytesPerSecond', 1_000_000);
+        expect(await atRiskAfterUpload('a line of another file\n')).toBeGreaterThan(0);
+      },
+    },
+    { hasRelays: true },
+  ));
+
 it('a new home prefetches as many bytes as its option allows', () =>
   runSimScenario({
     nodes: 2,

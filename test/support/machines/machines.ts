@@ -1,6 +1,6 @@
 /**
  * Simulates machines as network namespaces, each with its own address on an isolated bridge. Links can be cut in one or
- * both directions, and one machine can be behind NAT. Needs root on Linux, iproute2 and nftables.
+ * both directions, and machines can be behind NAT. Needs root on Linux, iproute2 and nftables.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { Agent, type ClientRequestArgs } from 'node:http';
@@ -15,13 +15,14 @@ import { MISSING_PRIVILEGE_PHRASE } from '../stages/stage-count.js';
 
 const PROGRAMS = ['ip', 'nft', 'nsenter'];
 const NET = '10.77.0';
-/** Prefix of the subnet behind the NAT router. */
-const INNER = '10.78.0';
+/** Prefix of the subnets behind the NAT routers. */
+const INNER = '10.78';
 
 export class NamespaceNetwork {
   private readonly namespaces: string[] = [];
   private readonly addresses = new Map<string, string>();
   private readonly relays: ChildProcess[] = [];
+  private routers = 0;
   private readonly undo = () => this.remove();
 
   /** @param folder Folder for the relays' Unix sockets. */
@@ -58,25 +59,27 @@ export class NamespaceNetwork {
     const address = `${NET}.${this.addresses.size + 1}`;
     this.plug(name, 'switch', address);
     this.ip('switch', `link set ${portOf(name)} master br0`);
-    // Route the inner subnet to the router, which drops incoming connections.
-    if (name !== 'router') this.ip(name, `route add ${INNER}.0/24 via ${NET}.254`);
+    // Route the inner subnets to the first router, which drops incoming connections.
+    this.ip(name, `route add ${INNER}.0.0/16 via ${NET}.254`);
     return address;
   }
 
-  /** Adds a machine behind NAT, which can only dial out, and returns its private address. */
+  /** Adds a machine behind a NAT router of its own, so that it can only dial out. Returns its private address. */
   addBehindRouter(name: string): string {
-    this.createNamespace('router');
-    this.plug('router', 'switch', `${NET}.254`);
-    this.ip('switch', `link set ${portOf('router')} master br0`);
+    const index = this.routers++;
+    const [router, outer, inner] = [`router${index}`, `${NET}.${254 - index}`, `${INNER}.${index}`];
+    this.createNamespace(router);
+    this.plug(router, 'switch', outer);
+    this.ip('switch', `link set ${portOf(router)} master br0`);
     this.createNamespace(name);
-    this.plug(name, 'router', `${INNER}.2`);
+    this.plug(name, router, `${inner}.2`);
     // Other machines see the router's address.
-    this.addresses.set(name, `${NET}.254`);
-    this.ip('router', `addr add ${INNER}.1/24 dev ${portOf(name)}`);
-    this.ip(name, `route add default via ${INNER}.1`);
-    this.within('router', 'sh', '-c', 'echo 1 >/proc/sys/net/ipv4/ip_forward');
+    this.addresses.set(name, outer);
+    this.ip(router, `addr add ${inner}.1/24 dev ${portOf(name)}`, 'route add default dev eth0');
+    this.ip(name, `route add default via ${inner}.1`);
+    this.within(router, 'sh', '-c', 'echo 1 >/proc/sys/net/ipv4/ip_forward');
     this.nft(
-      'router',
+      router,
       'add table ip nat',
       'add chain ip nat out { type nat hook postrouting priority 100; }',
       'add rule ip nat out oifname eth0 masquerade',
@@ -84,7 +87,7 @@ export class NamespaceNetwork {
       'add chain ip wall through { type filter hook forward priority 0; }',
       'add rule ip wall through iifname eth0 ct state new drop',
     );
-    return `${INNER}.2`;
+    return `${inner}.2`;
   }
 
   /** Returns the command prefix that runs a program on the named machine. */
@@ -102,6 +105,17 @@ export class NamespaceNetwork {
       'add chain inet cut out { type filter hook output priority 0; }',
       `add rule inet cut out ip daddr ${address} drop`,
       ...(direction === 'both' ? [`add rule inet cut in ip saddr ${address} drop`] : []),
+    );
+  }
+
+  /** Silently drops everything that the machine sends, except to itself and to one TCP port of another. */
+  allowOnly(name: string, address: string, port: number): void {
+    this.nft(
+      name,
+      'add table inet only',
+      'add chain inet only out { type filter hook output priority 0; policy drop; }',
+      'add rule inet only out oifname lo accept',
+      `add rule inet only out ip daddr ${address} tcp dport ${port} accept`,
     );
   }
 

@@ -76,6 +76,7 @@ export const NETWORK_E2E_FILES = [
   'passwordless-sign-in',
   'provenance',
   'recent-changes',
+  'relays',
   'reload-and-logs',
   'second-client',
   'tool-credentials',

@@ -84,6 +84,8 @@ describe('doctor', () => {
       { ...peer, name: 'Turku', liveness: 'dead' as const },
     ];
     expect(assessPeerConnections(peers).found).toBe('There is no connection to Lund.');
+    const relayed = peers.slice(0, 1).map((peer) => ({ ...peer, connected: true, route: 'relay' as const }));
+    expect(assessPeerConnections(relayed)).toMatchObject({ level: 'ok', found: expect.stringContaining('a relay') });
     const tools = [{ missing: [] }, { missing: ['bwa'] }, { missing: ['bwa', 'samtools'] }];
     expect(assessToolRequirements(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
   });

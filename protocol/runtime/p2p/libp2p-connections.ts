@@ -1,0 +1,106 @@
+/** Chooses among a host's connections to a peer, and closes those that a better one has replaced. */
+import type { Connection, Libp2p } from '@libp2p/interface';
+import { peerIdFromString } from '@libp2p/peer-id';
+import type { Cancel, Clock } from '../clock.js';
+import { CIRCUIT_HOP, CIRCUIT_STOP } from './circuit-messages.js';
+import { type Libp2pServices, resumeGossip } from './libp2p-node.js';
+import { getRouteKind, isBetterRoute, type PeerRouteKind } from './routes.js';
+
+/** Size of the cache of parsed PeerIds, which exceeds the maximum number of members. */
+const PEER_IDS_MAX = 20_000;
+/** Time for the peer to start using the better connection too, and between checks whether the old one is idle. */
+const RETIRE_AFTER_MS = 10_000;
+/** Time for gossipsub to notice that its streams have closed. */
+const RESUME_GOSSIP_AFTER_MS = 1000;
+/** The protocols that libp2p runs by itself on every connection. */
+const HOUSEKEEPING = /^\/(ipfs|meshsub|galaxy\/kad)\//;
+
+export class Libp2pConnections {
+  private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
+  private readonly routes = new WeakMap<Connection, PeerRouteKind>();
+  private readonly timers = new Set<Cancel>();
+
+  constructor(
+    private readonly node: Libp2p<Libp2pServices>,
+    private readonly clock: Clock,
+  ) {
+    node.addEventListener('connection:open', ({ detail: opened }) => {
+      for (const older of node.getConnections(opened.remotePeer))
+        if (isBetterRoute(this.routeOf(opened), this.routeOf(older))) this.retire(older, opened);
+    });
+    node.addEventListener('connection:close', ({ detail: { remotePeer } }) => {
+      const { gossip } = node.services;
+      if (gossip === undefined || this.best(remotePeer.toString()) === undefined) return;
+      this.later(RESUME_GOSSIP_AFTER_MS, () => {
+        const left = this.best(remotePeer.toString());
+        if (left !== undefined) resumeGossip(gossip, left);
+      });
+    });
+  }
+
+  stop(): void {
+    for (const cancel of this.timers) cancel();
+    this.timers.clear();
+  }
+
+  all(peer: string): Connection[] {
+    // Cache parsed PeerIds: parsing is slow, and listing holders calls this for every member.
+    let id = this.peerIds.get(peer);
+    if (id === undefined) {
+      if (this.peerIds.size >= PEER_IDS_MAX) this.peerIds.clear();
+      id = peerIdFromString(peer);
+      this.peerIds.set(peer, id);
+    }
+    return this.node.getConnections(id);
+  }
+
+  /** Returns the oldest usable connection of the best kind. */
+  best(peer: string): Connection | undefined {
+    let best: Connection | undefined;
+    for (const one of this.all(peer))
+      if (isUsable(one) && (best === undefined || isBetterRoute(this.routeOf(one), this.routeOf(best)))) best = one;
+    return best;
+  }
+
+  routeOf(connection: Connection): PeerRouteKind {
+    let route = this.routes.get(connection);
+    if (route === undefined) {
+      route = getRouteKind(connection.remoteAddr.toString());
+      this.routes.set(connection, route);
+    }
+    return route;
+  }
+
+  carriesCircuits(peer: string): boolean {
+    return this.all(peer).some(({ streams }) =>
+      streams.some(({ protocol }) => protocol === CIRCUIT_HOP.protocol || protocol === CIRCUIT_STOP.protocol),
+    );
+  }
+
+  /** Closes a connection once its streams have finished, unless its replacement has closed by then. */
+  private retire(connection: Connection, replacement: Connection): void {
+    this.later(RETIRE_AFTER_MS, () => {
+      if (!isUsable(connection) || !isUsable(replacement)) return;
+      if (connection.streams.every(({ protocol }) => HOUSEKEEPING.test(protocol)))
+        connection.abort(new Error('replaced by a better connection'));
+      else this.retire(connection, replacement);
+    });
+  }
+
+  private later(ms: number, work: () => void): void {
+    const cancel = this.clock.after(ms, () => {
+      this.timers.delete(cancel);
+      work();
+    });
+    this.timers.add(cancel);
+  }
+}
+
+/**
+ * Whether a connection and its muxer are open. After the peer disconnects, the connection alone briefly still reports
+ * open.
+ */
+export function isUsable(connection: Connection): boolean {
+  const { muxer } = connection as unknown as { muxer?: { status: string } };
+  return connection.status === 'open' && muxer?.status === 'open';
+}
