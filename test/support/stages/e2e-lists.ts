@@ -70,6 +70,7 @@ export const NETWORK_E2E_FILES = [
   'follow-proxied',
   'https',
   'institution',
+  'lent-job',
   'namespaces',
   'nearest',
   'node-page',
