@@ -7,7 +7,7 @@ import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
 const VOLUNTEER_CHECKS = new Map([
   ['unchecked', 'The result was not checked: a node repeats only a sample of the jobs of a volunteer.'],
   ['passed', 'The result was checked: a node ran the job again and got the same result.'],
-  ['inconclusive', "The result could not be checked, because the tool's output varies. A node's own result is used."],
+  ['inconclusive', "The check gave no verdict, usually because the tool's output varies. A node's result is used."],
   [
     'failed',
     "The result failed its check: a node ran the job again and got a different one. The node's result is used.",
@@ -43,8 +43,12 @@ function describeCurrentRun(
   here: string,
 ): JobPlace | undefined {
   if (cancelled || local?.state !== 'running') return undefined;
-  const isPooled = /^running (at|on) /.test(local.reason);
-  return { text: `The job is ${isPooled ? local.reason : `running at ${here}`}.`, isPooled };
+  const { reason } = local;
+  if (/^running (at|on) /.test(reason)) return { text: `The job is ${reason}.`, isPooled: true };
+  // The run has ended, and its outputs are in transfer or held back for a check.
+  if (reason.includes('volunteer'))
+    return { text: `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`, isPooled: true };
+  return { text: `The job is running at ${here}.`, isPooled: false };
 }
 
 function describeFinishedRun({ outcome, attempts, copiedFrom }: JobRecord): JobPlace | undefined {

@@ -98,6 +98,8 @@ describe('console text', () => {
     jobs.setLocal(ana.account, job, { state: 'running', reason: `running on the volunteer ${SECRET}` });
     expect(await placeFor(ana)).toBe(`The job is running on the volunteer ${SECRET}.`);
     expect(await placeFor(bob)).toBe('The job is running on a volunteer.');
+    jobs.setLocal(ana.account, job, { state: 'running', reason: `receiving the outputs from the volunteer ${SECRET}` });
+    expect(await placeFor(ana)).toBe(`Receiving the outputs from the volunteer ${SECRET}.`);
     expect(await readAll(bob)).not.toContain(SECRET);
 
     const run = { id: job, epoch: 0, attempt: 1, executor: 'node', state: 'ok', exitCode: 0, startedAt: 1, endedAt: 2 };
