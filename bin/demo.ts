@@ -46,7 +46,7 @@ const TEST_NETWORK = {
   coordinatorArguments: ['--set', 'liveness.wellMs=3000', '--set', 'dashboard.gameDay=true'],
 };
 const WELCOME =
-  "This demo runs a network of Galaxy nodes on this machine. It shows how institutions join, and what happens to a user's work when a node restarts, leaves or crashes, when the coordinator is down, and when an uninvited node tries to join. All processes, data and signatures are real. Press Ctrl+C at any time to stop everything.";
+  "This demo runs a network of Galaxy nodes on this machine. It shows how institutions join, and what happens to a user's work when a node restarts, leaves or crashes, when the coordinator is down, and when an uninvited node tries to join. Finally, volunteers speed up a workflow. All processes, data and signatures are real. Press Ctrl+C at any time to stop everything.";
 
 const program = useOneLineUsageErrors(new Command('demo'))
   .description(
@@ -67,7 +67,7 @@ const program = useOneLineUsageErrors(new Command('demo'))
   .addHelpText(
     'after',
     `
-It takes about 3 minutes and 1.5 GB of disk.
+It takes about 4 minutes and 1.5 GB of disk.
 
 Examples:
   $ npm run demo

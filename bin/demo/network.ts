@@ -72,6 +72,7 @@ export interface DemoNodeStatus {
   };
   drain: { say: string | null } | null;
   jobs: { running: number };
+  volunteers?: { connected: number; cores: number };
   addresses: string[];
   fetched: { asked: number; dht: number };
 }
@@ -136,6 +137,7 @@ export class DemoNetwork {
   private announced: SpawnedProgramReadyMessage | undefined;
   networkUrl = '';
   readonly nodes = new Map<string, RunningDemoNode>();
+  readonly volunteers = new Map<string, SpawnedProgram>();
 
   constructor(private readonly options: DemoOptions) {
     mkdirSync(join(options.folder, LOGS), { recursive: true });
@@ -231,6 +233,18 @@ export class DemoNetwork {
     return node;
   }
 
+  /** Starts a volunteer, and resolves once its sponsor has responded. */
+  async startVolunteer(name: string, invitation: string, cores: number): Promise<void> {
+    const limits = ['--cores', String(cores), '--no-only-on-mains'];
+    const program = spawnProgram(
+      'galaxy-node',
+      ['volunteer', '--json', '--yes', '--data', this.folderOf(name), '--name', name, ...limits],
+      { ...this.runOptions(name), input: `${invitation}\n` },
+    );
+    this.volunteers.set(name, program);
+    await program.ready;
+  }
+
   async join(id: string): Promise<Record<string, unknown>> {
     const node = this.node(id);
     const line = await this.invite(node.place.name, node.place.at);
@@ -261,11 +275,15 @@ export class DemoNetwork {
   }
 
   /**
-   * Gracefully stops the nodes, then the coordinator. Processes that miss the deadline are left to `killAllPrograms`.
+   * Gracefully stops the volunteers and nodes, then the coordinator. Processes that miss the deadline are left to
+   * `killAllPrograms`.
    */
   async stop(withinMs: number): Promise<void> {
     const programs = [...this.nodes.values()].map(({ program }) => program);
-    const orderly = Promise.all(programs.map((program) => program.stop())).then(() => this.coordinator?.stop());
+    const leaving = [...this.volunteers.values()].map((program) => program.stop('SIGTERM'));
+    const orderly = Promise.all([...leaving, ...programs.map((program) => program.stop())]).then(() =>
+      this.coordinator?.stop(),
+    );
     await rejectAfterTimeout(orderly, withinMs, 'the processes did not stop').catch(() => {});
   }
 

@@ -1,7 +1,7 @@
 /**
  * This folder holds the demo, an end-to-end scenario with real processes on one machine: a coordinator, three nodes, a
- * user, a restart, a drain, a crash, a coordinator outage and rejected peers. This file runs the chapters in order.
- * Each depends on the previous one, so the rest are skipped after a failure.
+ * user, a restart, a drain, a crash, a coordinator outage, rejected peers and volunteers. This file runs the chapters
+ * in order. Each depends on the previous one, so the rest are skipped after a failure.
  */
 
 import { toolAndDataBundlesDemoChapter } from './chapters/bundles.js';
@@ -14,6 +14,7 @@ import { jobSlotLendingDemoChapter } from './chapters/lending.js';
 import { crashedNodeRestartChapter } from './chapters/recovery.js';
 import { rejectedPeersChapter } from './chapters/refused.js';
 import { restartChapter } from './chapters/restart.js';
+import { volunteersDemoChapter } from './chapters/volunteers.js';
 import { uploadAndRunToolsDemoChapter } from './chapters/work.js';
 import { workflowChapter } from './chapters/workflow.js';
 import type { DemoChapter, DemoContext } from './context.js';
@@ -31,6 +32,7 @@ export const DEMO_CHAPTERS: readonly DemoChapter[] = [
   corruptBlobFromPeerDemoChapter,
   jobSlotLendingDemoChapter,
   toolAndDataBundlesDemoChapter,
+  volunteersDemoChapter,
 ];
 
 export async function runDemoChapters(

@@ -8,7 +8,7 @@ import { DEMO_INSTITUTIONS } from '../network.js';
 const SERVE_MS = 90_000;
 
 export const nodeRejoinDemoChapter: DemoChapter = {
-  step: '13 return',
+  step: '14 return',
   title: 'Uppsala comes back',
   telling: () =>
     'That concludes the tour. To give you a full network to explore, Uppsala rejoins as a new node, with an empty folder, a new key and a new invitation. The drained node has left permanently.',
