@@ -41,7 +41,7 @@ import {
   tryRunProgramOnSearchPath,
 } from './machine.js';
 import { checkOutgoingVariables } from './outgoing.js';
-import { assessPooling } from './pooling.js';
+import { assessPooling, assessVolunteers } from './pooling.js';
 import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 
@@ -95,6 +95,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'job isolation': () => checkJobIsolation(options, report),
     // A standalone node has no other nodes to pool with.
     pooling: () => (report?.network === null ? undefined : assessPooling(effective)),
+    volunteers: () => assessVolunteers(report?.volunteers?.connected ?? 0),
     programs: async () => {
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
       return assessToolRequirements(tools, problems.length);

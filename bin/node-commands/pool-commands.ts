@@ -1,8 +1,8 @@
 /** `galaxy-node pool …`: pools processors with other nodes, and manages this node's volunteers. */
 import type { Command } from 'commander';
 import type { PoolChange, PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
-import type { VolunteerStatus } from '../../node/jobs/volunteers/sponsor.js';
 import type { NodeOptions } from '../../node/options.js';
+import { getVolunteerState } from '../../node/status/volunteers.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
@@ -102,7 +102,7 @@ function formatStatus(status: PoolStatus): string[] {
   const { volunteers, invitations } = status;
   const rows = volunteers.map((one) => [
     one.name,
-    describeState(one),
+    getVolunteerState(one),
     one.isConnected ? `${one.running} on ${pluralise(one.cores, 'core')}` : '',
     String(one.jobs),
     (one.coreSeconds / 3600).toFixed(1),
@@ -126,12 +126,6 @@ function formatStatus(status: PoolStatus): string[] {
         `Invitation ${id} admits ${pluralise(machinesLeft, 'more machine')} until ${new Date(expiresAt).toISOString()}.`,
     ),
   ];
-}
-
-function describeState({ standing, isConnected, reason, running }: VolunteerStatus): string {
-  if (standing !== 'active') return standing;
-  if (!isConnected) return 'offline';
-  return reason !== undefined ? 'paused' : running > 0 ? 'working' : 'idle';
 }
 
 function formatInvitation({ id, invitation, machinesLeft, expiresAt, group, url }: PoolInvitation): string[] {

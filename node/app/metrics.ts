@@ -6,6 +6,7 @@ import type { NodeReadinessInputs } from '../../protocol/ops/monitor/readiness.j
 import type { NetworkClientRef, NodeDepartureControl, PeerNetworkStatusReader } from '../network/network-client.js';
 import { registerJobMetrics } from '../status/job-metrics.js';
 import { type NetworkMetricSources, registerNetworkMetrics } from '../status/network-metrics.js';
+import { registerVolunteerMetrics } from '../status/volunteers.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
 
@@ -13,7 +14,7 @@ export interface NodeMetricsSources {
   core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'lifecycle'> & {
     neighbours: NetworkClientRef<PeerNetworkStatusReader & NodeDepartureControl>;
   };
-  domain: Pick<NodeFeatureServices, 'jobs' | 'scrub' | 'deletion'>;
+  domain: Pick<NodeFeatureServices, 'jobs' | 'scrub' | 'deletion'> & Partial<Pick<NodeFeatureServices, 'volunteers'>>;
   replication: NetworkMetricSources['replication'];
   drain: { readonly state: NodeReadinessInputs['drain'] };
 }
@@ -50,5 +51,6 @@ export function registerNodeMetrics(
     queueMax: () => options['jobs.queueMax'],
     clock: core.runtime.clock,
   });
+  if (domain.volunteers) registerVolunteerMetrics(metrics, domain.volunteers);
   registerNetworkMetrics(metrics, { neighbours, replication });
 }

@@ -150,7 +150,8 @@ export async function startMemberNetworkClient(
   await member.start();
 }
 
-function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, drain }: NodeServices) {
+function currentLoad({ core: { options, blobs }, domain: { jobs, volunteers }, replication, drain }: NodeServices) {
+  const helping = volunteers.summary();
   const { queued, running, slots } = jobs.counts();
   const { atRisk, localOnly } = replication.shownStatus();
   return {
@@ -163,6 +164,7 @@ function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, 
     atRiskBytes: atRisk.bytes,
     atRiskAgeMs: atRisk.oldestAgeMs,
     localOnlyBytes: localOnly?.bytes,
+    volunteers: helping.connected > 0 ? helping : undefined,
     publicUrl: options.publicUrl,
   };
 }

@@ -18,7 +18,7 @@ export function createStatusReports(
 ) {
   const { options, key, blobs, membership, neighbours } = core;
   const { clock } = core.runtime;
-  const { toolbox, jobs } = domain;
+  const { toolbox, jobs, volunteers } = domain;
   const identity = { name: membership.record?.name ?? options.name, peerId: key.peerId };
   const status = new NodeStatusReporter({
     clock,
@@ -30,6 +30,7 @@ export function createStatusReports(
     activity: domain.activity,
     deletion: domain.deletion,
     scrub: domain.scrub,
+    volunteers,
     tasks: core.runtime.logger.tasks,
     replication: { status: () => replication.shownStatus(), durability: (...item) => replication.durability(...item) },
     secondHolder,
@@ -63,6 +64,7 @@ export function createStatusReports(
   const overview = new NodeAdminOverviewService({
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,
+    volunteers,
     onlyHere: () => describeUnreplicatedWork(countUnreplicatedWork(localData)),
     facts: () => ({
       unready: monitor.readiness().reasons.map(({ code }) => code),

@@ -31,6 +31,7 @@ import type {
   UserChangesWaitingOnOtherNode,
 } from '../network/network-snapshot.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
+import { sumVolunteers, type VolunteerSource, type VolunteerTotals } from './volunteers.js';
 
 export interface NodeStatusReporterDeps {
   clock: Clock;
@@ -43,6 +44,7 @@ export interface NodeStatusReporterDeps {
   /** Job activity tracker. Without it, listing the latest datasets scans their whole history. */
   activity?: LiveJobStates;
   deletion?: { status(): BlobGarbageCollectionStatus };
+  volunteers?: VolunteerSource;
   scrub?: { status(): BlobScrubStatus };
   tasks?: Pick<TaskMonitor, 'listFailing'> | undefined;
   replication: {
@@ -148,6 +150,8 @@ export interface NodeStatusReport {
   unfetched?: PeerNetworkStatusSnapshot['unfetched'];
   /** The background tasks that keep failing. Included only for administrators. */
   failingTasks?: FailingTask[];
+  /** Included only for administrators, and only if a volunteer is enrolled. */
+  volunteers?: VolunteerTotals;
 }
 
 export interface DatasetReplicationInfo {
@@ -181,6 +185,7 @@ export class NodeStatusReporter {
     const drain = this.deps.drain?.();
     const copies = replication.status();
     const disk = blobs.usage();
+    const volunteers = admin ? this.deps.volunteers && sumVolunteers(this.deps.volunteers) : undefined;
     return {
       node: {
         name: identity.name,
@@ -232,6 +237,7 @@ export class NodeStatusReporter {
       waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
       ...(admin && network?.unfetched?.length ? { unfetched: network.unfetched } : {}),
       ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
+      ...(volunteers && { volunteers }),
     };
   }
 

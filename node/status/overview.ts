@@ -15,6 +15,7 @@ import {
   type NodeHealthIssue,
 } from './health.js';
 import type { NodeStatusReport } from './node-status.js';
+import { describeVolunteers, type VolunteerOverview, type VolunteerSource } from './volunteers.js';
 
 /** The options that administrators can change on the /node page. */
 export const WEB_EDITABLE_OPTIONS = [
@@ -28,6 +29,7 @@ export const WEB_EDITABLE_OPTIONS = [
 export interface NodeAdminOverviewServiceDeps {
   report: () => NodeStatusReport;
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobStateChange) => void): unknown };
+  volunteers?: VolunteerSource;
   /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
   onlyHere: () => string;
   facts: () => Omit<LocalNodeHealthCheckFacts, 'minFreeBytes' | 'hasHours'>;
@@ -42,6 +44,8 @@ export interface NodeAdminOverviewReport {
   jobs: Record<'waiting' | 'paused' | 'queued' | 'running' | 'ok' | 'error', number>;
   /** Current values of the options that administrators can change on the /node page. */
   switches: Record<string, unknown>;
+  /** Absent if no volunteer is enrolled. */
+  volunteers?: VolunteerOverview;
 }
 
 export class NodeAdminOverviewService {
@@ -68,11 +72,13 @@ export class NodeAdminOverviewService {
     }
     const { may, say } = this.stop(report.network === null);
     const running = ` Still running: ${pluralise(jobs.running, 'job')}. Jobs on this machine would be restarted.`;
+    const volunteers = this.deps.volunteers && describeVolunteers(this.deps.volunteers);
     return {
       health: { say: formatHealthSummary(concerns), concerns },
       stop: { may, say: jobs.running === 0 ? say : say + running },
       jobs,
       switches: Object.fromEntries(WEB_EDITABLE_OPTIONS.map((name) => [name, options[name]])),
+      ...(volunteers && { volunteers }),
     };
   }
 

@@ -11,6 +11,7 @@ import { describeOtherNode } from '../network/node-names.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
 import { formatCoordinatorVersionWarning } from './version-text.js';
+import { formatVolunteerTotals } from './volunteers.js';
 
 /** Maximum number of peers that the status report lists by name. */
 const NAMED_MAX = 5;
@@ -77,6 +78,7 @@ export function formatNodeStatus(
       ? []
       : [`Job resource limits: ${jobs.bounds === 'none' ? 'walltime only' : jobs.bounds}`]),
   );
+  if (report.volunteers) lines.push(`Volunteers: ${formatVolunteerTotals(report.volunteers)}`);
   lines.push(
     `Disk: ${pluralise(report.disk.objects, 'file')}, ${formatBytes(report.disk.bytes)}; ${formatBytes(report.disk.freeBytes)} free`,
   );

@@ -1,5 +1,6 @@
 /**
- * The administrator's section of the /node page: health, shutdown readiness, jobs, disk usage and replication settings.
+ * The administrator's section of the /node page: health, shutdown readiness, jobs, volunteers, disk usage and
+ * replication settings.
  */
 import {
   byId,
@@ -34,6 +35,9 @@ const OVERRIDE_SOURCES = { flag: 'A flag of the start command', environment: 'An
 /** Timeout for slow requests, longer than the node's own limit of one minute. */
 const SLOW_MS = 90_000;
 const TOOLS_SHOWN = 25;
+const VOLUNTEER_DOTS = { working: 'good', idle: 'good', suspended: 'bad' };
+const NO_VOLUNTEERS =
+  "There are none. `galaxy-node pool invite` lets a workstation or cloud machine run this node's jobs.";
 
 /** Each option's input element, with the text of the last value received from the node. */
 const inputs = new Map();
@@ -43,7 +47,7 @@ export async function drawAdmin({ isAdmin, network }) {
   setVisible('admin', isAdmin);
   if (!isAdmin) return;
   if (inputs.size === 0) initialize();
-  const { health, stop, jobs, switches } = await requestJson('/api/node/admin');
+  const { health, stop, jobs, switches, volunteers } = await requestJson('/api/node/admin');
   const worst = { problem: 'bad', notice: 'wait' }[health.concerns[0]?.level] ?? 'good';
   renderIfChanged('health-say', [worst, health.say], () => [createStatusDot(worst), health.say]);
   renderIfChanged('concerns', health.concerns, () =>
@@ -60,6 +64,7 @@ export async function drawAdmin({ isAdmin, network }) {
       createElement('div', [createElement('dt', title), createElement('dd', jobs[state].toLocaleString('en'))]),
     ),
   );
+  drawVolunteers(volunteers);
   for (const id of ['copying', 'stop-ask']) setVisible(id, Boolean(network));
   for (const { option, isLocal } of FIELDS) inputs.get(option).box.hidden = !network && !isLocal;
   if (!isSaving) drawSwitches(switches);
@@ -176,14 +181,36 @@ function missingToolRow({ id, users, workflows }) {
   return createElement('tr', [createElement('td', id, { className: 'name' }), ...counts]);
 }
 
-function userRow(user, most) {
+function drawVolunteers({ say = NO_VOLUNTEERS, machines = [] } = {}) {
+  renderIfChanged('volunteers-say', say, () => withCode(say));
+  setVisible('volunteers-table', machines.length > 0);
+  const most = Math.max(0, ...machines.map(({ coreSeconds }) => coreSeconds));
+  renderIfChanged('volunteers-rows', machines, () => machines.map((machine) => volunteerRow(machine, most)));
+}
+
+function volunteerRow({ name, state, reason, running, cores, jobs, checks, coreSeconds }, most) {
+  return createElement('tr', [
+    createElement('td', name, { className: 'name' }),
+    createElement('td', [createStatusDot(VOLUNTEER_DOTS[state] ?? 'wait'), reason ? `${state}: ${reason}` : state]),
+    ...[running, cores, jobs, checks].map((count) => number(count.toLocaleString('en'))),
+    number((coreSeconds / 3600).toFixed(2)),
+    shareCell(coreSeconds, most),
+  ]);
+}
+
+const number = (text) => createElement('td', text, { className: 'number' });
+
+function shareCell(value, most) {
   const used = createElement('span', '', { className: 'used' });
-  used.style.width = `${most === 0 ? 0 : (100 * user.bytes) / most}%`;
-  const number = (text) => createElement('td', text, { className: 'number' });
+  used.style.width = `${most === 0 ? 0 : (100 * value) / most}%`;
+  return createElement('td', createElement('div', used, { className: 'bar' }), { className: 'share' });
+}
+
+function userRow(user, most) {
   return createElement('tr', [
     createElement('td', user.state === 'active' ? user.email : `${user.email} (${user.state})`, { className: 'name' }),
     number(formatBytes(user.bytes)),
-    createElement('td', createElement('div', used, { className: 'bar' }), { className: 'share' }),
+    shareCell(user.bytes, most),
     number(user.quotaBytes === null ? 'none' : formatBytes(user.quotaBytes)),
     number(String(user.histories)),
     number(String(user.openJobs)),
