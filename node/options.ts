@@ -184,7 +184,7 @@ export const NODE_OPTIONS = {
   'storage.sharedFolder': defineOption(
     z.string().refine(isAbsolute, 'must be an absolute path, for example /mnt/storage/galaxy').nullable(),
     null,
-    "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Existing files are moved at the next start. null: store files in the data folder.",
+    "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Slurm jobs run there too. Existing files are moved at the next start. null: store files in the data folder.",
   ),
   'storage.graceDays': defineLiveOption(
     z.number().min(BLOB_DELETION_GRACE_DAYS_MIN).max(3650),
@@ -240,7 +240,7 @@ export const NODE_OPTIONS = {
   'jobs.isolation': defineOption(
     z.enum(['auto', 'required', 'off']),
     'auto',
-    'Whether bubblewrap hides the data folder, secrets and other jobs from local jobs. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
+    'Whether bubblewrap hides the data folder, secrets and other jobs from jobs, also in Slurm. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
   ),
   'jobs.readable': defineOption(
     z.array(absolutePath).max(100),

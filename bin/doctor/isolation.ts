@@ -24,7 +24,7 @@ export async function checkJobIsolation(
 ): Promise<DoctorCheckResult> {
   const problem = await findProblem(options['jobs.isolation'], status);
   if (problem) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
-  return createDoctorOkResult('Local jobs are isolated by bubblewrap. Under Slurm, only jobs in containers are.');
+  return createDoctorOkResult('Local jobs are isolated by bubblewrap. Slurm jobs are too, on machines where it works.');
 }
 
 /**

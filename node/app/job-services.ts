@@ -12,6 +12,7 @@ import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager, type JobManagerDeps } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
+import { getSharedJobsFolder } from '../jobs/run-folder/shared-run.js';
 import type { NetworkDataReplicationClient } from '../network/network-client.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
 import { WorkflowToolAndDataVersionPinner } from '../workflows/invocations/requirements.js';
@@ -58,6 +59,7 @@ export async function createJobManager(
   );
   const rules = await loadJobRules(options, { clock, dataFolder: folder.path });
   logJobRoutingProblems(logger, rules);
+  const sharedFolder = options['storage.sharedFolder'];
   return lifecycle.add(
     'jobs',
     new JobManager(
@@ -95,6 +97,7 @@ export async function createJobManager(
       live.follow(() => ({
         ...JOB_MANAGER_DEFAULT_OPTIONS,
         dataFolder: folder.path,
+        sharedJobsFolder: sharedFolder === null ? undefined : getSharedJobsFolder(sharedFolder, key.peerId),
         peerId: key.peerId,
         ...getJobLimits(options),
         startsClosed: true,

@@ -18,6 +18,8 @@ export interface JobDestination {
   setUp?: string;
   /** Extra arguments for the batch system's submit command. */
   submitArguments: string[];
+  /** Whether the batch system's jobs run without isolation, as those that call `srun` must. */
+  isUnisolated?: boolean;
   /** Extra arguments as written: `docker` for Docker and Podman, `singularity` for Singularity and Apptainer. */
   engineArguments?: { docker: string; singularity: string };
   claim: JobQueuePriorityAndLimits;

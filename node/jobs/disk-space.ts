@@ -47,7 +47,7 @@ export class DiskSpaceReservations<T extends { job: string } = { job: string }> 
   private readonly claims = new Map<T, number>();
 
   constructor(
-    private readonly freeBytes: () => Promise<number>,
+    private readonly freeBytes: (item: T) => Promise<number>,
     /** Whether the job is being retried, or is about to be. */
     private readonly isInProgress: (job: string) => boolean,
   ) {}
@@ -57,9 +57,10 @@ export class DiskSpaceReservations<T extends { job: string } = { job: string }> 
    * to retry the job and, if so, reserves it.
    */
   async lackedBy(item: T, neededBytes: number): Promise<() => Promise<boolean>> {
-    const then = await this.freeBytes();
+    const then = await this.freeBytes(item);
     return async () => {
-      if (!hasSpaceForRetry((await this.freeBytes()) - this.reservedByOthers(item), then, neededBytes)) return false;
+      if (!hasSpaceForRetry((await this.freeBytes(item)) - this.reservedByOthers(item), then, neededBytes))
+        return false;
       this.claims.set(item, neededBytes);
       return true;
     };

@@ -5,6 +5,8 @@ import type { JobTrackerOptions } from './dispatch/tracker.js';
 
 export interface JobManagerOptions {
   dataFolder: string;
+  /** The folder for batch runs. If omitted, they are in the data folder. */
+  sharedJobsFolder?: string | undefined;
   /** PeerId of this node. */
   peerId: string;
   queueMax: number;
@@ -50,6 +52,7 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
   const { minFreeBytes = 0, privateHosts = [], fileSources = [], coresMax, memoryMbMax, processesMax } = options;
   return {
     jobsFolder,
+    sharedJobsFolder: options.sharedJobsFolder,
     executor: options.peerId,
     cores: options.coresPerJob,
     memoryMb: options.memoryMbPerJob,

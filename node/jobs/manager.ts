@@ -186,7 +186,8 @@ export class JobManager implements JobService, LifecycleService {
   start(): Promise<void> {
     const { jobSide, across, outbox, spool, jobsFolder } = this;
     const deps = { ...jobSide, across, outbox, spool, executor: this.deps.executor };
-    return new StartupJobRecovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
+    const { dataFolder, sharedJobsFolder } = this.options;
+    return new StartupJobRecovery(deps, { dataFolder, jobsFolder, sharedJobsFolder }).run();
   }
 
   /** Allows jobs to start. Called once the node has checked which accounts it is still the home of. */

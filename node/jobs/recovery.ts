@@ -18,8 +18,11 @@ import {
   listJobRunFolders,
   listPersistedJobRunStates,
   type PersistedJobRunState,
+  removeJobRunFolders,
+  removeSharedRun,
   removeStagedInputs,
 } from './run-folder/run-state.js';
+import { getLocalRunPath } from './run-folder/shared-run.js';
 import type { JobExecutor } from './run-spec.js';
 import { removeRunCgroups } from './runners/resource-limits.js';
 import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from './submit/spool.js';
@@ -34,7 +37,7 @@ export interface StartupJobRecoveryDeps extends JobManagerPartsForLending {
 export class StartupJobRecovery {
   constructor(
     private readonly deps: StartupJobRecoveryDeps,
-    private readonly options: { dataFolder: string; jobsFolder: string },
+    private readonly options: { dataFolder: string; jobsFolder: string; sharedJobsFolder?: string | undefined },
   ) {}
 
   async run(): Promise<void> {
@@ -101,7 +104,7 @@ export class StartupJobRecovery {
 
   private async clearLeftovers(notes: readonly JobQueueRecord[], runs: readonly PersistedJobRunState[]): Promise<void> {
     await createFoldersDurably(this.options.jobsFolder, 0o700);
-    const folders = runs.map(({ spec }) => spec.folder);
+    const folders = runs.map(({ spec }) => getLocalRunPath(spec));
     const kept = new Set(
       folders.flatMap((folder) => [folder, getJobRunStateFolder(folder)]).map((folder) => basename(folder)),
     );
@@ -109,15 +112,15 @@ export class StartupJobRecovery {
     if (runs.length > 0) kept.add('home');
     for (const folder of listJobRunFolders(this.options.jobsFolder)) {
       if (folders.includes(folder)) continue;
-      await removeStagedInputs(folder).catch((err: unknown) => {
-        this.deps.logger.warn({ folder, err }, 'failed to remove the staged inputs of an earlier job');
+      await Promise.all([removeStagedInputs(folder), removeSharedRun(folder)]).catch((err: unknown) => {
+        this.deps.logger.warn({ folder, err }, 'failed to remove the files of an earlier job');
       });
       const reason = describeJobRunStateCorruption(folder);
       if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'cannot reattach to a run, killing it');
     }
     const ended = killJobProcessesUnderFolder(this.options.jobsFolder, folders);
     for (const { spec } of listPersistedJobRunStates(this.options.jobsFolder))
-      if (!folders.includes(spec.folder)) removeRunCgroups(spec);
+      if (!folders.includes(getLocalRunPath(spec))) removeRunCgroups(spec);
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'killed leftover job processes from before the restart');
     for (const name of await readdir(this.options.jobsFolder)) {
       if (name === 'spool' || kept.has(name)) continue;
@@ -127,6 +130,21 @@ export class StartupJobRecovery {
         },
       );
     }
+    await this.clearSharedLeftovers(runs);
     await this.deps.spool.open(new Set(notes.flatMap(({ fetch }) => listUploadSourcePaths(fetch))));
+  }
+
+  /** Removes the runs in this node's part of the shared folder that have no state in the data folder. */
+  private async clearSharedLeftovers(runs: readonly PersistedJobRunState[]): Promise<void> {
+    const { sharedJobsFolder } = this.options;
+    if (sharedJobsFolder === undefined) return;
+    const kept = runs.flatMap(({ spec }) => [spec.folder, getJobRunStateFolder(spec.folder)]);
+    if (runs.length > 0) kept.push(join(sharedJobsFolder, 'home'));
+    for (const name of await readdir(sharedJobsFolder).catch(() => [])) {
+      if (kept.includes(join(sharedJobsFolder, name))) continue;
+      await removeJobRunFolders(join(sharedJobsFolder, name)).catch((err: unknown) => {
+        this.deps.logger.warn({ name, err }, 'failed to remove leftover job files');
+      });
+    }
   }
 }

@@ -135,6 +135,8 @@ export type JobRunWorkload =
        * isolate jobs.
        */
       isolation?: JobIsolationSpec;
+      /** Takes the place of `isolation` for a batch job. */
+      batchIsolation?: BatchJobIsolationSpec;
     }
   | { kind: 'fetch'; items: UploadJobFileSpec[]; collections?: UploadCollectionNameAndType[] };
 
@@ -182,8 +184,18 @@ export interface ContainerSpec extends ReadOnlyMounts {
 }
 
 /** The parts of the file system that an installed tool can access (see isolation/). */
-export interface JobIsolationSpec {
+export interface JobIsolationSpec extends JobIsolationPaths {
   bubblewrap: BubblewrapInfo;
+}
+
+export interface BatchJobIsolationSpec extends JobIsolationPaths {
+  /** Whether the tool must not start on a machine where bubblewrap does not work. */
+  isRequired: boolean;
+  /** The node's own bubblewrap, in which it indexes the outputs. */
+  bubblewrap?: BubblewrapInfo | undefined;
+}
+
+export interface JobIsolationPaths {
   rules: JobSandboxPathAccessRule[];
   /** The machine's folders that the job gets its own version of, whatever the rules say. */
   privateFolders?: string[] | undefined;
@@ -224,6 +236,8 @@ export interface JobRunSpec {
   request?: string | undefined;
   /** Absolute path of the run's folder, which is used by this attempt only. */
   folder: string;
+  /** The run's path in the data folder, if `folder` is in the shared folder (see run-folder/shared-run.ts). */
+  localPath?: string | undefined;
   work: JobRunWorkload;
   limits: JobRunResourceLimits;
   /** Number of cores announced to the tool. */

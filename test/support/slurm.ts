@@ -25,6 +25,9 @@ export class OneMachineSlurm {
   readonly conf = join(this.folder, 'slurm.conf');
   private readonly daemons = new Map<Daemon, ChildProcess>();
 
+  /** `invisible` is a folder that appears empty on the cluster's machine. */
+  constructor(private readonly invisible?: string) {}
+
   async start(): Promise<void> {
     const at = (name: string) => join(this.folder, name);
     const host = hostname().split('.')[0];
@@ -60,7 +63,10 @@ export class OneMachineSlurm {
     const files = ['key-file=munge.key', 'socket=munge.socket', 'pid-file=munge.pid', 'seed-file=munge.seed'];
     const ofMunge = ['--foreground', '--force', ...files.map((one) => `--${one.replace('=', `=${this.folder}/`)}`)];
     const options = { env: this.environment, stdio: 'ignore' } as const;
-    this.daemons.set(daemon, spawn(`/usr/sbin/${daemon}`, daemon === 'munged' ? ofMunge : ['-D'], options));
+    const hiding = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs -o ro none "$0" && exec "$@"'];
+    const before = daemon === 'slurmd' && this.invisible !== undefined ? [...hiding, this.invisible] : [];
+    const [program = '', ...words] = [...before, `/usr/sbin/${daemon}`, ...(daemon === 'munged' ? ofMunge : ['-D'])];
+    this.daemons.set(daemon, spawn(program, words, options));
   }
 
   async end(daemon: Daemon): Promise<void> {

@@ -17,6 +17,7 @@ import { removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { extraFilesFolder } from '../outputs/collect.js';
+import { getSharedFolderOfRun } from '../run-folder/shared-run.js';
 import { resolvesOutsideFolder } from '../run-folder/work-files.js';
 import type { JobRunResult, JobRunSpec } from '../run-spec.js';
 import { dataManagerErrors } from './errors.js';
@@ -73,7 +74,7 @@ export class DataManagers {
    * Updates the data tables after a successful data manager run. Ignores other runs.
    * @throws `data-manager/bad-output`, or a file system error
    */
-  async fillTables({ job, folder: run, work }: JobRunSpec, result: JobRunResult): Promise<void> {
+  async fillTables({ job, folder: run, localPath, work }: JobRunSpec, result: JobRunResult): Promise<void> {
     if (work.kind !== 'command' || work.command.dataManager === undefined || result.state !== 'ok') return;
     const { tables, log } = this.deps;
     const files = work.outputs.filter(({ extension }) => extension === OUTPUT_FORMAT).map(({ file }) => file);
@@ -96,7 +97,9 @@ export class DataManagers {
       if (await resolvesOutsideFolder(run, dirname(source))) throw foreignFileError(source);
     }
     const linked = work.links?.map(({ target }) => target) ?? [];
-    const isTransient = await this.transientFilePredicate(work.isolation && [run, ...work.isolation.blobs, ...linked]);
+    const isolation = work.isolation ?? work.batchIsolation;
+    const shared = localPath && getSharedFolderOfRun(run);
+    const isTransient = await this.transientFilePredicate(isolation && [run, ...isolation.blobs, ...linked], shared);
     // Serialise the updates, because two jobs may move files to the same paths.
     await this.mutex.take('tables', async () => {
       for (const move of changes.moves) await moveReferenceFiles(move, isTransient);
@@ -113,12 +116,17 @@ export class DataManagers {
    * Returns a predicate for whether a link's target may disappear and must be copied. In the data folder, only
    * reference data is permanent: runs are removed and datasets can be purged. For an isolated job, the predicate throws
    * for a file in the data folder that is not among the `visible` paths. Visible files in the shared folder and in file
-   * sources are copied too, because they are hidden from later jobs.
+   * sources are copied too, because they are hidden from later jobs. If the run is in the `shared` folder, that is treated
+   * like the data folder.
    */
-  private async transientFilePredicate(visible: readonly string[] | undefined): Promise<(file: string) => boolean> {
+  private async transientFilePredicate(
+    visible: readonly string[] | undefined,
+    shared: string | undefined,
+  ): Promise<(file: string) => boolean> {
     const both = async (path: string) => [resolve(path), await realpath(path).catch(() => resolve(path))];
     const { dataFolder, toolData, folder } = this.options;
     const [all, permanent] = [await both(dataFolder), [...(await both(toolData)), ...(await both(folder))]];
+    if (shared) all.push(...(await both(shared)));
     const allowed = visible && (await Promise.all(visible.map(both))).flat();
     return (file) => {
       const isIn = (paths: string[]) => paths.some((one) => !isOutsideFolder(one, file));

@@ -48,6 +48,8 @@ export interface JobRunCompletionHandlerDeps {
 export interface JobRunCompletionHandlerOptions {
   /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
+  /** The same for batch runs, if they are not in `jobsFolder`. */
+  sharedJobsFolder?: string | undefined;
   /** Initial delay before retrying a job whose start could not be recorded. Doubles up to `retryMaxMs`. */
   retryMs: number;
   retryMaxMs: number;
@@ -78,7 +80,7 @@ const SPACE_BACKOFF_DOUBLINGS_MAX = 3;
 const START_FAILURES_COUNTED_MAX = 30;
 
 export class JobRunCompletionHandler {
-  private readonly reservations: DiskSpaceReservations;
+  private readonly reservations: DiskSpaceReservations<TrackedJob>;
 
   constructor(
     private readonly deps: JobRunCompletionHandlerDeps,
@@ -87,7 +89,8 @@ export class JobRunCompletionHandler {
     private readonly events: DispatchedJobCallbacks,
   ) {
     this.reservations = new DiskSpaceReservations(
-      () => (deps.freeBytes ?? getFreeDiskBytes)(options.jobsFolder),
+      ({ lane }) =>
+        (deps.freeBytes ?? getFreeDiskBytes)((lane === 'batch' && options.sharedJobsFolder) || options.jobsFolder),
       (job) => deps.held.has(job) || deps.queue.has(job),
     );
   }

@@ -10,7 +10,7 @@
  * that accepts the job (early-start.ts).
  */
 
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -37,6 +37,7 @@ import { JobSlotAllocator } from '../queue/slots.js';
 import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
+import { relocateBatchRun } from '../run-folder/shared-run.js';
 import type { JobExecutor, JobRunResourceLimits } from '../run-spec.js';
 import { findJobTool } from '../submit/conversions.js';
 import {
@@ -347,8 +348,11 @@ export class JobDispatcher {
       // Re-check readiness, because the inputs may have changed while large files were being hashed.
       if (!isIntact || !this.events.mayRun(item, view))
         return decideNextDispatchStep(item, { is: 'noted', start: 'refused' });
-      const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
-      const sharedHome = join(this.options.jobsFolder, 'home');
+      const run = relocateBatchRun(
+        { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) },
+        this.options.sharedJobsFolder,
+      );
+      const sharedHome = join(dirname(run.folder), 'home');
       const request = {
         job,
         view,

@@ -71,7 +71,7 @@ export interface JobRunPreparationRequest {
   /** Whether the job belongs to another node. It may then read only the reference data recorded at submission. */
   isLoan?: boolean;
   run: Omit<JobRunSpec, 'job' | 'work'>;
-  destination?: Pick<JobDestination, 'env' | 'setUp' | 'engineArguments'> | undefined;
+  destination?: Pick<JobDestination, 'env' | 'setUp' | 'engineArguments' | 'isUnisolated'> | undefined;
 }
 
 class ToolMissing extends Error {}
@@ -98,7 +98,7 @@ export async function prepareJobRun(
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
-    isolation: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
+    isolation: (Pick<JobIsolation, 'of' | 'isWanted'> & Partial<Pick<JobIsolation, 'ofBatchJob'>>) | undefined;
     confinement?: JobConfinement | undefined;
     toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
     dataManagers: Pick<DataManagers, 'mayStart'> | undefined;
@@ -257,11 +257,24 @@ export async function prepareJobRun(
   const place = confined ? await confined : ofTool;
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const environment = destination?.env ?? {};
-  const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment, setUp };
+  const needs = {
+    tool,
+    command,
+    blobs: [...reads],
+    linkedFiles,
+    tables: asked,
+    environment,
+    setUp,
+    destinationSetUp: destination?.setUp,
+  };
   const isLocal = place === undefined && run.batch === undefined;
-  const isolation = isLocal ? await deps.isolation?.of({ ...needs, destinationSetUp: destination?.setUp }) : undefined;
+  const isolation = isLocal ? await deps.isolation?.of(needs) : undefined;
+  const isClusterLoan = run.batch !== undefined && isLoan === true;
+  const isPlainBatch = place === undefined && run.batch !== undefined && (isClusterLoan || !destination?.isUnisolated);
+  const batchIsolation = isPlainBatch ? await deps.isolation?.ofBatchJob?.(needs, isClusterLoan) : undefined;
+  if (isClusterLoan && !place && !batchIsolation) throw new Error('it cannot isolate jobs on its cluster');
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
-  const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
+  const isIsolated = isolation || batchIsolation || isClusterLoan || (place !== undefined && deps.isolation?.isWanted);
   const credentials = tool.credentials && deps.toolCredentials?.buildEnvironment(view, tool, job.credentials ?? []);
   const work: JobRunWorkload = {
     kind: 'command',
@@ -273,6 +286,7 @@ export async function prepareJobRun(
     ...(command.home === 'shared' && !isIsolated ? { sharedHome } : {}),
     ...(place ? { place: addEngineArguments(place, destination?.engineArguments) } : {}),
     ...(isolation ? { isolation } : {}),
+    ...(batchIsolation ? { batchIsolation } : {}),
     ...(credentials ? { credentials } : {}),
     ...(setUp ? { setUp } : {}),
     ...(tool.bundled ? {} : { hasWrapperEnvironment: true, ...(renamedPrograms && { renamedPrograms }) }),

@@ -37,6 +37,7 @@ import {
   writeJobRunMarkerFile,
   writeStopMarker,
 } from '../run-folder/run-state.js';
+import { getLocalRunPath } from '../run-folder/shared-run.js';
 import {
   type CapturedJobStdoutOrStderr,
   getJobRunFolderPaths,
@@ -81,6 +82,8 @@ export interface JobRunResultCollectorHelpers {
   inRoom: DiskSpaceGuard;
   indexer: JobOutputFileIndexer;
   signal: AbortSignal;
+  /** Why this machine may not see the run's files in full. The run then cannot succeed. */
+  stale?: string | undefined;
 }
 
 type Logs = Pick<JobRunResult, 'stdout' | 'stderr'>;
@@ -132,7 +135,8 @@ export class JobRunResultCollector {
   ): Promise<JobRunResult | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
-    const saved = tryParseJsonWithSchema(readJobRunStateFile(folder, RESULT), jobRunResultSchema);
+    const localPath = getLocalRunPath(spec);
+    const saved = tryParseJsonWithSchema(readJobRunStateFile(localPath, RESULT), jobRunResultSchema);
     if (saved !== undefined) return saved;
     const marks = readJobRunMarkerFiles(folder);
     const paths = getJobRunFolderPaths(folder);
@@ -175,7 +179,7 @@ export class JobRunResultCollector {
     // Do not save the result after an abort, because indexes may have been skipped.
     context.signal.throwIfAborted();
     await context.inRoom(async () =>
-      writeFileSync(getJobRunStateFilePath(folder, RESULT), JSON.stringify(result), { mode: 0o600 }),
+      writeFileSync(getJobRunStateFilePath(localPath, RESULT), JSON.stringify(result), { mode: 0o600 }),
     );
     return result;
   }
@@ -183,10 +187,10 @@ export class JobRunResultCollector {
   /**
    * Records that collecting a run's outputs was interrupted by a clean shutdown, so that it does not count as a crash.
    */
-  leave({ folder }: JobRunSpec): void {
-    const times = this.attempts.get(folder);
+  leave(spec: JobRunSpec): void {
+    const times = this.attempts.get(spec.folder);
     try {
-      if (times !== undefined) writeJobRunMarkerFile(folder, `left.${times}`);
+      if (times !== undefined) writeJobRunMarkerFile(getLocalRunPath(spec), `left.${times}`);
     } catch {
       // If the marker file cannot be written, the interrupted output collection just counts as a handler crash.
     }
@@ -207,6 +211,7 @@ export class JobRunResultCollector {
     // A mounted path has disappeared. Retry, because the next attempt plans its mounts without that path.
     if (prevented !== undefined && isVanishedMountError(prevented)) return { lost: prevented };
     const assessment = await this.assess(spec, work, end, logs, prevented);
+    if (assessment.state === 'ok' && context.stale !== undefined) return { lost: context.stale };
     const blame = assessment.state === 'error' ? await this.blame(run, end, logs) : undefined;
     if (blame === 'nobody') throw new InsufficientSpaceError(0);
     if (blame === 'another') return { lost: 'another job filled the disk' };
@@ -218,14 +223,15 @@ export class JobRunResultCollector {
       for (const path of [working, outputs, temporary, home]) await rm(path, { recursive: true, force: true });
       return withoutOutputs(work, JOB_FILLED_DISK_MESSAGE);
     }
-    const { collectedIn, left } = readJobRunMarkerFiles(folder);
+    const localPath = getLocalRunPath(spec);
+    const { collectedIn, left } = readJobRunMarkerFiles(localPath);
     const crashes = collectedIn.length - left;
     if (crashes >= COLLECT_CRASHES_MAX) throw new Error(`the process that reads them crashed ${crashes} times.`);
     await context.inRoom(async () =>
-      writeJobRunMarkerFile(folder, `collect.${collectedIn.length + 1}.${getMachineBootId()}`),
+      writeJobRunMarkerFile(localPath, `collect.${collectedIn.length + 1}.${getMachineBootId()}`),
     );
     this.attempts.set(folder, collectedIn.length + 1);
-    if (collectedIn.length > 0) undoMoves(folder);
+    if (collectedIn.length > 0) undoMoves(localPath);
     const toolVersion = await this.versionOf(spec, work, end);
     const collected = await this.collectFiles(spec, work, context, assessment);
     // A job succeeds only if all of its outputs could be collected.
@@ -255,7 +261,7 @@ export class JobRunResultCollector {
       unreadable.push(reason),
     );
     const hasRules = collections.length > 0 || outputs.some((output) => output.discover !== undefined);
-    const beforeMove = (from: string, to: string) => appendJobRunStateLine(spec.folder, MOVES, [from, to]);
+    const beforeMove = (from: string, to: string) => appendJobRunStateLine(getLocalRunPath(spec), MOVES, [from, to]);
     const deps = {
       datatypes: work.validates ? validating(this.deps.datatypes) : this.deps.datatypes,
       inRoom,

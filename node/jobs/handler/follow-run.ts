@@ -1,5 +1,6 @@
 /** Waits for a run to finish, regardless of its runner and of the process that started it. */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { STALE_FILE_WAIT_MS } from '../run-folder/file-sizes.js';
 import {
   type JobRunMarkerFileState,
   type JobRunStopReason,
@@ -55,7 +56,12 @@ export async function waitForRunExit(
     if (marks.isDone && !needsFinalState) break;
     const state = await runner.state(spec, id, marks.isDone);
     if (state.is === 'gone') {
-      if (batch !== undefined && !marks.isDone) await sleep(clock, MARKER_DELAY_MS);
+      // A supervisor that ended by itself has written its markers, but NFS may take a minute to show them.
+      const waitMs = state.isInterrupted || state.failure ? MARKER_DELAY_MS : STALE_FILE_WAIT_MS;
+      for (let ms = 0; batch !== undefined && ms < waitMs && !tryReadMarkers(folder)?.isDone; ms += MARKER_DELAY_MS) {
+        await sleep(clock, MARKER_DELAY_MS);
+        if (active.signal.aborted) break;
+      }
       gone = state;
       break;
     }

@@ -5,6 +5,7 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { listPersistedJobRunStates } from '../run-folder/run-state.js';
+import { getLocalRunPath } from '../run-folder/shared-run.js';
 import type { JobRunSpec } from '../run-spec.js';
 
 /** Free space below which a tool's "disk full" error is trusted. Not zero, as space may have been freed since. */
@@ -21,11 +22,12 @@ export function isDiskFull(freeBytes: number, { limits }: JobRunSpec): boolean {
 export type DiskFullCulpritJob = 'itself' | 'another' | 'nobody';
 
 /** Returns which run filled the disk, assuming that it is the one with the largest folder. */
-export async function findDiskFullCause({ folder }: JobRunSpec): Promise<DiskFullCulpritJob> {
+export async function findDiskFullCause(run: JobRunSpec): Promise<DiskFullCulpritJob> {
+  const { folder } = run;
   const own = await measureFolderBytes(folder);
-  for (const { spec } of listPersistedJobRunStates(dirname(folder))) {
-    if (spec.folder !== folder && (await measureFolderBytes(spec.folder)) > Math.max(own, FILLING_BYTES))
-      return 'another';
+  for (const { spec } of listPersistedJobRunStates(dirname(getLocalRunPath(run)))) {
+    const isBeside = spec.folder !== folder && dirname(spec.folder) === dirname(folder);
+    if (isBeside && (await measureFolderBytes(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
   }
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }

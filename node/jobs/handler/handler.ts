@@ -16,14 +16,18 @@ import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfS
 import { stageInputs } from '../isolation/staged-inputs.js';
 import { describeJobOutputError, failedOutputResult } from '../outputs/collect.js';
 import { JobOutputFileIndexer } from '../outputs/index-files.js';
+import { waitForRunFiles } from '../run-folder/file-sizes.js';
 import { killJobProcessesUnderFolder } from '../run-folder/process-sweep.js';
 import {
   describeJobRunStateCorruption,
   type PersistedJobRunState,
   persistJobRunState,
   readJobRunMarkerFiles,
+  readJobRunStateFile,
   readPersistedJobRunState,
+  UNISOLATED_RUN_FILE,
 } from '../run-folder/run-state.js';
+import { getLocalRunPath } from '../run-folder/shared-run.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -207,7 +211,8 @@ export class JobRunSupervisor {
   private async runTool(spec: JobRunSpec, work: ToolCommandWorkload, active: ActiveJobRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.setUpRun(spec, work);
     this.prepared.delete(runKey(spec));
-    if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal, work.isolation.copied);
+    const isolation = work.isolation ?? work.batchIsolation;
+    if (isolation) await stageInputs(spec.folder, isolation.blobs, active.signal, isolation.copied);
     if (work.place) await this.network.pullImage(spec, work, start, active.signal);
     const run: PersistedJobRunState = { spec, machineBoot: getMachineBootId(), givenAt: this.deps.clock.now() };
     persistJobRunState(run);
@@ -216,12 +221,13 @@ export class JobRunSupervisor {
   }
 
   private async followTool(spec: JobRunSpec, work: ToolCommandWorkload, active: ActiveJobRun): Promise<Ending> {
-    const run = readPersistedJobRunState(spec.folder);
+    const localPath = getLocalRunPath(spec);
+    const run = readPersistedJobRunState(localPath);
     const id = run && (await this.runnerOf(spec).find(run.spec, this.startContext(spec, active)));
     if (run === undefined || id === undefined)
-      return { lost: describeJobRunStateCorruption(spec.folder) ?? 'the job handler exited before the tool started' };
+      return { lost: describeJobRunStateCorruption(localPath) ?? 'the job handler exited before the tool started' };
     // After a power failure, a file may exist without its content.
-    const { isSynced, collectedIn } = readJobRunMarkerFiles(spec.folder);
+    const { isSynced, collectedIn } = readJobRunMarkerFiles(localPath);
     const isIntact = run.machineBoot === getMachineBootId() || isSynced || spec.batch !== undefined;
     if (!isIntact || collectedIn.some((boot) => boot !== getMachineBootId())) {
       await this.runnerOf(spec).release(run.spec, id);
@@ -249,7 +255,14 @@ export class JobRunSupervisor {
     );
     const { signal } = active;
     signal.throwIfAborted();
-    const context = { inRoom: this.diskSpaceGuard(spec, active), indexer: this.indexer(spec, active), signal };
+    const unisolated = work.batchIsolation && readJobRunStateFile(spec.folder, UNISOLATED_RUN_FILE)?.trim();
+    if (unisolated) {
+      this.deps.log.warn({ job, cause: unisolated.slice(0, TEXT_CHARS_MAX) }, 'a cluster machine cannot isolate jobs');
+      // The next attempt may get another machine.
+      if (work.batchIsolation?.isRequired) return { lost: `it runs only with isolation, but ${unisolated}` };
+    }
+    const stale = spec.batch && (await waitForRunFiles(clock, spec, signal));
+    const context = { inRoom: this.diskSpaceGuard(spec, active), indexer: this.indexer(spec, active), signal, stale };
     const ending = await this.collector.collect(run, work, gone, context);
     return spec.batch === undefined || 'lost' in ending ? ending : { ...ending, externalId: id };
   }
@@ -289,6 +302,8 @@ export class JobRunSupervisor {
       start: (script, environment) => {
         const start = { script, cwd: folder, environment, purpose: 'index' } as const;
         if (work.kind === 'command' && work.isolation) return buildIsolatedCommand(folder, work.isolation, start);
+        const batch = work.kind === 'command' ? work.batchIsolation : undefined;
+        if (batch?.bubblewrap) return buildIsolatedCommand(folder, { ...batch, bubblewrap: batch.bubblewrap }, start);
         if (work.kind !== 'command' || !isConfinedAsUntrusted(work.place))
           return { argv: ['/bin/sh', script], environment };
         return prepareLaunchCommand(spec, work, start);

@@ -2,7 +2,8 @@
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { extraFilesFolder } from '../outputs/collect.js';
-import { getJobRunStateFolder } from '../run-folder/run-state.js';
+import { getJobRunStateFolder, WANTED_RUN_FILE, writeJobRunMarkerFile } from '../run-folder/run-state.js';
+import { linkSharedRun } from '../run-folder/shared-run.js';
 import {
   getJobRunFolderPaths,
   isConfinedAsUntrusted,
@@ -59,10 +60,16 @@ export function isJobRunFolderMissing({ folder }: JobRunSpec): boolean {
 /** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
 export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload): void {
   const { command, outputs, links = [] } = work;
-  const { folder } = spec;
+  const { folder, localPath } = spec;
   const paths = getJobRunFolderPaths(folder);
+  if (localPath !== undefined) {
+    // Create the link first, because removing the run finds the shared part through it.
+    linkSharedRun(localPath, folder);
+    createEmptyFolder(getJobRunStateFolder(localPath));
+  }
   createJobRunFolder(spec);
   createEmptyFolder(getJobRunStateFolder(folder));
+  if (localPath !== undefined) writeJobRunMarkerFile(folder, WANTED_RUN_FILE);
   for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
   for (const { file, precreateFolder } of outputs)
     if (precreateFolder) mkdirSync(extraFilesFolder(file), { mode: 0o700 });

@@ -1,5 +1,5 @@
 /**
- * This folder isolates local jobs from the node's data and keys with bubblewrap (docs/tools/isolation.md). This file
+ * This folder isolates jobs from the node's data and keys with bubblewrap (docs/tools/isolation.md). This file
  * decides whether a job is isolated, and which paths it may read and write.
  */
 import { dirname, isAbsolute, resolve } from 'node:path';
@@ -9,7 +9,14 @@ import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { RenderedJobCommand, Tool } from '../../toolbox/tool.js';
-import type { JobExecutor, JobIsolationProblem, JobIsolationSpec, JobSandboxPathAccessRule } from '../run-spec.js';
+import type {
+  BatchJobIsolationSpec,
+  JobExecutor,
+  JobIsolationPaths,
+  JobIsolationProblem,
+  JobIsolationSpec,
+  JobSandboxPathAccessRule,
+} from '../run-spec.js';
 import {
   findAdjacentDataFolders,
   findDataFolderSymlinks,
@@ -111,13 +118,30 @@ export class JobIsolation implements LifecycleService {
    * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
    */
   async of(job: JobSandboxAccessNeeds): Promise<JobIsolationSpec | undefined> {
-    const { mode, dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
+    const { mode } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
     if ('cause' in bubblewrap) {
       if (mode === 'auto') return undefined;
       throw new Error(`This node runs only isolated jobs, but ${bubblewrap.cause}. Tell its administrator.`);
     }
+    return { bubblewrap, ...(await this.pathsOf(job)) };
+  }
+
+  /**
+   * Returns the isolation settings of a batch job, or undefined to run it unisolated. Only the job's machine can tell
+   * whether bubblewrap works. Another node's job (`isLoan`) is isolated regardless of this node's options.
+   */
+  async ofBatchJob(job: JobSandboxAccessNeeds, isLoan: boolean): Promise<BatchJobIsolationSpec | undefined> {
+    const { mode } = this.options;
+    if (mode === 'off' && !isLoan) return undefined;
+    const support = this.deps.executor.isolationSupport?.();
+    const own = support && 'program' in support ? { bubblewrap: support } : {};
+    return { ...(await this.pathsOf(job)), ...own, isRequired: isLoan || mode === 'required' };
+  }
+
+  private async pathsOf(job: JobSandboxAccessNeeds): Promise<JobIsolationPaths> {
+    const { dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
     await this.searchIfDue();
     const references = findReferenceFiles(job.tables, job.command);
     const indexFiles = (await Promise.all(references.map(listReferenceFileWithIndexes))).flat();
@@ -154,7 +178,7 @@ export class JobIsolation implements LifecycleService {
       if (rules.some(({ path, access }) => path === folder && access === 'read'))
         configured.push(...(await findMentionedEntries(folder, job.command)));
     }
-    return { bubblewrap, rules, privateFolders, configured, blobs: job.blobs, copied };
+    return { rules, privateFolders, configured, blobs: job.blobs, copied };
   }
 
   private searchIfDue(): Promise<void> {

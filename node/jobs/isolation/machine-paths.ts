@@ -19,6 +19,9 @@ const PRIVATE_IN_RUN = [
   'crio',
   'libvirt',
   'munge',
+  'slurm/sack.socket',
+  'slurmctld/sack.socket',
+  'slurmdbd/sack.socket',
   'dbus',
   'systemd/private',
   'user',
@@ -44,6 +47,10 @@ const PRIVATE_VARIABLES = [
   'SSH_AUTH_SOCK',
 ];
 const ACCELERATOR = /^(nvidia.*|dri|kfd|dxg|accel.*|infiniband)$/;
+/** The same devices as shell patterns, for other machines. */
+export const ACCELERATOR_DEVICE_PATTERNS = ['nvidia*', 'dri', 'kfd', 'dxg', 'accel*', 'infiniband'].map(
+  (name) => `/dev/${name}`,
+);
 const STICKY_BIT = 0o1000;
 const SIBLINGS_MAX = 1000;
 

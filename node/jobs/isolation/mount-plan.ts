@@ -67,6 +67,45 @@ export function buildBubblewrapMountArguments(
   ].flat();
 }
 
+export type UnresolvedSandboxPathRule = Pick<ResolvedSandboxPathRule, 'access' | 'source'> & { path: string };
+
+export interface NestedSandboxPathRule extends UnresolvedSandboxPathRule {
+  /** The access to the folder that contains the path. */
+  around: ResolvedSandboxPathRule['access'];
+  /** The hidden or private folder from which the rule uncovers its path. */
+  cover?: string | undefined;
+  /** The enclosing folder in which jobs or other users can create links. */
+  open?: string | undefined;
+}
+
+/**
+ * Completes rules whose paths another machine resolves: adds the entries of private folders and the writable parents
+ * as `buildBubblewrapMountArguments` does, and relates each rule to those around it.
+ */
+export function completeUnresolvedRules(
+  given: readonly UnresolvedSandboxPathRule[],
+  configured: readonly string[] = [],
+): NestedSandboxPathRule[] {
+  const literal = given.map(({ path, ...rule }) => ({ ...toReadRule(path), ...rule }));
+  const needed = [...literal.filter(({ access }) => access !== 'hidden'), ...configured.map(toReadRule)];
+  const listed = [...Array.from(findUncoveredEntries(needed, byPath(literal)), toReadRule), ...literal];
+  const rules = byPath(listed);
+  const last = listed.filter((rule) => rules.get(rule.real) === rule);
+  const parents = new Set(last.flatMap(({ real, access }) => (access === 'write' ? [] : parentsOf(real))));
+  const pinned = [...parents].filter((path) => !rules.has(path) && accessTo(path, rules) === 'write');
+  return [...pinned.map((path) => ({ ...toReadRule(path), access: 'write' as const })), ...last].map(
+    ({ real: path, access, source }) => {
+      const enclosing = [...parentsOf(path), '/'].flatMap((parent) => rules.get(parent) ?? []);
+      const around = enclosing[0]?.access ?? 'read';
+      const rule = { path, access, around, ...(source && { source }) };
+      if (access === 'hidden') return rule;
+      const outer = enclosing.find((one) => one.access !== 'read');
+      const cover = around === 'hidden' || around === 'private' ? enclosing[0]?.real : undefined;
+      return { ...rule, cover, open: outer?.access === 'hidden' ? undefined : outer?.real };
+    },
+  );
+}
+
 /** Returns the entries of the machine's folders under private ones that contain these paths, or links to them. */
 function findUncoveredEntries(paths: readonly SymlinkResolvedPath[], rules: Rules): Set<string> {
   const folders = [...rules.values()].filter(({ access }) => access === 'private').map(({ real }) => `${real}/`);

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { appendJobRunStateLine, isMissingPathError, readJobRunStateLines } from '../run-folder/run-state.js';
+import { getLocalRunPath } from '../run-folder/shared-run.js';
 import type { JobRunSpec } from '../run-spec.js';
 
 export type OutputBlobWriter = Pick<BlobStore, 'adopt' | 'put'>;
@@ -15,10 +16,11 @@ const takenLine = z.tuple([z.string(), z.object({ blob: z.string(), size: z.numb
 
 export function createIdempotentBlobWriter(
   blobs: OutputBlobWriter & Pick<BlobStore, 'has'>,
-  { folder, work }: JobRunSpec,
+  spec: JobRunSpec,
 ): OutputBlobWriter {
+  const folder = getLocalRunPath(spec);
   // Uploads need no journal, because they start over after a restart.
-  const isJournalled = work.kind === 'command';
+  const isJournalled = spec.work.kind === 'command';
   const stored = new Map<string, BlobRef>(isJournalled ? readJobRunStateLines(folder, TAKEN, takenLine) : []);
   const note = (file: string, ref: BlobRef) => {
     try {

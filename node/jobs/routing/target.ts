@@ -77,6 +77,14 @@ export function resolveDestinationResources(
     submitArguments: [],
     ...((docker || singularity) && { engineArguments: { docker, singularity } }),
   };
+  const isolation = target.params.get('job_isolation');
+  if (isolation !== undefined) {
+    if (!/^(off|false)$/i.test(isolation))
+      return invalid(`Invalid job_isolation "${isolation}". Use off, or remove it.`);
+    if (runner === 'local')
+      return invalid('job_isolation applies only to Slurm. Use the option jobs.isolation instead.');
+    provision.isUnisolated = true;
+  }
   return runner === 'local' ? locally(provision, target.params) : bySlurm(provision, specification);
 }
 

@@ -2,7 +2,7 @@
  * This folder reads and writes what a run leaves on the machine: its state, its files and its processes.
  *
  * A run's state on disk lets any process reattach to it. The state folder is next to the run's folder and is hidden
- * from confined tools.
+ * from confined tools. A run in the shared folder has a second one (shared-run.ts).
  *
  * Written by the handler:
  * - `run.json`, `run.sh`, `id`: the specification, the supervisor script and the runner's id for the run.
@@ -10,12 +10,16 @@
  * - `collect.N.BOOT`, `moves`: output collection started during that boot of the machine.
  * - `left.N`: output collection was interrupted by a clean shutdown.
  * - `result.json`: the collected result.
+ * - `wanted`: a run in the shared folder has not been removed.
+ * - `unchecked`: the node has yet to see the files in `sizes`.
  *
  * Written by the supervisor:
  * - `started.PID`: the tool is running in that process group.
  * - `stopped`, `stopped.REASON` (also by the handler): the run must stop early.
  * - `exit.CODE`, `memory`, `done`: how the tool exited, and that its logs are complete.
  * - `synced`: the outputs will survive a power failure.
+ * - `sizes`, `sizes.BYTES`: the files of a batch run (file-sizes.ts).
+ * - `unisolated`: why the machine of a batch run cannot isolate it.
  *
  * Written by the node:
  * - `taken`: the blobs in which outputs have been stored.
@@ -24,16 +28,19 @@
  * read by one listing, which is also the fastest way to see them on NFS. The markers are not fsynced, because a power
  * failure kills the run anyway.
  */
-import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { JobRunSpec } from '../run-spec.js';
 import { buildUniqueJobRunName } from './run-name.js';
 import { savedJobRunSpecSchema } from './saved-spec.js';
+import { getLocalRunPath, readSharedRunLink } from './shared-run.js';
 
 const SUFFIX = '.run';
 export const STAGED_INPUTS_LINK = 'inputs';
+export const WANTED_RUN_FILE = 'wanted';
+export const UNISOLATED_RUN_FILE = 'unisolated';
 
 export function getStagedInputsFolderName(folder: string): string {
   return buildUniqueJobRunName(`inputs-${basename(folder)}`, folder);
@@ -63,6 +70,8 @@ export interface JobRunMarkerFileState {
   isOutOfMemory: boolean;
   isDone: boolean;
   isSynced: boolean;
+  /** The size of the list of a batch run's files, once that list is complete. */
+  sizesBytes?: number | undefined;
   /** The machine's boot id for each attempt to collect the outputs. */
   collectedIn: string[];
   /** Number of attempts to collect the outputs that were interrupted by a clean shutdown. */
@@ -81,6 +90,7 @@ export function readJobRunMarkerFiles(folder: string): JobRunMarkerFileState {
     isOutOfMemory: names.includes('memory'),
     isDone: names.includes('done'),
     isSynced: names.includes('synced'),
+    sizesBytes: numbered('sizes.').find(Number.isInteger),
     collectedIn: names.flatMap((name) => /^collect\.\d+\.(.*)$/.exec(name)?.[1] ?? []),
     left: numbered('left.').length,
   };
@@ -162,13 +172,13 @@ export function persistJobRunState({ spec, ...rest }: PersistedJobRunState): voi
   const { fileSources: _, ...limits } = spec.limits;
   const work = { ...spec.work, credentials: undefined };
   const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits, work } });
-  writeFileSync(getJobRunStateFilePath(spec.folder, 'run.json'), text, { mode: 0o600 });
+  writeFileSync(getJobRunStateFilePath(getLocalRunPath(spec), 'run.json'), text, { mode: 0o600 });
 }
 
 /** Reads run.json. Returns undefined if it is missing or corrupt, or was copied from another data folder. */
 export function readPersistedJobRunState(folder: string): PersistedJobRunState | undefined {
   const saved = tryParseJsonWithSchema(readJobRunStateFile(folder, 'run.json'), savedRunSchema);
-  return saved?.spec.folder === folder ? saved : undefined;
+  return saved && getLocalRunPath(saved.spec) === folder ? saved : undefined;
 }
 
 /** Describes why run.json is unusable, or returns undefined if it is valid or missing. */
@@ -197,9 +207,16 @@ export function listPersistedJobRunStates(jobsFolder: string): PersistedJobRunSt
  */
 export async function removeJobRunFolders(folder: string): Promise<void> {
   await removeStagedInputs(folder);
-  for (const path of [getJobRunStateFolder(folder), folder]) {
-    await removeShallow(path).catch(() => removeAll(path));
-  }
+  const state = getJobRunStateFolder(folder);
+  await removeShallow(state).catch(() => removeAll(state));
+  await removeSharedRun(folder);
+  await removeShallow(folder).catch(() => removeAll(folder));
+}
+
+/** Removes the part of a run that is in the shared folder, if it has one. */
+export async function removeSharedRun(localPath: string): Promise<void> {
+  const shared = lstatSync(localPath, { throwIfNoEntry: false })?.isSymbolicLink() && readSharedRunLink(localPath);
+  if (shared) await removeJobRunFolders(shared);
 }
 
 export async function removeStagedInputs(folder: string): Promise<void> {

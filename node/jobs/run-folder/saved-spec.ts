@@ -15,7 +15,6 @@ import type {
 import { dataManagerConfigSchema } from '../../toolbox/wrapper/data-manager-conf.js';
 import type {
   JobInputFileLink,
-  JobIsolationSpec,
   JobRunOutputSpec,
   JobRunResourceLimits,
   JobRunSpec,
@@ -132,8 +131,13 @@ const place: z.ZodType<SandboxOrContainer> = z.discriminatedUnion('kind', [
   }),
 ]);
 
-const isolation: z.ZodType<JobIsolationSpec> = z.looseObject({
-  bubblewrap: z.looseObject({ program: z.string(), ignoresSignals: z.boolean(), disablesUserNamespaces: z.boolean() }),
+const bubblewrap = z.looseObject({
+  program: z.string(),
+  ignoresSignals: z.boolean(),
+  disablesUserNamespaces: z.boolean(),
+});
+
+const isolationPaths = z.looseObject({
   rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
   privateFolders: texts.optional(),
   configured: texts.optional(),
@@ -168,6 +172,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   attempt: z.number().int().positive(),
   request: z.string().optional(),
   folder: z.string(),
+  localPath: z.string().optional(),
   work: z.looseObject({
     kind: z.literal('command'),
     command,
@@ -181,7 +186,8 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     renamedPrograms: textsByName.optional(),
     environment: textsByName.optional(),
     place: place.optional(),
-    isolation: isolation.optional(),
+    isolation: isolationPaths.extend({ bubblewrap }).optional(),
+    batchIsolation: isolationPaths.extend({ isRequired: z.boolean(), bubblewrap: bubblewrap.optional() }).optional(),
   }),
   limits,
   cores: numberOrZero,

@@ -25,10 +25,11 @@ export function buildAllocationExports({ work, folder, cores, limits }: JobRunSp
       // Without an allocation of GPUs, the selection in the engine's arguments or the image must stay.
       return GPU_VARIABLES.includes(name) ? `[ -z "${value}" ] || ${line}` : line;
     });
-  // A container or sandbox inherits no variables, and reads the run's environment file instead.
-  const apply = work.place
-    ? `allocation >>${quoteForShell(getJobRunFolderPaths(folder).environment)} || exit 125`
-    : 'eval "$(allocation)"';
+  // A container or sandbox sets the tool's variables itself, and then reads the run's environment file.
+  const apply =
+    work.place || work.batchIsolation
+      ? `allocation >>${quoteForShell(getJobRunFolderPaths(folder).environment)} || exit 125`
+      : 'eval "$(allocation)"';
   return `allocation() (
 ${allocationScript}
 [ "$cores" -gt 0 ] || cores=${cores}

@@ -1,5 +1,5 @@
 /**
- * Runs jobs in a batch system whose machines see the node's data folder at the same path. The supervisor's marker files
+ * Runs jobs in a batch system whose machines see the run's folder at the same path. The supervisor's marker files
  * show how the tool exited, and a periodic job listing provides the system's final state, which takes precedence. While
  * the system is unresponsive, its jobs are assumed to be running.
  *
@@ -9,8 +9,10 @@ import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { expectFileSizes } from '../run-folder/file-sizes.js';
 import { buildUniqueJobRunName } from '../run-folder/run-name.js';
 import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../run-folder/run-state.js';
+import { getLocalRunPath } from '../run-folder/shared-run.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { buildAllocationExports } from './batch-allocation.js';
 import { BATCH_SYSTEM_OOM_SHELL_HOOKS } from './resource-limits.js';
@@ -87,10 +89,11 @@ export class BatchSystemJobRunner implements JobRunner {
   async start(spec: JobRunSpec, start: JobLaunchCommand, starting: JobRunnerStartContext): Promise<string> {
     const { system } = this.deps;
     const { folder, cores, limits, batch } = spec;
-    const script = getJobRunStateFilePath(folder, 'run.sh');
+    const script = getJobRunStateFilePath(getLocalRunPath(spec), 'run.sh');
     const afterExports = system.allocationScript && buildAllocationExports(spec, system.allocationScript);
     const supervision = { start, afterExports, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true };
     writeFileSync(script, buildSupervisorScript(spec, supervision), { mode: 0o600 });
+    expectFileSizes(spec);
     const job: BatchSystemJobSpec = {
       name: nameOf(spec),
       script,
@@ -111,7 +114,7 @@ export class BatchSystemJobRunner implements JobRunner {
   }
 
   async find(spec: JobRunSpec, starting: JobRunnerStartContext): Promise<string | undefined> {
-    const savedId = readJobRunStateFile(spec.folder, 'id');
+    const savedId = readJobRunStateFile(getLocalRunPath(spec), 'id');
     if (savedId) return this.saveId(spec, savedId);
     const id = await this.retryUntilResponse(starting, () => this.findByName(nameOf(spec)));
     // The job may have finished and left the batch system's job list while the node was down.
@@ -162,10 +165,10 @@ export class BatchSystemJobRunner implements JobRunner {
     this.closing.abort();
   }
 
-  private saveId({ folder }: JobRunSpec, id: string): string {
+  private saveId(spec: JobRunSpec, id: string): string {
     this.since.set(id, this.deps.clock.monotonic());
     try {
-      writeFileSync(getJobRunStateFilePath(folder, 'id'), id, { mode: 0o600 });
+      writeFileSync(getJobRunStateFilePath(getLocalRunPath(spec), 'id'), id, { mode: 0o600 });
     } catch {
       // Without the id file, the submitted job can still be found by name.
     }

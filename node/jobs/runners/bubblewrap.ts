@@ -13,7 +13,16 @@ import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from './supervisor.js';
  * Signals that bubblewrap must ignore. It shares the tool's process group and forwards nothing, so its death would kill
  * the tool without a grace period. The tool gets the default handlers back.
  */
-const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
+export const BUBBLEWRAP_IGNORED_SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
+export const BUBBLEWRAP_FLAGS = [
+  '--unshare-pid',
+  '--unshare-ipc',
+  '--as-pid-1',
+  '--die-with-parent',
+  '--cap-drop',
+  'ALL',
+];
+export const BUBBLEWRAP_SEALING_FLAGS = ['--unshare-user', '--disable-userns'];
 
 /**
  * Builds the bubblewrap command line. The command becomes PID 1, so the kernel kills all of the job's processes when it
@@ -26,16 +35,18 @@ export function bubblewrapCommand(
   command: readonly string[],
 ): string[] {
   return [
-    bubblewrap.ignoresSignals ? [ENV_PROGRAM, `--ignore-signal=${SIGNALS}`] : [],
-    [bubblewrap.program, '--unshare-pid', '--unshare-ipc', '--as-pid-1', '--die-with-parent', '--cap-drop', 'ALL'],
-    bubblewrap.disablesUserNamespaces ? ['--unshare-user', '--disable-userns'] : [],
+    bubblewrap.ignoresSignals ? [ENV_PROGRAM, `--ignore-signal=${BUBBLEWRAP_IGNORED_SIGNALS}`] : [],
+    [bubblewrap.program, ...BUBBLEWRAP_FLAGS],
+    bubblewrap.disablesUserNamespaces ? BUBBLEWRAP_SEALING_FLAGS : [],
     mounts,
     command,
   ].flat();
 }
 
 export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: readonly string[]): readonly string[] {
-  return ignoresSignals ? [ENV_PROGRAM, `${ENV_COMMAND_RESET_SIGNALS_FLAG}=${SIGNALS}`, ...command] : command;
+  return ignoresSignals
+    ? [ENV_PROGRAM, `${ENV_COMMAND_RESET_SIGNALS_FLAG}=${BUBBLEWRAP_IGNORED_SIGNALS}`, ...command]
+    : command;
 }
 
 /**

@@ -5,19 +5,24 @@
  */
 
 import { ensureJavaPerfDataFolder } from '../isolation/machine-paths.js';
-import { buildBubblewrapMountArguments, type ResolvedSandboxPathRule } from '../isolation/mount-plan.js';
+import { buildBubblewrapMountArguments, type UnresolvedSandboxPathRule } from '../isolation/mount-plan.js';
 import { createPathResolver } from '../isolation/path-resolver.js';
 import { createPrivateFolders } from '../isolation/private-folders.js';
 import { getInputStagingFolders, getStagedJobInputPath } from '../isolation/staged-inputs.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
-import { getJobRunFolderPaths, JOB_PROCESS_MARKER_ENV_VARIABLE, type JobIsolationSpec } from '../run-spec.js';
+import {
+  getJobRunFolderPaths,
+  JOB_PROCESS_MARKER_ENV_VARIABLE,
+  type JobIsolationPaths,
+  type JobIsolationSpec,
+} from '../run-spec.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
 import { quoteForShell } from './enclosed.js';
 import type { JobLaunchCommand, JobScriptLaunchRequest } from './start.js';
 import { buildShellExports, quoteShellArguments } from './supervisor.js';
 
 /** Maximum number of read-only mounts. bubblewrap accepts 9,000 arguments, and its start-up time is quadratic. */
-const MOUNTS_MAX = 2000;
+export const MOUNTS_MAX = 2000;
 
 export function buildIsolatedCommand(
   folder: string,
@@ -25,6 +30,31 @@ export function buildIsolatedCommand(
   start: JobScriptLaunchRequest,
 ): JobLaunchCommand {
   const { bubblewrap } = isolation;
+  const paths = getJobRunFolderPaths(folder);
+  const isTool = start.purpose === 'tool';
+  writeIsolatedEntry(
+    folder,
+    start,
+    `exec ${quoteShellArguments(withDefaultSignals(bubblewrap, ['/bin/sh', start.script]))}`,
+  );
+  const resolve = createPathResolver();
+  const rules = listIsolationRules(folder, isTool ? isolation : { ...isolation, blobs: [] }).flatMap(
+    ({ path, ...rule }) => {
+      const resolved = resolve(path);
+      return resolved ? [{ ...rule, ...resolved }] : [];
+    },
+  );
+  const configured = (isolation.configured ?? []).flatMap((path) => resolve(path) ?? []);
+  const mounts = buildBubblewrapMountArguments(rules, configured);
+  if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) throw createTooManyMountsError();
+  return {
+    argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
+    environment: { [JOB_PROCESS_MARKER_ENV_VARIABLE]: folder },
+  };
+}
+
+/** Writes the script that the sandbox starts. `exec` is the shell code that ends by executing the run's script. */
+export function writeIsolatedEntry(folder: string, start: JobScriptLaunchRequest, exec: string): void {
   const paths = getJobRunFolderPaths(folder);
   const isTool = start.purpose === 'tool';
   if (isTool) for (const log of [paths.stdout, paths.stderr]) writeFileWithoutFollowingLink(log, '');
@@ -36,33 +66,21 @@ unset OLDPWD
 exec 3>&2 2>${quoteForShell(isTool ? paths.shellLog : '/dev/null')}
 (
   command ${buildShellExports(start)} 2>/dev/null
-  exec ${quoteShellArguments(withDefaultSignals(bubblewrap, ['/bin/sh', start.script]))} 2>&3 3>&-
+  ${exec} 2>&3 3>&-
 )
 exit $?
 `,
   );
-  const resolve = createPathResolver();
-  const rules = listRules(folder, isTool ? isolation : { ...isolation, blobs: [] }).flatMap(({ path, ...rule }) => {
-    const resolved = resolve(path);
-    return resolved ? [{ ...rule, ...resolved }] : [];
-  });
-  const configured = (isolation.configured ?? []).flatMap((path) => resolve(path) ?? []);
-  const mounts = buildBubblewrapMountArguments(rules, configured);
-  if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) {
-    throw new Error(
-      `it reads more than ${MOUNTS_MAX} linked files, which is the limit for an isolated job. ` +
-        'Import copies of them, or ask the administrator to add their folder to jobs.readable.',
-    );
-  }
-  return {
-    argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
-    environment: { [JOB_PROCESS_MARKER_ENV_VARIABLE]: folder },
-  };
 }
 
-type PathRule = Pick<ResolvedSandboxPathRule, 'access' | 'source'> & { path: string };
+export function createTooManyMountsError(): Error {
+  return new Error(
+    `it reads more than ${MOUNTS_MAX} linked files, which is the limit for an isolated job. ` +
+      'Import copies of them, or ask the administrator to add their folder to jobs.readable.',
+  );
+}
 
-function listRules(folder: string, isolation: JobIsolationSpec): PathRule[] {
+export function listIsolationRules(folder: string, isolation: JobIsolationPaths): UnresolvedSandboxPathRule[] {
   const { stdout, stderr } = getJobRunFolderPaths(folder);
   const staging = getInputStagingFolders(folder, isolation.blobs);
   const inputs = staging

@@ -9,6 +9,13 @@ const WAITING = /^(PENDING|CONFIGURING|REQUEUE)/;
 /** Matches temporary sbatch errors: the controller is down or overloaded, or the user's submit limit is reached. */
 const TRANSIENT_ERROR = /unable to contact|timed out|temporarily|socket|connect|zero bytes|munge|MaxSubmit|GrpSubmit/i;
 
+/**
+ * Shell code that calls `hide` for Slurm's own paths on a job's machine: a MUNGE socket in an unusual place, through
+ * which a job could submit an unisolated one, and the spool folder with the scripts of the node's other jobs.
+ */
+export const SLURM_PRIVATE_PATHS_SCRIPT = `hide "$(sed -n 's/^ *AuthInfo=.*socket=\\([^, #]*\\).*/\\1/Ip' "\${SLURM_CONF:-/etc/slurm/slurm.conf}" 2>/dev/null)"
+case $0 in /*/job*/slurm_script) hide "\${0%/job*/slurm_script}" ;; esac`;
+
 export class SlurmBatchSystem implements BatchSystem {
   readonly name = 'Slurm';
   /** Reads the allocation from Slurm's variables. Only the controller knows it for `--mem=0` and `--mem-per-gpu`. */

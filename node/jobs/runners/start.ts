@@ -9,6 +9,7 @@ import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-fold
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
+import { buildIsolatedBatchCommand } from './batch-isolation.js';
 import { buildContainerCommand } from './container.js';
 import {
   buildEnvironmentScript,
@@ -26,6 +27,8 @@ export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
 
 export interface JobLaunchCommand {
   argv: string[];
+  /** Shell code that runs on a batch job's machine, and sets the positional parameters that follow `argv`. */
+  argumentsScript?: string | undefined;
   environment: Record<string, string>;
   /** Command that stops anything that outlives the process, such as a container. */
   end?: string[] | undefined;
@@ -51,6 +54,7 @@ export function prepareLaunchCommand(
   const { environment, cwd, purpose } = start;
   const script = writeSetUp(spec, work, start);
   if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
+  if (work.batchIsolation) return buildIsolatedBatchCommand(spec.folder, work.batchIsolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
   const hasOwnCgroup = place.kind === 'container' && hasImageStore(place.engine) && place.limits;
@@ -106,7 +110,7 @@ export function describeLaunchFailure(
   const { place } = work;
   // A marker file shows that the sandbox or container started. Check it only on failure, because a successful tool may
   // have emptied its temporary folder.
-  const mark = work.isolation ? paths.shellLog : place && paths.entered;
+  const mark = work.isolation || work.batchIsolation ? paths.shellLog : place && paths.entered;
   if (mark !== undefined && exitCode !== 0 && !existsSync(mark)) {
     const errorLine = lastLine(lastWords());
     const reason = errorLine === '' ? '' : `: ${errorLine.replace(/\.$/, '')}`;

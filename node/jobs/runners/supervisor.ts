@@ -7,7 +7,8 @@
  * directly, every `> /dev/stderr` would truncate them.
  */
 
-import { getJobRunStateFolder } from '../run-folder/run-state.js';
+import { buildFileSizesScript } from '../run-folder/file-sizes.js';
+import { getJobRunStateFolder, WANTED_RUN_FILE } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';
@@ -35,7 +36,7 @@ export interface JobSupervisorScriptOptions {
   fence: ResourceLimitShellHooks;
   /** Shell code that adjusts the tool's environment on the machine where it runs. */
   afterExports?: string | undefined;
-  /** Whether the run is on another machine. Its outputs are then synced to disk before it reports completion. */
+  /** Whether the run is on another machine. Its files are then listed and synced before it reports completion. */
   isRemote: boolean;
   /** Whether the machine's `env` can reset signal handlers. If undefined, the script detects it. */
   resetsSignals?: boolean;
@@ -75,7 +76,7 @@ true >ended
 wait $logs
 kill -USR2 "$watch"
 wait "$watch" 2>/dev/null
-${isRemote ? SYNC_OUTPUTS_COMMAND : ''}
+${isRemote ? `${buildFileSizesScript(quoteForShell(spec.folder))}\n${SYNC_OUTPUTS_COMMAND}` : ''}
 true >done
 ${fence.last}
 ${isRemote ? '' : `kill -0 "$PPID" 2>/dev/null || { ${SYNC_OUTPUTS_COMMAND}; }`}
@@ -103,7 +104,8 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
   unset OLDPWD
   ${buildShellExports(start)}
   ${afterExports}
-  exec $apart ${quoteShellArguments([...fence.before, ...start.argv])}
+  ${start.argumentsScript ?? ''}
+  exec $apart ${quoteShellArguments([...fence.before, ...start.argv])}${start.argumentsScript ? ' "$@"' : ''}
 )`;
 }
 
@@ -119,7 +121,7 @@ function watchText(spec: JobRunSpec, isRemote: boolean): string {
   ran=0 asked=0 over=0 missed=0 before=$!
   trap '[ "$!" = "$before" ] || kill -KILL $!; wait; exit' USR2
   while sleep ${tickMs / 1000} & wait $!; kill -0 $$; do
-    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(MISSING_JOB_STATE_GRACE_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
+    if [ -e ${spec.localPath === undefined ? 'run.json' : WANTED_RUN_FILE} ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(MISSING_JOB_STATE_GRACE_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
       [ $((over += 1)) -lt ${ticks(TOOL_STDIO_FLUSH_TIMEOUT_MS)} ] || kill -USR1 $$
       continue

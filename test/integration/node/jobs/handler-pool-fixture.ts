@@ -30,8 +30,8 @@ export class HandlerPoolFixture {
     private readonly entry: string,
   ) {}
 
-  static async create(entry: string): Promise<HandlerPoolFixture> {
-    return new HandlerPoolFixture(await JobManagerFixture.create(), entry);
+  static async create(entry: string, parent?: string): Promise<HandlerPoolFixture> {
+    return new HandlerPoolFixture(await JobManagerFixture.create(undefined, parent), entry);
   }
 
   async start(options: Partial<JobHandlerProcessPoolOptions> = {}): Promise<void> {

@@ -1,8 +1,15 @@
 /** Tests jobs in a real Slurm cluster, and the handling of batch system errors. */
-import { writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { JobIsolation, type JobIsolationOptions } from '../../../../node/jobs/isolation/job-isolation.js';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
+import { getSharedJobsFolder } from '../../../../node/jobs/run-folder/shared-run.js';
 import { buildSbatchArguments, SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
+import type { Tool } from '../../../../node/toolbox/tool.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { ANNA_ACCOUNT_ID, type JobManagerFixture } from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
@@ -13,9 +20,14 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
   let slurm: OneMachineSlurm;
   let node: HandlerPoolFixture;
   let fixture: JobManagerFixture;
+  let site: string;
+  const at = (name: string) => join(site, name);
 
   beforeAll(async () => {
-    slurm = new OneMachineSlurm();
+    site = mkdtempSync(join(tmpdir(), 'galaxy-site-'));
+    for (const name of ['node-only', 'everywhere', 'real-share', 'scratch', 'bin']) mkdirSync(at(name));
+    symlinkSync(at('real-share'), at('share'));
+    slurm = new OneMachineSlurm(at('node-only'));
     await slurm.start();
     vi.stubEnv('SLURM_CONF', slurm.conf);
   });
@@ -23,18 +35,53 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
   afterAll(async () => {
     vi.unstubAllEnvs();
     await slurm.stop();
+    rmSync(site, { recursive: true });
   });
 
-  beforeEach(async () => {
-    node = await HandlerPoolFixture.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
+  async function createNode(parent: string): Promise<void> {
+    node = await HandlerPoolFixture.create(compileEntry('test/integration/node/jobs/handler-entry.ts'), at(parent));
     fixture = node.fixture;
-  });
+  }
+
+  beforeEach(() => createNode('everywhere'));
 
   afterEach(() => node.remove());
 
-  async function start(specification: string): Promise<void> {
+  /** Gives the node a data folder that the cluster cannot see, and a shared folder. Returns its folder for runs. */
+  async function useSharedFolder(): Promise<string> {
+    await createNode('node-only');
+    fixture.blobFolder = mkdtempSync(at('share/node-'));
+    fixture.options.sharedJobsFolder = getSharedJobsFolder(at('share'), 'node-a');
+    return fixture.options.sharedJobsFolder;
+  }
+
+  function isolate(mode: JobIsolationOptions['mode'] = 'auto'): void {
+    const none = { read: [], write: [], hidden: [] };
+    fixture.toolbox.tool = (id) => ({ id, version: '1', file: '' }) as Tool;
+    fixture.deps.isolation = new JobIsolation(
+      { executor: {}, coordinator: () => undefined, clock: systemClock, log: silentLogger },
+      {
+        ...{
+          mode,
+          dataFolder: fixture.folder,
+          managedFolder: node.file('managed'),
+          fileSources: [],
+          libraryFolders: [],
+        },
+        defaults: { ...none, read: [slurm.conf], hidden: [at('share')] },
+        added: { ...none, write: [at('scratch'), '/only/on/other/machines'] },
+      },
+    );
+  }
+
+  async function start(specification: string, parameters = {}): Promise<void> {
     const jobConf = node.file('job_conf.yml');
-    const cluster = { runner: 'slurm', native_specification: specification, env: [{ name: 'SITE', value: 'here' }] };
+    const cluster = {
+      runner: 'slurm',
+      native_specification: specification,
+      env: [{ name: 'SITE', value: 'here' }],
+      ...parameters,
+    };
     const runners = { slurm: { load: 'galaxy.jobs.runners.slurm:SlurmJobRunner' } };
     writeFileSync(jobConf, JSON.stringify({ runners, execution: { default: 'cluster', environments: { cluster } } }));
     fixture.deps.routing = await loadRouting({ jobConf, tpv: [] }, { cores: 1, memoryMb: null, walltimeMs: null });
@@ -107,6 +154,103 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     await start('--partition=none');
     const { message } = await fixture.ended((await fixture.submit('true')).job);
     expect(message).toMatch(/Slurm rejected the job: .*partition/i);
+  });
+
+  it.each(['data', 'shared'])(
+    "in the %s folder sees its input, but not the node's data or another job's files",
+    async (place) => {
+      const runs = place === 'shared' ? await useSharedFolder() : node.file('jobs');
+      isolate();
+      await start('--cpus-per-task=2');
+      writeFileSync(node.file('key'), 'secret');
+      const [started, go] = [at(`scratch/started-${place}`), at(`scratch/go-${place}`)];
+      const other = await fixture.submit(
+        `echo mine > $out_out; touch ${started}; until test -e ${go}; do sleep 0.05; done`,
+      );
+      const [input, unrelated] = [
+        await fixture.submit('echo given > $out_out'),
+        await fixture.submit('echo no > $out_out'),
+      ];
+      await Promise.all([fixture.ended(input.job), pollForValue(() => existsSync(started))]);
+      const blob = (await fixture.ended(unrelated.job)).outputs.out?.files[0]?.blob ?? '';
+      const forbidden = [
+        node.file('key'),
+        fixture.blobs.path(blob),
+        `${runs}/${other.job}-1/outputs`,
+        `${runs}/${other.job}-1.run`,
+      ];
+      expect(forbidden.filter(existsSync)).toEqual(forbidden);
+      const { job, output } = await fixture.submit(
+        `{ cat $in; pwd; echo $SITE $GALAXY_SLOTS $GALAXY_MEMORY_MB; ls -d ${forbidden.join(' ')}; ls ${slurm.folder}/spool
+        test -S ${slurm.folder}/munge.socket && echo munge; touch ${at('outside')} && echo wrote; touch /dev/shm/a /tmp/a && echo temporary
+      } > $out_out 2>/dev/null`,
+        { input: input.output },
+      );
+      expect(await fixture.ended(job)).toMatchObject({ state: 'ok', stderr: '' });
+      expect(await node.text(output)).toBe(`given\n${runs}/${job}-1/working\nhere 2 400\ntemporary\n`);
+      writeFileSync(go, '');
+      expect(await fixture.ended(other.job)).toMatchObject({ state: 'ok' });
+      await pollForValue(() => readdirSync(runs).every((name) => name === 'spool'));
+    },
+  );
+
+  it("runs without the data folder, survives a restart, and leaves other nodes' runs alone", async () => {
+    const runs = await useSharedFolder();
+    isolate('required');
+    await start('--mem=100', { job_isolation: 'off' });
+    const [started, go] = [at('scratch/started'), at('scratch/go')];
+    // The destination is not isolated, so the job can use Slurm, and sees all that its machine has.
+    const { job, output } = await fixture.submit(
+      `touch ${started}; until test -e ${go}; do sleep 0.05; done; { ls -A ${at('node-only')}; srun echo step; } > $out_out`,
+    );
+    await pollForValue(() => existsSync(started));
+    expect(readdirSync(`${runs}/${job}-1.run`).filter((name) => /^(run\.|id$)/.test(name))).toEqual([]);
+    await node.stop('crash');
+    const [leftover, sibling] = [join(runs, 'old-1'), join(getSharedJobsFolder(at('share'), 'node-b'), 'theirs-1')];
+    for (const folder of [leftover, sibling]) mkdirSync(folder, { recursive: true });
+    await node.start({ slots: 1 });
+    writeFileSync(go, '');
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+    expect([await node.text(output), existsSync(leftover), existsSync(sibling)]).toEqual(['step\n', false, true]);
+  });
+
+  it('that started in the data folder is recovered by a node that uses the shared folder', async () => {
+    await start('--mem=100');
+    const { job, output } = await fixture.submit(`${node.held}; echo kept > $out_out`);
+    await node.started();
+    await node.stop();
+    // Earlier releases write no such marker.
+    rmSync(`${node.folderOf(job)}.run/unchecked`);
+    fixture.options.sharedJobsFolder = getSharedJobsFolder(at('share'), 'node-a');
+    isolate('required');
+    await node.start({ slots: 1 });
+    node.release();
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+    expect(await node.text(output)).toBe('kept\n');
+    await pollForValue(() => !existsSync(node.folderOf(job)));
+  });
+
+  describe('on a machine where bubblewrap does not work', () => {
+    beforeEach(() => {
+      const path = process.env.PATH;
+      writeFileSync(at('bin/bwrap'), '#!/bin/sh\necho "no namespaces" >&2; exit 1\n', { mode: 0o755 });
+      process.env.PATH = `${at('bin')}:${path}`;
+      return () => {
+        process.env.PATH = path;
+      };
+    });
+
+    it.each([
+      ['auto', { state: 'ok', stdout: 'ran\n' }],
+      [
+        'required',
+        { state: 'error', stdout: '', message: expect.stringContaining('bubblewrap does not work (no namespaces)') },
+      ],
+    ] as const)('follows jobs.isolation: %s', async (mode, expected) => {
+      isolate(mode);
+      await start('--mem=100');
+      expect(await fixture.ended((await fixture.submit('echo ran')).job)).toMatchObject(expected);
+    });
   });
 });
 

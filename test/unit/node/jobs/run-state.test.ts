@@ -35,6 +35,7 @@ const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credent
     rules: [{ path: '/data', access: 'hidden' }],
     blobs: ['/data/blobs/ab/blob'],
   },
+  batchIsolation: { isRequired: true, rules: [{ path: '/data', access: 'hidden' }], blobs: [] },
   command: {
     ...{ script: 'true', commandLine: 'true', versionScript: 'echo 1', home: 'shared', confine: 'sandbox' },
     ...{ configFiles: [{ path: '/c', text: '' }], environment: {}, providedMetadataFile: 'galaxy.json' },
@@ -54,6 +55,7 @@ const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credent
 };
 const spec: Required<JobRunSpec> = {
   request: 'ticket-4711',
+  localPath: folder,
   ...{ job: 'j', attempt: 1, folder, work, cores: 1, memoryMb: 100, slots: 0 },
   limits: { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 0, coresMax: 0.5, privateHosts: [] },
   batch: { system: 'slurm', gpus: 0, arguments: [] },
