@@ -277,6 +277,23 @@ export const NODE_OPTIONS = {
     null,
     'Maximum number of slots lent to other nodes at a time. null: half of jobs.slots, and at least one.',
   ),
+  'jobs.lendClusterCores': defineLiveOption(
+    z.number().int().min(0).max(1_000_000),
+    0,
+    "Cores in Slurm that each institution's borrowed jobs may use at a time, if jobs.lend is on. 0: the cluster is not lent.",
+  ),
+  'jobs.lendClusterBudgets': defineLiveOption(
+    z
+      .array(z.strictObject({ institution: z.string().min(1), cores: z.number().int().min(0).max(1_000_000) }))
+      .max(1000),
+    [],
+    'Institutions that get another number of cores than jobs.lendClusterCores, for example [{institution: Lyon, cores: 64}].',
+  ),
+  'jobs.lendClusterWaitMinutes': defineLiveOption(
+    z.number().min(1).max(10_080),
+    10,
+    "Minutes that a borrowed job may wait in Slurm's queue before it returns to its home node.",
+  ),
   'jobs.keepFromVolunteers': defineLiveOption(
     z.array(z.string().max(255)).max(1000),
     [],

@@ -24,7 +24,7 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
         // The default job resources do not affect validation, so placeholders are enough.
         const { problems, isEmpty } = await loadRouting(
           files,
-          { cores: 1, memoryMb: null, walltimeMs: null },
+          { cores: 1, memoryMb: null, walltimeMs: null, isOffloadOff: !options['jobs.offload'] },
           downloads,
         );
         const valid = problems.every(({ level }) => level === 'note');

@@ -32,6 +32,7 @@ export interface PeerLoad {
   slots: number;
   queued: number;
   running: number;
+  spareCores?: number | undefined;
   freeBytes: number;
   /** Free space for the node's own users. Older nodes omit it. */
   roomBytes?: number | undefined;

@@ -78,5 +78,6 @@ export function toPeerStatus(peer: CoordinatorPeerView): PeerStatus {
     slots: load?.slots ?? 0,
     queued: load?.queued ?? 0,
     running: load?.running ?? 0,
+    ...(load?.spareCores ? { spareCores: load.spareCores } : {}),
   };
 }

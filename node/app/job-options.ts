@@ -15,7 +15,7 @@ const PROBLEMS_LOGGED_MAX = 20;
 /** The options that job limits and routing rules depend on. */
 export const JOB_LIMIT_AND_ROUTING_OPTION_NAMES = [
   ...['jobs.slots', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
-  ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'interactive.walltimeMinutes'],
+  ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'jobs.offload', 'interactive.walltimeMinutes'],
   ...['uploads.sizeMaxBytes', 'uploads.privateHosts', 'uploads.fileSources', 'storage.minFreeBytes'],
 ] as (keyof NodeOptions)[];
 
@@ -50,7 +50,11 @@ export async function loadJobRules(
     copyFolder: join(node.dataFolder, 'routing'),
   };
   return {
-    routing: await loadRouting(files, { cores, memoryMb: options['jobs.memoryMb'], walltimeMs }, downloads),
+    routing: await loadRouting(
+      files,
+      { cores, memoryMb: options['jobs.memoryMb'], walltimeMs, isOffloadOff: !options['jobs.offload'] },
+      downloads,
+    ),
     interactiveWalltimeMs: Math.ceil(options['interactive.walltimeMinutes'] * 60_000),
   };
 }

@@ -55,6 +55,7 @@ export function createJobLendingServices(deps: JobLendingServicesDeps): [string,
       // This service needs no `stop`: the host stops handling calls when the network stops.
       parts.add('lending calls', { start: () => calls.serve(created) });
       lender = created;
+      deps.domain.jobs.spareCores = () => created.spareCores();
     }
     if (offloader === undefined && options['jobs.offload']) {
       offloader = parts.add('job offloading', createOffloader(deps, calls));
@@ -84,6 +85,11 @@ function createLender(
     },
     live.follow(() => ({
       slots: options['jobs.lend'] ? slots() : 0,
+      cluster: {
+        cores: options['jobs.lendClusterCores'],
+        budgets: options['jobs.lendClusterBudgets'],
+        waitMs: options['jobs.lendClusterWaitMinutes'] * 60_000,
+      },
       mayHoldFrom: withOwnInstitution(options['replication.mayHoldFrom'], record.name),
     })),
   );

@@ -159,6 +159,7 @@ function currentLoad({ core: { options, blobs }, domain: { jobs, volunteers }, r
     slots,
     queued,
     running,
+    spareCores: jobs.spareCores() || undefined,
     freeBytes: blobs.usage().freeBytes,
     roomBytes: blobs.room(),
     atRiskBytes: atRisk.bytes,

@@ -4,6 +4,8 @@ export interface JobDestination {
   /** The administrator's name for the destination: a job_conf environment or a TPV destination. */
   environment: string;
   runner: 'local' | 'slurm';
+  /** The institution at which the job must run, with at least these resources. `runner` then has no meaning. */
+  institution?: string;
   cores: number;
   /** Memory for the job, or null if no rule sets it. The job then has no memory limit of its own. */
   memoryMb: number | null;
@@ -23,6 +25,11 @@ export interface JobDestination {
   /** Extra arguments as written: `docker` for Docker and Podman, `singularity` for Singularity and Apptainer. */
   engineArguments?: { docker: string; singularity: string };
   claim: JobQueuePriorityAndLimits;
+}
+
+/** Formats the error of a job that is routed to another institution but can never go there. `why` is a clause. */
+export function formatUnlendableJobMessage(institution: string, why: string): string {
+  return `The routing rules send this job to ${institution}, but it cannot be sent: ${why.replace(/\.$/, '')}. Ask the administrator to route it to another destination.`;
 }
 
 /** A job's priority, fair-share weight and concurrency limits in the queue. */

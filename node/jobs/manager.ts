@@ -120,6 +120,8 @@ export class JobManager implements JobService, LifecycleService {
   readonly jobSide: JobManagerPartsForLending;
   /** Reads the output of jobs in other nodes' slots. Set once the node is a member of a network. */
   lentConsole: Pick<OffloadedJobConsole, 'read'> | undefined;
+  /** Returns the cores that this node can lend besides its slots. The lender replaces it. */
+  spareCores = (): number => 0;
   private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: JobOutcomeOutbox;

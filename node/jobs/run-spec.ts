@@ -246,7 +246,12 @@ export interface JobRunSpec {
   /** Number of local job slots that the run occupies. Defaults to 1. */
   slots?: number;
   /** Batch system settings. If omitted, the job runs on this machine. */
-  batch?: { system: Exclude<JobDestination['runner'], 'local'>; gpus: number; arguments: string[] };
+  batch?: {
+    system: Exclude<JobDestination['runner'], 'local'>;
+    gpus: number;
+    arguments: string[];
+    isBorrowed?: boolean | undefined;
+  };
   /** How memory, core and process limits are enforced. If omitted, they are not enforced. */
   bounds?: ResourceLimitBackend;
   /** Details that the node needs for the job's outcome. Saved with the run so that they survive a node restart. */

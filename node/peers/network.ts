@@ -238,7 +238,7 @@ export class NodePeerNetwork implements LifecycleService {
         random,
         log,
         saying: () => {
-          const { state, publicUrl, freeBytes } = deps.digest();
+          const { state, publicUrl, freeBytes, spareCores } = deps.digest();
           const addresses = host.addresses().slice(0, PEER_ADDRESSES_MAX);
           const { capacityBytes } = options;
           const followers = deps
@@ -253,6 +253,7 @@ export class NodePeerNetwork implements LifecycleService {
             followers,
             capacityBytes,
             freeBytes,
+            ...(spareCores ? { spareCores } : {}),
             version: packageVersion(),
           };
         },

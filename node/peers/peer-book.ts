@@ -177,9 +177,9 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     // Only the coordinator can declare a drain complete, and the node's last announcement may be older than that.
     const leaving = known?.state === 'drained' ? 'drained' : 'draining';
     const state = announcement.state === 'draining' || announcement.state === 'drained' ? leaving : announcement.state;
-    const { boot, addresses, capacityBytes, freeBytes } = announcement;
+    const { boot, addresses, capacityBytes, freeBytes, spareCores } = announcement;
     const base = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
-    return { ...base, state, routable, boot, addresses, capacityBytes, freeBytes };
+    return { ...base, state, routable, boot, addresses, capacityBytes, freeBytes, spareCores };
   }
 
   /**

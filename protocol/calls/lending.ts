@@ -106,7 +106,14 @@ export type JobSlotAvailabilityRequest = z.output<typeof slotRequestSchema>;
 
 const slotResponse = z.union([
   z.object({ refusal: lendingRejectionSchema }),
-  z.object({ lackingBytes: z.number().nonnegative(), toolDigest }),
+  z.object({
+    lackingBytes: z.number().nonnegative(),
+    toolDigest,
+    /** Confirms that the lender accepts a job only with its `resources`. Nodes up to 0.3.0 omit it. */
+    hasResources: z.boolean().optional(),
+    /** The expected wait in the queue of the lender's cluster. Absent if the job would start at once. */
+    waitMs: z.number().nonnegative().optional(),
+  }),
 ]);
 export type JobSlotAvailabilityResponse = z.output<typeof slotResponse>;
 
@@ -134,6 +141,8 @@ export const jobOfferSchema = z.object({
   isUnchecked: z.boolean().optional(),
   toolDigest,
   resources: jobResourcesSchema.optional(),
+  /** Set if the job never runs at its home. The lender then reports every failure as an outcome, and not as a return. */
+  isRemoteOnly: z.boolean().optional(),
 });
 export type JobOfferToLender = z.output<typeof jobOfferSchema>;
 

@@ -40,6 +40,8 @@ export const peerLoadSchema = z.object({
   slots: z.number().int().nonnegative(),
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
+  /** Cores that the node can lend besides its `slots`. Absent if there are none, and in versions up to 0.3.0. */
+  spareCores: z.number().int().nonnegative().optional(),
   freeBytes: z.number().int().nonnegative(),
   /** Free space for the node's own users; `freeBytes` is the space for replicas. Older nodes omit it. */
   roomBytes: z.number().int().nonnegative().optional(),
@@ -218,6 +220,7 @@ export const peerStatusSchema = z.object({
   slots: z.number().int().nonnegative(),
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
+  spareCores: peerLoadSchema.shape.spareCores,
 });
 export type PeerStatus = z.output<typeof peerStatusSchema>;
 

@@ -210,6 +210,11 @@ export class JobDispatcher {
     return this.held.list();
   }
 
+  /** Number of further jobs that this node may have in batch systems. */
+  get freeBatchSlots(): number {
+    return this.slots.freeInBatch;
+  }
+
   /** Whether the dispatcher currently starts all kinds of jobs. */
   get isTaking(): boolean {
     return !this.stopped && this.intake.takes === 'all';

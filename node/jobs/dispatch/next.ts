@@ -44,7 +44,7 @@ export type JobDispatchStep = { why: string } & (
   | { do: 'end'; as: JobEndWithoutResult }
 );
 
-export type DispatchedJobState = Pick<TrackedJob, 'unwanted' | 'attempt' | 'crashes' | 'note'>;
+export type DispatchedJobState = Pick<TrackedJob, 'unwanted' | 'returnReason' | 'attempt' | 'crashes' | 'note'>;
 
 /** After this many unexpected errors, a job fails instead of waiting for ever. */
 const START_FAULTS_MAX = 8;
@@ -57,11 +57,12 @@ const NOT_RECORDED = 'the start of the job could not be recorded yet';
 export function decideNextDispatchStep(job: DispatchedJobState, event: JobDispatchEvent): JobDispatchStep {
   const step = nextStepForOwnJob(job, event);
   if (job.note.loan === undefined) return step;
+  if (job.returnReason !== undefined) return { do: 'give up', why: job.returnReason };
   // Use the attempt number that the job's home node assigned.
   if (step.do === 'prepare') return { ...step, attempt: job.note.loan.attempt };
   // A lent slot covers a single run. Retries are left to the job's home node, whose resource limits may be higher.
   if (event.is === 'not taken') return { do: 'give up', why: 'the slot was no longer free' };
-  const failure = event.is === 'finished' ? event.result.failure : undefined;
+  const failure = event.is === 'finished' && !job.note.loan.isRemoteOnly ? event.result.failure : undefined;
   if (failure === 'memory_limit_reached' || failure === 'walltime_reached') {
     return { do: 'give up', why: 'the job exceeded the memory or time limit of that node' };
   }

@@ -1,6 +1,7 @@
 /** Applies the administrator's routing rules (routing/) to jobs, and converts the result to a run's resources. */
 
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
+import type { JobResources, JobSlotAvailabilityRequest } from '../../../protocol/calls/lending.js';
 import { filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -15,6 +16,7 @@ import {
 } from '../routing/routing.js';
 import type { JobRoutingDataset } from '../routing/types.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
+import { sumFileSizes } from '../rules/loan.js';
 import type { JobRunResourceLimits, JobRunResult, JobRunSpec } from '../run-spec.js';
 import {
   createConvertedInputLookup,
@@ -22,6 +24,7 @@ import {
   findJobTool,
   getDeferredDownloads,
 } from '../submit/conversions.js';
+import { fitBorrowedDestination } from './borrowed-destination.js';
 
 export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
@@ -62,6 +65,7 @@ export class JobRouter {
   }
 
   route(view: AccountView, job: JobRecord, note?: TrackedJob['note']): JobRoutingResult {
+    if (note?.loan) return this.routeBorrowed(this.buildRoutingInput(view, job, note), note.loan.resources);
     if (!this.routing.isEmpty) return this.routing.route(this.buildRoutingInput(view, job, note));
     return {
       is: 'placed',
@@ -70,15 +74,47 @@ export class JobRouter {
     };
   }
 
+  /**
+   * Routes a job that a peer only asks about, without its owner and parameters. Unless `isCertain`, the rules may route
+   * the job itself differently.
+   */
+  predict(query: JobSlotAvailabilityRequest): { route: JobRoutingResult; isCertain: boolean } {
+    const input = {
+      ...{ job: '', params: {}, datasets: () => [], tables: this.deps.tables },
+      tool: { id: query.tool, version: query.toolVersion },
+      user: { id: '', email: '', name: '', roles: [], groups: [] },
+      inputBytes: sumFileSizes(query.files),
+    };
+    return { route: this.routeBorrowed(input, query.resources), isCertain: this.routing.dependsOnlyOnTool };
+  }
+
+  private routeBorrowed(input: JobRoutingInput, wanted: JobResources | undefined): JobRoutingResult {
+    const { limits, memoryMb } = this.options;
+    const slots = this.deps.executor.slots();
+    const cores = wanted && limits.coresMax === undefined ? Math.ceil(wanted.cores) : undefined;
+    const route = this.routing.route({ ...input, cores });
+    if (route.is !== 'placed') return route;
+    const destination = fitBorrowedDestination(route.destination, wanted, { slots, memoryMb: memoryMb * slots });
+    return 'why' in destination
+      ? { is: 'fails', reason: destination.why, steps: route.steps }
+      : { ...route, destination };
+  }
+
   /** Sets the kind and number of slots that the job needs. Must not be called while the job is in the queue. */
   place(item: TrackedJob, destination: JobDestination | undefined): void {
-    const lane: JobSlotKind = destination === undefined ? 'upload' : destination.runner === 'local' ? 'local' : 'batch';
-    const cores = Math.ceil(destination?.cores ?? 1);
-    // A job that needs more cores than the machine has takes all slots.
-    const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined ? 1 : cores;
-    const cost = lane === 'batch' ? cores : Math.max(1, Math.min(slots, this.deps.executor.slots()));
+    const { lane, cost } = this.slotsFor(destination, item.note.loan !== undefined);
     const claim = destination && item.note.check ? { ...destination.claim, ...CHECK_SHARE } : destination?.claim;
     Object.assign(item, { destination, lane, cost, claim });
+  }
+
+  slotsFor(destination: JobDestination | undefined, isLoan: boolean): { lane: JobSlotKind; cost: number } {
+    if (destination === undefined) return { lane: 'upload', cost: 1 };
+    const cores = Math.ceil(destination.cores);
+    if (destination.institution !== undefined) return { lane: 'remote', cost: cores };
+    if (destination.runner !== 'local') return { lane: 'batch', cost: cores };
+    const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined && !isLoan ? 1 : cores;
+    // A job that needs more cores than the machine has takes all slots.
+    return { lane: 'local', cost: Math.max(1, Math.min(slots, this.deps.executor.slots())) };
   }
 
   provision(item: TrackedJob): JobRunResources {
@@ -86,7 +122,8 @@ export class JobRouter {
     const { cores, memoryMb } = this.options;
     const limits = this.limitsOf(item);
     if (destination === undefined) return { cores, memoryMb, limits };
-    if (this.routing.isEmpty) return { cores, memoryMb, limits, slots: cost };
+    const { loan } = item.note;
+    if (this.routing.isEmpty && loan?.resources === undefined) return { cores, memoryMb, limits, slots: cost };
     const { runner, gpus, submitArguments, walltimeMs, outputBytesMax } = destination;
     const given = Math.ceil(destination.cores);
     const memoryMbMax = destination.memoryMb === null ? undefined : Math.ceil(destination.memoryMb);
@@ -96,18 +133,23 @@ export class JobRouter {
       limits: {
         ...limits,
         walltimeMs,
-        coresMax: destination.cores,
+        // Without rules, a borrowed job of one core shares the machine like this node's own.
+        coresMax: this.routing.isEmpty && given === 1 ? limits.coresMax : destination.cores,
         ...(memoryMbMax === undefined ? {} : { memoryMbMax }),
         ...(outputBytesMax === null ? {} : { outputBytesMax }),
       },
       ...(runner === 'local'
         ? { slots: cost }
-        : { slots: 0, batch: { system: runner, gpus, arguments: submitArguments } }),
+        : { slots: 0, batch: { system: runner, gpus, arguments: submitArguments, ...(loan && { isBorrowed: true }) } }),
     };
   }
 
   /** Returns the resubmission that the rules prescribe for a failed run, if any. */
-  resubmission(view: AccountView, item: TrackedJob, result: JobRunResult): JobResubmission | undefined {
+  resubmission(
+    view: AccountView,
+    item: TrackedJob,
+    result: Pick<JobRunResult, 'failure' | 'startedAt' | 'endedAt'>,
+  ): JobResubmission | undefined {
     const job = view.get('job', item.job);
     const { failure, startedAt, endedAt } = result;
     if (job === undefined || failure === undefined || this.routing.isEmpty) return undefined;

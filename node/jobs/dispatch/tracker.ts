@@ -7,7 +7,7 @@ import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
-import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -299,6 +299,10 @@ export class JobTracker {
     const { queue, background } = this.deps;
     const { router } = this.dispatcher;
     const record = view.get('job', item.job) as JobRecord;
+    if (item.isDelayed) {
+      this.move(item, 'waiting', why || item.reason);
+      return;
+    }
     if (!queue.has(item.job)) {
       const route = item.note.fetch === undefined ? router.route(view, record, item.note) : undefined;
       if (route?.is === 'waits') {
@@ -327,7 +331,10 @@ export class JobTracker {
    */
   private startLoan(item: TrackedJob): void {
     const { queue, background } = this.deps;
-    if (queue.peek(['local', 'upload']) === undefined) {
+    const isBatch = item.lane === 'batch';
+    // The rules may have changed since the job was accepted for a budget of cores.
+    const isAgreed = !isBatch || (item.cost ?? 1) <= (item.note.loan?.clusterCores ?? 0);
+    if (isAgreed && queue.peek(isBatch ? ['batch'] : ['local', 'upload']) === undefined) {
       queue.push(item);
       this.dispatcher.pump();
       if (!queue.remove(item.job)) return;
@@ -365,6 +372,16 @@ export class JobTracker {
           job,
         );
       },
+    });
+  }
+
+  /** Keeps a job out of the queue for `ms`. */
+  delay(item: TrackedJob, ms: number): void {
+    item.isDelayed = true;
+    this.retry('re-evaluating a waiting job', item.job, async (signal) => {
+      await sleep(this.deps.clock, ms, signal);
+      item.isDelayed = false;
+      this.wake([item.job]);
     });
   }
 

@@ -19,7 +19,7 @@ import { jobErrors } from '../errors.js';
 import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { RemoteJob, TrackedJob } from '../queue/tracked.js';
-import { shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
+import { getFailureReason, isFailureAtLender, shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
 import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox } from './outbox.js';
 import type { RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
@@ -176,18 +176,34 @@ export class MovedAccountJobHandover {
     const { keeper, logger } = this.deps;
     const { id, executor: peer, exitCode } = outcome;
     const job = view.get('job', id);
-    if (
-      !job ||
-      !keeper.isHome(view.account) ||
-      !shouldRetryJobFailedOnLender(job, outcome, () => !keeper.needs.lackOf(view, job))
-    )
-      return false;
+    if (!job || !keeper.isHome(view.account) || !isFailureAtLender(job, outcome)) return false;
     const item = keeper.get(id);
+    const route = keeper.dispatcher.router.route(view, job, item?.note);
+    if (item && route.is === 'placed' && route.destination.institution !== undefined)
+      return item.note.elsewhere !== peer || this.resubmit(view, item, outcome);
+    if (!shouldRetryJobFailedOnLender(job, outcome, () => !keeper.needs.lackOf(view, job))) return false;
     if (item?.note.elsewhere !== peer) return true;
     logger.info({ job: id, peer, exitCode }, 'job failed in a lent slot, retrying');
     keeper.restedLenders.failed(job, peer);
     item.note = { ...item.note, hasFailedAtLender: true };
     await this.reclaim(view.account, [id], `the job failed at ${item.lender} and is being retried`);
+    return true;
+  }
+
+  /** Applies the resubmission rules to a job that failed at the institution that it is routed to. */
+  private async resubmit(view: AccountView, item: TrackedJob, outcome: JobOutcome): Promise<boolean> {
+    const { keeper, queue, store, logger } = this.deps;
+    const { startedAt, endedAt } = outcome;
+    const ended = { failure: getFailureReason(outcome), startedAt: startedAt ?? endedAt, endedAt };
+    const again = keeper.dispatcher.router.resubmission(view, item, ended);
+    if (again === undefined) return false;
+    logger.info({ job: item.job, attempt: item.attempt, reason: again.reason }, 'resubmitting job');
+    // The record changes only with the write, so that a repeated delivery after an error does not count twice.
+    const note = { ...clearRemoteExecutor(item.note), resubmitted: again.resubmitted };
+    await store.commit([queue.record(note)]);
+    item.note = note;
+    if (again.delayMs > 0) keeper.delay(item, again.delayMs);
+    keeper.consider(item, view, again.reason);
     return true;
   }
 

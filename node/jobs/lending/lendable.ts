@@ -2,7 +2,7 @@
  * Decides which jobs can run on another node, and builds the records that are sent with a job.
  *
  * A wrapper does not declare which node-local data it reads: a template may use any data table. The home node therefore
- * renders the command twice, normally and from the records alone, and offloads only if both match. If it lacks the tool
+ * renders the command twice, normally and from the records and the pinned rows alone, and offloads only if both match. If it lacks the tool
  * or data needed to render, the lender checks the tool and the reference data digests instead.
  */
 
@@ -98,11 +98,18 @@ export function getLocalToolDigest(
   return tool && capabilities?.hasCode(tool, job.toolCode) !== false ? computeNodeSpecificToolDigest(tool) : undefined;
 }
 
-/** Returns why the job's destination prevents offloading, or undefined if it does not. */
-export function checkDestinationOffloadable(destination: JobDestination | undefined): string | undefined {
+/**
+ * Returns why the job's destination prevents offloading, or undefined if it does not. `hasGpus` says that the receiver
+ * is asked for the job's GPUs.
+ */
+export function checkDestinationOffloadable(
+  destination: JobDestination | undefined,
+  hasGpus = false,
+): string | undefined {
   if (destination?.runner !== 'local') return 'the job is not routed to the local runner';
+  if (destination.institution !== undefined) return `the job is routed to ${destination.institution}`;
   const isSetUp = destination.setUp !== undefined || Object.keys(destination.env).length > 0;
-  return isSetUp || destination.gpus > 0
+  return isSetUp || (destination.gpus > 0 && !hasGpus)
     ? `the job's environment ${destination.environment} has settings specific to this node`
     : undefined;
 }
@@ -162,7 +169,8 @@ export async function buildLentJobRecords(
   try {
     const recordsView = createLentJobAccountView(view.account, records);
     const localCommand = await render(view, deps.tables);
-    if (localCommand !== (await render(recordsView, NO_TABLES).catch(() => undefined))) return { why: READS_NODE };
+    const pinned = job.references?.length ? restrictTablesToRows(deps.tables, job.references, 'emptied') : NO_TABLES;
+    if (localCommand !== (await render(recordsView, pinned).catch(() => undefined))) return { why: READS_NODE };
     const problem = checkOffloadedParameters(deps, recordsView, job);
     return problem === undefined ? { records } : { why: problem };
   } catch (error) {

@@ -19,12 +19,14 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
+import type { JobDestination } from '../destination.js';
 import { checkInputReadiness } from '../dispatch/readiness.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
 import { isAttemptObsolete } from '../rules/fence.js';
 import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import { getRequiredConversions } from '../submit/conversions.js';
+import { type ClusterLendingOptions, isClusterLoan, LentCluster } from './cluster.js';
 import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
 import {
   checkLentCommandReproducible,
@@ -51,6 +53,8 @@ export interface JobSlotLenderOptions {
   /** Maximum number of slots lent at a time. 0 disables lending, but jobs already accepted still finish. */
   slots: number;
   mayHoldFrom: readonly string[] | null;
+  /** If omitted, the cluster is not lent. */
+  cluster?: ClusterLendingOptions | undefined;
 }
 
 export const LENT_JOB_RENEW_INTERVAL_MS = 30_000;
@@ -64,6 +68,7 @@ export class JobSlotLender implements LifecycleService {
   private readonly wakeup: WakeupSignal;
   /** Accepted jobs whose queue records are being written. */
   private readonly accepting = new Set<TrackedJob>();
+  private readonly cluster: LentCluster;
 
   constructor(
     private readonly deps: JobSlotLenderDeps,
@@ -71,6 +76,7 @@ export class JobSlotLender implements LifecycleService {
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
     this.wakeup = new WakeupSignal(deps.side.clock);
+    this.cluster = new LentCluster({ ...deps, loans: () => [...deps.side.keeper.loans, ...this.accepting] }, options);
   }
 
   async start(): Promise<void> {
@@ -90,15 +96,26 @@ export class JobSlotLender implements LifecycleService {
   }
 
   slot(peer: string, query: JobSlotAvailabilityRequest): JobSlotAvailabilityResponse {
-    const refusal = this.checkJobKind(peer, query) ?? this.checkCapacity(1);
-    if (refusal) return { refusal };
-    return { lackingBytes: this.missingBytes(query.files), toolDigest: getLocalToolDigest(this.deps.side, query) };
+    const unfit = this.checkJobKind(peer, query);
+    const room = unfit ? { refusal: unfit } : this.findRoom(peer, query);
+    if ('refusal' in room) return room;
+    return {
+      ...room,
+      lackingBytes: this.missingBytes(query.files),
+      toolDigest: getLocalToolDigest(this.deps.side, query),
+      ...(query.resources && { hasResources: true }),
+    };
+  }
+
+  /** Returns how many cores this node could lend besides its own slots. Members learn it as a hint for whom to ask. */
+  spareCores(): number {
+    return this.options.slots === 0 ? 0 : this.cluster.spareCores();
   }
 
   /** Handles a job offer. Returns a rejection, or undefined once the job is stored on disk. */
   async offer(
     peer: string,
-    { account, lease, attempt, records, toolDigest, isUnchecked }: JobOfferToLender,
+    { account, lease, attempt, records, toolDigest, isUnchecked, resources, isRemoteOnly }: JobOfferToLender,
   ): Promise<LendingRejection | undefined> {
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
@@ -110,7 +127,15 @@ export class JobSlotLender implements LifecycleService {
       return refuse('job', 'it already has this job');
     }
     const files = listLentJobInputFiles(records);
-    const loan: AcceptedLentJob = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
+    const loan: AcceptedLentJob = {
+      home: peer,
+      lender: side.self,
+      attempt,
+      acceptedAt: clock.now(),
+      records,
+      resources,
+      isRemoteOnly,
+    };
     const note: JobQueueRecord = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const incoming = createTrackedJob(note, { attempt, crashes: 0 });
     const uncertain = isUnchecked ? checkLentCommandReproducible(side, records.job) : undefined;
@@ -118,7 +143,7 @@ export class JobSlotLender implements LifecycleService {
       this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
       this.checkJob(incoming, loan) ??
-      this.checkCapacity(incoming.cost ?? 1);
+      this.checkRoom(peer, incoming.destination);
     if (refusal !== undefined) return refusal;
     this.accepting.add(incoming);
     try {
@@ -164,6 +189,7 @@ export class JobSlotLender implements LifecycleService {
       LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLentJobInputFiles(records)) / FETCH_BYTES_PER_MS;
     if (side.clock.now() - acceptedAt > fetchMs)
       returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
+    if (isClusterLoan(item)) this.cluster.returnIfWaiting(item);
     try {
       const request = { account, job, attempt };
       if (await (side.keeper.isHome(account) ? this.isOver(request) : this.deps.renew(request, signal)))
@@ -219,7 +245,8 @@ export class JobSlotLender implements LifecycleService {
   }
 
   /** Validates an offered job against the local tool and routing rules, and sets the number of slots that it needs. */
-  private checkJob(item: TrackedJob, { records }: AcceptedLentJob): LendingRejection | undefined {
+  private checkJob(item: TrackedJob, loan: AcceptedLentJob): LendingRejection | undefined {
+    const { records } = loan;
     const { side } = this.deps;
     const { router } = side.keeper.dispatcher;
     const view = createLentJobAccountView(item.account, records);
@@ -240,19 +267,51 @@ export class JobSlotLender implements LifecycleService {
     } catch (error) {
       return refuse('job', describeError(error));
     }
-    const route = router.route(view, job);
-    if (route.is !== 'placed') return refuse('job', `its routing rules do not allow the job: ${route.reason}`);
-    if (route.destination.runner !== 'local')
-      return refuse('tool', 'its routing rules send this job to a batch system');
+    const route = router.route(view, job, item.note);
+    if (route.is !== 'placed') return refuseRoute(route.reason);
     router.place(item, route.destination);
+    if (item.lane === 'batch') loan.clusterCores = item.cost;
     return undefined;
+  }
+
+  /** Checks whether a job that the peer asks about would have room where this node's rules probably send it. */
+  private findRoom(
+    peer: string,
+    query: JobSlotAvailabilityRequest,
+  ): { refusal: LendingRejection } | { waitMs?: number } {
+    const { route, isCertain } = this.deps.side.keeper.dispatcher.router.predict(query);
+    const institution = this.deps.nameOf(peer);
+    const checkAnywhere = (cores: number) =>
+      this.cluster.whyBusy(institution, cores) === undefined ? undefined : this.checkCapacity(cores);
+    const refusal = route.is === 'placed' ? this.checkRoom(peer, route.destination) : refuseRoute(route.reason);
+    if (refusal === undefined) {
+      const isBatch = route.is === 'placed' && route.destination.runner !== 'local';
+      return isBatch ? { waitMs: this.cluster.waitMs(route.destination.environment) } : {};
+    }
+    // Only the offer can tell whether the rules accept the job with its owner and parameters.
+    if (!isCertain && refusal.of !== 'busy' && !checkAnywhere(Math.ceil(query.resources?.cores ?? 1))) return {};
+    // `busy` would keep the peer from asking about a job that is smaller, or that goes elsewhere.
+    return { refusal: refusal.of === 'busy' && !checkAnywhere(1) ? { ...refusal, of: 'job' } : refusal };
+  }
+
+  private checkRoom(peer: string, destination: JobDestination | undefined): LendingRejection | undefined {
+    const { lane, cost } = this.deps.side.keeper.dispatcher.router.slotsFor(destination, true);
+    if (lane !== 'batch') return this.checkCapacity(cost);
+    const institution = this.deps.nameOf(peer);
+    if (this.cluster.budgetOf(institution) === 0)
+      return refuse(
+        'tool',
+        'its routing rules send this job to a batch system, which it does not lend (jobs.lendClusterCores)',
+      );
+    const why = this.cluster.whyBusy(institution, cost, destination?.environment);
+    return why === undefined ? undefined : refuse('busy', why);
   }
 
   private checkCapacity(cost: number): LendingRejection | undefined {
     const { keeper, queue, executor } = this.deps.side;
     if (!keeper.dispatcher.isTaking) return refuse('busy', 'it is not starting jobs at the moment');
     if (queue.peek(['local', 'upload']) !== undefined) return refuse('busy', 'its own users have jobs waiting');
-    const loans = [...keeper.loans, ...this.accepting];
+    const loans = [...keeper.loans, ...this.accepting].filter((item) => !isClusterLoan(item));
     if (costOf(loans) + cost > this.options.slots)
       return refuse('busy', 'it has reached its limit of lent slots (jobs.lendSlots)');
     const own = keeper.dispatcher.running().filter((one) => one.lane !== 'batch' && !keeper.loans.has(one));
@@ -267,6 +326,10 @@ export class JobSlotLender implements LifecycleService {
 
 function costOf(items: readonly TrackedJob[]): number {
   return items.reduce((sum, { cost = 1 }) => sum + cost, 0);
+}
+
+function refuseRoute(reason: string): LendingRejection {
+  return refuse('job', `its routing rules do not allow the job: ${reason}`);
 }
 
 function refuse(of: LendingRejection['of'], reason: string): LendingRejection {

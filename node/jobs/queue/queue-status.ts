@@ -39,7 +39,11 @@ export class JobWaitExplainer {
     const { queue, hindrance } = this.deps;
     const [position, ahead] = [queue.position(item.job), queue.ahead(item.job)];
     if (position === undefined || ahead === undefined) return undefined;
-    const isOpen = item.lane !== 'batch' && hindrance() === undefined && queue.heldBy(item.job) === undefined;
+    const isOpen =
+      item.lane !== 'batch' &&
+      item.lane !== 'remote' &&
+      hindrance() === undefined &&
+      queue.heldBy(item.job) === undefined;
     return { position, waitMs: isOpen ? this.waitMs(ahead, item.cost ?? 1) : undefined };
   }
 
@@ -62,6 +66,11 @@ export class JobWaitExplainer {
   private describeFully(item: TrackedJob): InMemoryActiveJobState {
     if (item.phase !== 'queued') return describeTrackedJob(item, this.deps.queue, { running: 0, slots: 0 });
     const { queue, slots, hindrance } = this.deps;
+    if (item.lane === 'remote') {
+      const why = hindrance() ?? queue.heldBy(item.job)?.say ?? item.lending?.[0]?.replace(/\.$/, '');
+      const waiting = `waiting until a node of ${item.destination?.institution} takes the job`;
+      return { state: 'queued', reason: [waiting, why, item.reason].filter(Boolean).join('; ') };
+    }
     if (item.lane === 'batch' && hindrance() === undefined) {
       const why =
         queue.heldBy(item.job)?.say ?? 'this node has reached its limit of jobs in the batch system (jobs.batchSlots)';

@@ -8,8 +8,11 @@ import type { JobStartGate } from './intake.js';
 import type { JobQueue } from './queue.js';
 import type { TrackedJob } from './tracked.js';
 
-/** The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. */
-export type JobSlotKind = 'local' | 'upload' | 'batch';
+/**
+ * The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. A
+ * `remote` job waits for another institution, and only the offloader takes it.
+ */
+export type JobSlotKind = 'local' | 'upload' | 'batch' | 'remote';
 
 const LOCAL: readonly JobSlotKind[] = ['local', 'upload'];
 const UPLOADS: readonly JobSlotKind[] = ['upload'];
@@ -63,6 +66,10 @@ export class JobSlotAllocator {
     return free;
   }
 
+  get freeInBatch(): number {
+    return this.options.batchSlots - this.inBatch.size;
+  }
+
   private nextLocal(lanes: readonly JobSlotKind[]): TrackedJob | undefined {
     const { free } = this;
     const item = free > 0 ? this.deps.queue.peek(lanes) : undefined;
@@ -73,7 +80,7 @@ export class JobSlotAllocator {
   private nextInBatch(): TrackedJob | undefined {
     const { queue, executor } = this.deps;
     const isReady = executor.isReady?.() ?? executor.free() > 0;
-    if (!isReady || this.inBatch.size >= this.options.batchSlots) return undefined;
+    if (!isReady || this.freeInBatch <= 0) return undefined;
     const preparing = [...this.preparing].filter(({ lane }) => lane === 'batch').length;
     return preparing < BATCH_PREPARED_MAX ? queue.peek(BATCH) : undefined;
   }

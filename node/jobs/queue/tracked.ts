@@ -35,6 +35,10 @@ export interface TrackedJob extends FairShareQueueEntry {
   startFaults?: number;
   /** Why the run is being stopped early. */
   unwanted?: JobAbortReason;
+  /** Whether the job waits for the delay of a resubmission. */
+  isDelayed?: boolean;
+  /** Why a borrowed job that is being stopped returns to its home node. */
+  returnReason?: string;
   note: JobQueueRecord;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;

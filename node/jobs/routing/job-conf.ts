@@ -111,7 +111,10 @@ function readRunners(source: JobRoutingYamlSource, problems: JobRoutingProblemCo
     else if (kind === 'local' || kind === 'drmaa') runners.set(id, kind);
     else {
       runners.set(id, { other: load });
-      problems.add('note', place, `The runner ${load} is not supported. Jobs that are sent to it will wait.`);
+      const remedy = /pulsar/i.test(load)
+        ? ' To run them at a member of the network, set remote_institution in their environments.'
+        : '';
+      problems.add('note', place, `The runner ${load} is not supported. Jobs that are sent to it will wait.${remedy}`);
     }
   }
   return runners;

@@ -7,7 +7,12 @@ import { hasTwoPartTime, TWO_PART_TIME_NOTE } from './native-specification.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import { validateResubmitRule } from './resubmit.js';
 import type { JobRoutingYamlSource } from './source.js';
-import { formatUnknownJobEnvironmentMessage, resolveDestinationResources, resolveRunnerKind } from './target.js';
+import {
+  checkRemoteDestination,
+  formatUnknownJobEnvironmentMessage,
+  resolveDestinationResources,
+  resolveRunnerKind,
+} from './target.js';
 import { TpvRules } from './tpv-rules.js';
 import type { JobRoutingDefaults } from './types.js';
 
@@ -35,6 +40,7 @@ export interface JobRoutingConfigFiles {
 
 /** Id of the environment that is created for `jobs.tpv` if job_conf has no TPV dispatcher. */
 const OWN_DISPATCHER = 'tpv_dispatcher';
+const REMOTE_ENV_NOTE = "env is not sent to another institution, whose own rules set up the job's environment.";
 
 export function compileJobRouting(
   { source, conf, dispatchers, tpv }: JobRoutingConfigFiles,
@@ -116,6 +122,8 @@ function check(
     if (loaded.is === 'plain') {
       const provision = resolveDestinationResources(loaded.target, plan.runners, defaults);
       if ('level' in provision) problems.add(provision.level, loaded.place, provision.message);
+      if (loaded.target.params.has('remote_institution') && loaded.target.env.length > 0)
+        problems.add('note', loaded.place, REMOTE_ENV_NOTE);
       if (hasTwoPartTime(loaded.target.params.get('native_specification')))
         problems.add('note', loaded.place, TWO_PART_TIME_NOTE);
       for (const item of loaded.target.resubmit()) {
@@ -128,10 +136,14 @@ function check(
       const code = params.get('native_specification');
       if (code && hasTwoPartTime(code.source)) problems.add('note', code.place, TWO_PART_TIME_NOTE);
     }
-    for (const { id, place, broken, runner, params, limitTags } of loaded.rules.destinations) {
+    for (const { id, place, broken, runner, params, env, limitTags } of loaded.rules.destinations) {
       for (const name of [id, ...(limitTags ?? [])]) known.add(name);
-      const kind = resolveRunnerKind(runner, params.get('native_specification')?.source ?? '', plan.runners);
-      if (!broken && typeof kind !== 'string') problems.add(kind.level, place, kind.message);
+      const isRemote = params.has('remote_institution');
+      if (isRemote && env.size > 0) problems.add('note', place, REMOTE_ENV_NOTE);
+      const kind = isRemote
+        ? checkRemoteDestination(runner, plan.runners, defaults)
+        : resolveRunnerKind(runner, params.get('native_specification')?.source ?? '', plan.runners);
+      if (!broken && typeof kind === 'object') problems.add(kind.level, place, kind.message);
     }
     for (const item of new Set(loaded.rules.reachable.flatMap(({ resubmit }) => [...resubmit.values()]))) {
       // Skip f-strings, which can only be evaluated for a job.

@@ -6,7 +6,7 @@
  * Unsupported Python in the files is never ignored: a job that depends on it waits.
  */
 import { formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { JobDestination } from '../destination.js';
+import { formatUnlendableJobMessage, type JobDestination } from '../destination.js';
 import { listJobConfToolKeys } from './limits-and-fairness.js';
 import type { CompiledJobRouting, LoadedJobConfEnvironment } from './plan.js';
 import {
@@ -46,9 +46,19 @@ export interface JobResubmission {
   delayMs: number;
 }
 
+/** The tool types that no other node can run. */
+const HOME_ONLY_TOOLS: Record<string, string> = {
+  user_defined: 'user-defined tools',
+  interactive: 'interactive tools',
+  manage_data: 'data managers',
+  data_source: 'data sources',
+};
+
 export class JobRoutingRules {
   /** Whether there are no routing files, so that every job gets the same destination. */
   readonly isEmpty: boolean;
+  /** Whether all jobs of a tool get the same destination, unless they are resubmitted. */
+  readonly dependsOnlyOnTool: boolean;
   readonly problems: readonly JobRoutingConfigProblem[];
   /** The destination that all jobs share when there are no routing files. */
   readonly withoutRules: JobDestination;
@@ -59,6 +69,7 @@ export class JobRoutingRules {
     private readonly defaults: JobRoutingDefaults,
   ) {
     this.isEmpty = plan === undefined;
+    this.dependsOnlyOnTool = [...(plan?.stops.values() ?? [])].every((all) => all.length === 1 && all[0]?.is !== 'tpv');
     this.problems = plan?.problems ?? [];
     this.withoutRules = {
       environment: 'local',
@@ -83,7 +94,7 @@ export class JobRoutingRules {
     if (!plan)
       return {
         is: 'placed',
-        destination: this.withoutRules,
+        destination: input.cores === undefined ? this.withoutRules : { ...this.withoutRules, cores: input.cores },
         steps: ['No routing rules are configured, so the job runs on this machine.'],
       };
     const steps: string[] = [];
@@ -153,7 +164,7 @@ export class JobRoutingRules {
     }
     if (selected.is === 'tpv') return chooseTpvDestination(selected.rules, input, this.defaults.cores, steps, only);
     steps.push(`The job is routed to ${formatJobRoutingFileLocation(selected.place)}.`);
-    return selected.target;
+    return input.cores === undefined ? selected.target : { ...selected.target, cores: input.cores };
   }
 
   private destinationOf(
@@ -164,15 +175,23 @@ export class JobRoutingRules {
   ): JobDestination {
     const provision = resolveDestinationResources(target, plan.runners, this.defaults);
     if ('level' in provision) throw routingBlockedError(target.place, provision.message);
+    const { institution } = provision;
+    const homeTool = HOME_ONLY_TOOLS[input.tool.type ?? ''];
+    if (institution !== undefined && homeTool !== undefined)
+      throw new JobRoutingAbort(
+        'fails',
+        formatUnlendableJobMessage(institution, `${homeTool} run only on their owner's home node`),
+      );
     const { claims } = plan;
     const times = [provision.walltimeMs, claims.walltimeMs].filter((ms) => ms !== null);
     const walltimeMs = times.length > 0 ? Math.min(...times) : null;
     const claim = claims.claimOf(input, [target.id, ...target.tags]);
     const { cores, memoryMb, gpus, runner } = provision;
     const gets = [pluralise(cores, 'core'), memoryMb && `${memoryMb} MB`, gpus && pluralise(gpus, 'GPU')];
+    const where = institution ? `at ${institution}` : runner === 'local' ? 'on this machine' : 'in Slurm';
     const group = claim.group ? ` in the group ${claim.group.name}, whose weight is ${claim.group.weight}` : '';
     steps.push(
-      `The job runs ${runner === 'local' ? 'on this machine' : 'in Slurm'} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${formatDuration(walltimeMs)}` : ''}.`,
+      `The job runs ${where} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${formatDuration(walltimeMs)}` : ''}.`,
       `The job's priority is ${claim.priority}, and its owner's weight is ${claim.weight}${group}.`,
       ...claim.limits.map(({ say }) => `A limit applies: ${say}.`),
     );

@@ -23,6 +23,7 @@ export const SUPPORTED_DESTINATION_PARAMS: ReadonlySet<string> = new Set([
   'docker_run_extra_arguments',
   'singularity_run_extra_arguments',
   'job_isolation',
+  'remote_institution',
 ]);
 
 /** Returns an object schema that accepts only these keys, plus ignorable ones such as comments. */

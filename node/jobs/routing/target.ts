@@ -62,6 +62,8 @@ export function resolveDestinationResources(
   defaults: JobRoutingDefaults,
 ): JobDestinationResources | JobDestinationConfigProblem {
   const specification = target.params.get('native_specification') ?? '';
+  const institution = target.params.get('remote_institution');
+  if (institution !== undefined) return atInstitution(institution.trim(), target, runners, defaults);
   const runner = resolveRunnerKind(target.runner, specification, runners);
   if (typeof runner !== 'string') return runner;
   const docker = target.params.get('docker_run_extra_arguments') ?? '';
@@ -86,6 +88,41 @@ export function resolveDestinationResources(
     provision.isUnisolated = true;
   }
   return runner === 'local' ? locally(provision, target.params) : bySlurm(provision, specification);
+}
+
+/** Returns why a destination with this runner cannot name an institution at present, if so. */
+export function checkRemoteDestination(
+  runner: string | undefined,
+  runners: RunnerKindsByName,
+  { isOffloadOff }: JobRoutingDefaults,
+): JobDestinationConfigProblem | undefined {
+  if (runner !== undefined && typeof runners.get(runner) === 'string')
+    return invalid(`remote_institution conflicts with the runner ${runner}. Remove one of them.`);
+  if (!isOffloadOff) return undefined;
+  return { level: 'waits', message: 'remote_institution needs the option jobs.offload. Turn it on.' };
+}
+
+/** Only the resources are read. Everything else describes a machine, and is up to the other institution's rules. */
+function atInstitution(
+  institution: string,
+  target: JobConfOrTpvDestination,
+  runners: RunnerKindsByName,
+  defaults: JobRoutingDefaults,
+): JobDestinationResources | JobDestinationConfigProblem {
+  if (institution === '') return invalid('remote_institution is empty. Name a member of the network.');
+  const problem = checkRemoteDestination(target.runner, runners, defaults);
+  if (problem) return problem;
+  const params = new Map([...target.params].filter(([key]) => !['remote_institution', 'job_isolation'].includes(key)));
+  const runner = params.has('native_specification') ? 'slurm' : 'local';
+  const kinds: RunnerKindsByName = new Map([[runner, runner]]);
+  const found = resolveDestinationResources({ ...target, runner, params }, kinds, {
+    cores: 1,
+    memoryMb: null,
+    walltimeMs: null,
+  });
+  if ('level' in found) return found;
+  const { environment, cores, memoryMb, gpus, walltimeMs } = found;
+  return { environment, runner: 'local', institution, cores, memoryMb, gpus, walltimeMs, env: {}, submitArguments: [] };
 }
 
 function locally(

@@ -22,6 +22,8 @@ export interface JobRoutingInput {
   inputBytes: number;
   params: JsonObject;
   resubmitted?: ResubmissionState | undefined;
+  /** The cores that a borrowed job needs. It gets them unless a rule sets its cores; TPV always does. */
+  cores?: number | undefined;
   /** Lists the input datasets. Called only if a rule reads them. */
   datasets?: () => readonly JobRoutingDataset[];
   historyTags?: readonly string[] | undefined;
@@ -63,4 +65,6 @@ export interface JobRoutingDefaults {
   cores: number;
   memoryMb: number | null;
   walltimeMs: number | null;
+  /** Whether `jobs.offload` is off, so that no job can go to another institution. */
+  isOffloadOff?: boolean;
 }

@@ -6,6 +6,7 @@
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { JobFailureReason } from '../destination.js';
 import { getLatestLentAttempt } from './fence.js';
 
 export const LENDER_COOLDOWN_MS = 3_600_000;
@@ -20,10 +21,25 @@ export function shouldRetryJobFailedOnLender(
   outcome: JobOutcome,
   canRunAtHome: () => boolean,
 ): boolean {
+  if (!isFailureAtLender(job, outcome)) return false;
+  return canRunAtHome() || (NOT_STARTED.has(outcome.exitCode) && listPastLenders(job).length < LENDERS_TRIED_MAX);
+}
+
+/** Whether the outcome is a failure of an unfinished job's latest attempt, which ran in a lent slot. */
+export function isFailureAtLender(job: JobRecord, outcome: JobOutcome): boolean {
   const lent = getLatestLentAttempt(job);
   const isLentRun = lent?.attempt === outcome.attempt && lent.executor === outcome.executor;
-  if (!isLentRun || outcome.state !== 'error' || job.cancelled || job.outcome) return false;
-  return canRunAtHome() || (NOT_STARTED.has(outcome.exitCode) && listPastLenders(job).length < LENDERS_TRIED_MAX);
+  return isLentRun && outcome.state === 'error' && !job.cancelled && !job.outcome;
+}
+
+/** Returns why another node's run failed. Outcomes have no field for that, but their messages begin in fixed ways. */
+export function getFailureReason({
+  message = '',
+  exitCode,
+}: Pick<JobOutcome, 'message' | 'exitCode'>): JobFailureReason {
+  if (/^The (job|tool) ran out of memory/m.test(message)) return 'memory_limit_reached';
+  if (message.startsWith('The job ran longer than ')) return 'walltime_reached';
+  return exitCode === null ? 'unknown_error' : 'tool_detected_failure';
 }
 
 /** Returns the PeerId of the lender for each of the job's attempts that ran in a lent slot. */

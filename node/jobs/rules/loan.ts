@@ -19,6 +19,10 @@ export interface AcceptedLentJob {
   resources?: JobResources | undefined;
   /** Whether the home node allows this node's volunteers to run the job. */
   mayUseVolunteers?: boolean | undefined;
+  /** The cores for which the job was accepted, if it runs on the lender's cluster. */
+  clusterCores?: number | undefined;
+  /** Whether the job never runs at its home node, which therefore needs every failure as an outcome. */
+  isRemoteOnly?: boolean | undefined;
 }
 
 /** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */

@@ -193,7 +193,14 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   cores: numberOrZero,
   memoryMb: numberOrZero,
   slots: z.number().optional(),
-  batch: z.looseObject({ system: z.literal('slurm'), gpus: numberOrZero, arguments: texts }).optional(),
+  batch: z
+    .looseObject({
+      system: z.literal('slurm'),
+      gpus: numberOrZero,
+      arguments: texts,
+      isBorrowed: z.boolean().optional(),
+    })
+    .optional(),
   bounds: bounds.optional(),
   facts: z
     .looseObject({

@@ -32,6 +32,8 @@ export interface BatchSystemJobSpec {
   walltimeMs: number | null;
   /** The administrator's submit arguments, which override the resource settings. */
   arguments: readonly string[];
+  /** Whether the job belongs to another node, and so queues behind the cluster's other jobs. */
+  isBorrowed?: boolean | undefined;
 }
 
 export interface BatchSystemJobStatus {
@@ -103,6 +105,7 @@ export class BatchSystemJobRunner implements JobRunner {
       walltimeMs: limits.walltimeMs,
       gpus: batch?.gpus ?? 0,
       arguments: batch?.arguments ?? [],
+      isBorrowed: batch?.isBorrowed,
     };
     // Look for the job before retrying, because a submission without a response may have been accepted.
     const response = await this.retryUntilResponse(starting, async (failures) => {

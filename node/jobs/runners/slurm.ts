@@ -9,6 +9,9 @@ const WAITING = /^(PENDING|CONFIGURING|REQUEUE)/;
 /** Matches temporary sbatch errors: the controller is down or overloaded, or the user's submit limit is reached. */
 const TRANSIENT_ERROR = /unable to contact|timed out|temporarily|socket|connect|zero bytes|munge|MaxSubmit|GrpSubmit/i;
 
+/** Slurm subtracts this from a job's priority. It outweighs the usual weights of age, size and fair share. */
+const BORROWED_JOB_NICE = 1_000_000_000;
+
 /**
  * Shell code that calls `hide` for Slurm's own paths on a job's machine: a MUNGE socket in an unusual place, through
  * which a job could submit an unisolated one, and the spool folder with the scripts of the node's other jobs.
@@ -99,6 +102,7 @@ export function buildSbatchArguments(job: BatchSystemJobSpec): string[] {
     // Add no margin to the time, because administrators often request exactly a partition's limit.
     ...(walltimeMs === null ? [] : [`--time=${Math.ceil(walltimeMs / 60_000)}`]),
     ...job.arguments,
+    ...(job.isBorrowed ? [`--nice=${BORROWED_JOB_NICE}`] : []),
     ...['--parsable', '--no-requeue', `--job-name=${job.name}`, '--chdir=/'],
     ...['output', 'error'].map((stream) => `--${stream}=${job.messages.replaceAll('%', '%%')}`),
     job.script,

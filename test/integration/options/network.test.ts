@@ -3,8 +3,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
+import type { MemberNetworkClient } from '../../../node/app/member.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import type { NodeStatusReport } from '../../../node/status/node-status.js';
+import { writeRoutingFiles } from '../../fixtures/node/jobs/routing/support.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
@@ -160,6 +162,45 @@ it('job slots are lent only while both the lender and the borrower enable it', (
       expect(await lentAfter(70_000)).toBe(0);
       home.runMs = 100;
       await world.pass(60_000);
+    },
+  }));
+
+it('a cluster is lent within the budget that the options give, which the members learn', () =>
+  runSimScenario({
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      const { set } = createOptionControls(scene);
+      const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', home);
+      await scene.upload(anna);
+      await world.pass(10_000);
+      await world.until(anna.look());
+      const folder = writeRoutingFiles({
+        'home.yml': 'execution: {environments: {far: {remote_institution: Freiburg}}}',
+        'other.yml': 'execution: {environments: {cluster: {runner: slurm}}}',
+      });
+      await set('jobs.conf', join(folder, 'home.yml'), home);
+      await set('jobs.conf', join(folder, 'other.yml'), other);
+      await set('jobs.lend', true, other);
+      await set('jobs.lendClusterWaitMinutes', 5, other);
+      other.runMs = 200_000;
+      for (let count = 0; count < 3; count++) await world.until(anna.runTool(getFirstHistoryId(anna)));
+      const after = async (ms: number) => {
+        await world.pass(ms);
+        const status = (home.parts.neighbours.now as MemberNetworkClient).network.peers.status(
+          other.parts.jobs.jobSide.self,
+        );
+        return { runs: other.parts.jobs.running().length, spareCores: status?.spareCores };
+      };
+      expect(await after(5000)).toEqual({ runs: 0, spareCores: undefined });
+      await set('jobs.lendClusterCores', 1, other);
+      await set('jobs.offload', true, home);
+      expect(await after(35_000)).toEqual({ runs: 1, spareCores: 1 });
+      await set('jobs.lendClusterBudgets', [{ institution: 'Uppsala', cores: 2 }], other);
+      expect(await after(35_000)).toEqual({ runs: 2, spareCores: 1 });
+      other.runMs = 100;
+      await world.pass(240_000);
     },
   }));
 

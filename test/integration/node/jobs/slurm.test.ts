@@ -4,14 +4,22 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { JobIsolation, type JobIsolationOptions } from '../../../../node/jobs/isolation/job-isolation.js';
+import { JobSlotLender } from '../../../../node/jobs/lending/lender.js';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
 import { getSharedJobsFolder } from '../../../../node/jobs/run-folder/shared-run.js';
 import { buildSbatchArguments, SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
 import type { Tool } from '../../../../node/toolbox/tool.js';
+import type { JobOutcome } from '../../../../protocol/account/entries.js';
+import { lentJobAccountDataSchema } from '../../../../protocol/calls/lending.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { compileEntry } from '../../../fixtures/compile.js';
-import { ANNA_ACCOUNT_ID, type JobManagerFixture } from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import {
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  type JobManagerFixture,
+  nextId,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 import { canRunSlurm, OneMachineSlurm } from '../../../support/slurm.js';
 import { HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
@@ -230,6 +238,49 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     await pollForValue(() => !existsSync(node.folderOf(job)));
   });
 
+  /** Offers a job of another node. Resolves with its outcome, or with the reason for which it was returned. */
+  async function borrow(script: string): Promise<JobOutcome | string> {
+    const report = new Promise<JobOutcome | string>((resolve) => {
+      fixture.deps.home = {
+        deliver: async (_account, outcome) => resolve(outcome),
+        gaveUp: async (_account, _job, reason) => resolve(reason),
+      };
+    });
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
+    // A borrowed job is isolated even if the node's own jobs are not.
+    isolate('off');
+    await start('--partition=main');
+    const lender = new JobSlotLender(
+      { side: fixture.jobs.jobSide, renew: async () => false, nameOf: () => 'Uppsala', epochOf: () => 1 },
+      { slots: 1, mayHoldFrom: null, cluster: { cores: 4, budgets: [], waitMs: 600_000 } },
+    );
+    const [id, out] = [nextId(), nextId()];
+    const about = { history: JOB_HISTORY_ID, createdAt: 1 };
+    const records = lentJobAccountDataSchema.parse({
+      job: { ...about, id, tool: 'sh', toolVersion: '1', params: { script }, inputs: {}, outputs: { out } },
+      datasets: [{ ...about, id: out, hid: 1, uuid: out, name: 'out', extension: 'txt', metadata: {} }],
+      collections: [],
+    });
+    const resources = { cores: 3, memoryMb: 300, gpus: 0, walltimeMs: null, outputBytesMax: null };
+    await pollForValue(() => node.pool.isReady());
+    expect(
+      await lender.offer('node-b', { account: ANNA_ACCOUNT_ID, lease: '', attempt: 1, records, resources }),
+    ).toBeUndefined();
+    return report;
+  }
+
+  it("that is borrowed runs isolated, with the home's resources and behind other jobs", async () => {
+    await useSharedFolder();
+    writeFileSync(at('share/private'), '');
+    const outcome = await borrow(
+      `echo $SITE $GALAXY_SLOTS $GALAXY_MEMORY_MB; ls ${at('share/private')} 2>/dev/null; echo x > $out_out`,
+    );
+    expect(outcome).toMatchObject({ state: 'ok', stdout: 'here 3 300\n', metrics: { runner: 'slurm' } });
+    expect(
+      slurm.ask('squeue', '-h', '-t', 'all', '-j', `${(outcome as JobOutcome).metrics?.external_id}`, '-O', 'nice'),
+    ).toBe('1000000000');
+  });
+
   describe('on a machine where bubblewrap does not work', () => {
     beforeEach(() => {
       const path = process.env.PATH;
@@ -238,6 +289,13 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
       return () => {
         process.env.PATH = path;
       };
+    });
+
+    it('is returned if it is borrowed', async () => {
+      expect(await borrow(`touch ${at('scratch/ran')}`)).toMatch(
+        /runs only with isolation, but on \S+, bubblewrap does not work/,
+      );
+      expect(existsSync(at('scratch/ran'))).toBe(false);
     });
 
     it.each([
@@ -263,6 +321,12 @@ describe('SlurmBatchSystem', () => {
     expect(buildSbatchArguments({ ...job, arguments: ['--qos=long'] }).join(' ')).toBe(
       '--ntasks=1 --cpus-per-task=2 --mem=10M --gpus=1 --time=2 --qos=long ' +
         '--parsable --no-requeue --job-name=n --chdir=/ --output=/100%%/m --error=/100%%/m /s',
+    );
+  });
+
+  it("lowers a borrowed job's priority, whatever the administrator's options say", () => {
+    expect(buildSbatchArguments({ ...job, arguments: ['--nice=0'], isBorrowed: true }).join(' ')).toContain(
+      '--nice=0 --nice=1000000000',
     );
   });
 

@@ -202,7 +202,14 @@ describe('jobs that are never offloaded', () => {
   it('batch system jobs, and jobs with node-specific settings', () => {
     const plain = JobRoutingRules.none({ cores: 1, memoryMb: null, walltimeMs: null }).withoutRules;
     expect(checkDestinationOffloadable(plain)).toBeUndefined();
-    for (const more of [{ runner: 'slurm' as const }, { env: { KEY: 'x' } }, { setUp: '. env.sh' }, { gpus: 1 }]) {
+    expect(checkDestinationOffloadable({ ...plain, cores: 8, gpus: 1 }, true)).toBeUndefined();
+    for (const more of [
+      { runner: 'slurm' as const },
+      { env: { KEY: 'x' } },
+      { setUp: '. env.sh' },
+      { gpus: 1 },
+      { institution: 'Lyon' },
+    ]) {
       expect(checkDestinationOffloadable({ ...plain, ...more })).toBeDefined();
     }
   });

@@ -46,6 +46,7 @@ export class LendingNodePair {
   readonly givenBack: string[] = [];
   lenderOptions: JobSlotLenderOptions = { slots: 1, mayHoldFrom: null };
   maySendTo: string[] | null = null;
+  whyNotPlaced: string | undefined;
   /** The lender's status, as the coordinator would report it. */
   status: JobSlotLenderCandidate = {
     peerId: 'node-b',
@@ -104,7 +105,7 @@ export class LendingNodePair {
     const offloader = new JobOffloader(
       {
         side: home.jobs.jobSide,
-        whyNotPlaced: () => undefined,
+        whyNotPlaced: () => this.whyNotPlaced,
         line: {
           slot: (_peer, request) => this.callPeer(async () => this.lender.slot(home.node, request)),
           offer: async (_peer, offer) => {
