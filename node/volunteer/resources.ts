@@ -38,6 +38,8 @@ export function checkFreeResources(
 export class AssignedResourceRules extends JobRoutingRules {
   override readonly isEmpty = false;
 
+  override readonly dependsOnlyOnTool = false;
+
   constructor(private readonly resourcesOf: (job: string) => JobResources | undefined) {
     super(undefined, { cores: 1, memoryMb: null, walltimeMs: null });
   }

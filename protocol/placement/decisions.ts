@@ -23,6 +23,9 @@ export interface DataPlacementNodeTraits {
   hosts: InstitutionAllowList;
 }
 
+/** Ends the only reason that an upgrade removes. The others last until a rule changes. */
+export const IGNORES_PLACEMENT_RULES = 'runs a version that ignores placement rules';
+
 export function findStorageRuleViolation(
   owner: DataOwnerPlacementRules,
   node: DataPlacementNodeTraits | 'repository',
@@ -41,7 +44,7 @@ export function findStorageRuleViolation(
   // Restricted data needs a node that enforces placement rules. The node that created the account is exempt, so that it
   // can still fetch its users' files during a rolling upgrade.
   const needsRules = owner.isLocalOnly || (owner.maySendTo !== null && !node.isOrigin);
-  if (needsRules && !node.knowsRules) return `the node of ${nodeName} runs a version that ignores placement rules`;
+  if (needsRules && !node.knowsRules) return `the node of ${nodeName} ${IGNORES_PLACEMENT_RULES}`;
   return undefined;
 }
 

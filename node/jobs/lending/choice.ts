@@ -17,7 +17,7 @@ export const ASSUMED_TRANSFER_BYTES_PER_SECOND = 10e6;
 
 export type JobSlotLenderCandidate = Pick<
   PeerStatus,
-  'peerId' | 'state' | 'routable' | 'awayUntil' | 'slots' | 'running'
+  'peerId' | 'state' | 'routable' | 'awayUntil' | 'slots' | 'running' | 'spareCores'
 > & {
   name: string;
 };
@@ -80,7 +80,7 @@ export function checkLenderEligibility(
   if (peer.awayUntil !== undefined) return 'it is temporarily away';
   if (peer.state !== 'serving' || !peer.routable) return 'it is not available';
   if (wasOfferedJob) return 'it has already been offered this job';
-  return peer.running < peer.slots ? undefined : 'it has no free slot';
+  return peer.running < peer.slots || peer.spareCores ? undefined : 'it has no free slot';
 }
 
 export function chooseFastestLender(input: JobOffloadDecisionInput): JobOffloadDecision {

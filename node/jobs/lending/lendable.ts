@@ -19,6 +19,7 @@ import { hasUrlSecret, listSelectedTexts } from '../../../protocol/account/url-s
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import {
   DATA_ITEMS_PER_LENT_JOB_MAX,
+  type JobResources,
   LENT_JOB_ACCOUNT_DATA_BYTES_MAX,
   type LentJobAccountData,
   lentJobAccountDataSchema,
@@ -112,6 +113,16 @@ export function checkDestinationOffloadable(
   return isSetUp || (destination.gpus > 0 && !hasGpus)
     ? `the job's environment ${destination.environment} has settings specific to this node`
     : undefined;
+}
+
+/** Returns what a lender must give the job. A job that this node cannot run takes whatever a lender's rules give it. */
+export function getRequestedResources(
+  destination: JobDestination | undefined,
+  isLacking = false,
+): JobResources | undefined {
+  if (destination === undefined || (isLacking && destination.institution === undefined)) return undefined;
+  const { cores, memoryMb, gpus, walltimeMs, outputBytesMax } = destination;
+  return { cores, memoryMb: memoryMb || null, gpus, walltimeMs: walltimeMs || null, outputBytesMax };
 }
 
 /**

@@ -283,13 +283,12 @@ export class JobSlotLender implements LifecycleService {
     const institution = this.deps.nameOf(peer);
     const checkAnywhere = (cores: number) =>
       this.cluster.whyBusy(institution, cores) === undefined ? undefined : this.checkCapacity(cores);
-    const refusal = route.is === 'placed' ? this.checkRoom(peer, route.destination) : refuseRoute(route.reason);
-    if (refusal === undefined) {
-      const isBatch = route.is === 'placed' && route.destination.runner !== 'local';
-      return isBatch ? { waitMs: this.cluster.waitMs(route.destination.environment) } : {};
-    }
+    let refusal = route.is === 'placed' ? this.checkRoom(peer, route.destination) : refuseRoute(route.reason);
+    if (refusal === undefined && route.is === 'placed' && route.destination.runner !== 'local')
+      return { waitMs: this.cluster.waitMs(route.destination.environment) };
     // Only the offer can tell whether the rules accept the job with its owner and parameters.
-    if (!isCertain && refusal.of !== 'busy' && !checkAnywhere(Math.ceil(query.resources?.cores ?? 1))) return {};
+    if (refusal && refusal.of !== 'busy' && !isCertain) refusal = checkAnywhere(Math.ceil(query.resources?.cores ?? 1));
+    if (refusal === undefined) return {};
     // `busy` would keep the peer from asking about a job that is smaller, or that goes elsewhere.
     return { refusal: refusal.of === 'busy' && !checkAnywhere(1) ? { ...refusal, of: 'job' } : refusal };
   }

@@ -20,7 +20,7 @@ import type { JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
 import type { JobManagerPartsForLending } from './job-side.js';
-import { getLocalToolDigest } from './lendable.js';
+import { getLocalToolDigest, getRequestedResources } from './lendable.js';
 import type { JobLendingRejectionCache } from './refusals.js';
 
 /** Client for the requests that a borrower sends to a lender. Each call uses its protocol's deadline. */
@@ -66,6 +66,7 @@ export class OffloadedJobDispatcher {
   ): Promise<boolean> {
     const { side, line } = this.deps;
     const { account, job } = item;
+    const resources = getRequestedResources(item.destination, side.keeper.needs.waiting.has(item));
     item.isOffered = true;
     try {
       const lease = await this.recordStart(item, to);
@@ -81,6 +82,8 @@ export class OffloadedJobDispatcher {
             records,
             toolDigest: getLocalToolDigest(side, records.job),
             ...(isUnchecked && { isUnchecked }),
+            ...(resources && { resources }),
+            ...(item.lane === 'remote' && { isRemoteOnly: true }),
           },
           signal,
         )

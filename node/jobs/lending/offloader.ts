@@ -1,6 +1,7 @@
 /**
  * The borrower's side of lending: selects jobs for peers with free slots. Candidates are jobs whose tool, reference
- * data or inputs this node lacks, and jobs at the back of the queue. lent-jobs.ts sends them.
+ * data or inputs this node lacks, jobs that are routed to another institution, and jobs at the back of the queue.
+ * lent-jobs.ts sends them.
  *
  * The loop sleeps while no job is waiting. Otherwise it also polls with backoff, because the local wait grows without
  * any event when a run takes longer than expected.
@@ -9,6 +10,7 @@
 import { getJobRunRequirements, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type {
+  JobResources,
   JobSlotAvailabilityRequest,
   JobSlotAvailabilityResponse,
   LentJobAccountData,
@@ -20,6 +22,7 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { formatUnlendableJobMessage } from '../destination.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
@@ -38,9 +41,11 @@ import {
   buildUncheckedLentJobRecords,
   checkDestinationOffloadable,
   getLocalToolDigest,
+  getRequestedResources,
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
 import { canOffloadJob, type JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
+import { findLastingObstacle, listInstitutionNodes } from './named-institution.js';
 import { buildToolAndReferenceNeedsKey, JobLendingRejectionCache } from './refusals.js';
 
 /** Programs written against 0.2.0 omit `whyNotPlaced`. */
@@ -168,22 +173,23 @@ export class JobOffloader implements LifecycleService {
   }
 
   /**
-   * Offers lenders the jobs that this node cannot run. Once a job finds no lender, further jobs of the same kind are
+   * Offers lenders the jobs that this node cannot or must not run. Once a job finds no lender, further jobs of the same kind are
    * not offered.
    */
   private async offerLacking(signal: AbortSignal): Promise<boolean> {
-    const { keeper, log, clock } = this.deps.side;
+    const { keeper, queue, log, clock } = this.deps.side;
     const stuck = new Map<string, string[]>();
     const slices = new EventLoopYielder('finding nodes with the tools and data that jobs need');
     let wasOffered = false;
-    for (const item of [...keeper.needs.waiting.keys()]) {
+    for (const item of [...keeper.needs.waiting.keys(), ...queue.upcoming(['remote'])]) {
       if (slices.isDue()) await slices.pause();
       if (!keeper.dispatcher.isTaking || signal.aborted) break;
       if (!canOffloadJob(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
       const view = await log.view(item.account);
       const job = view.get('job', item.job);
-      if (job === undefined) continue;
-      const kind = `${item.account} ${buildToolAndReferenceNeedsKey(job)}`;
+      if (job === undefined || queue.heldBy(item.job) !== undefined) continue;
+      const place = item.lane === 'remote' ? JSON.stringify({ ...item.destination, claim: undefined }) : '';
+      const kind = `${item.account} ${buildToolAndReferenceNeedsKey(job)} ${place}`;
       const reasons = stuck.get(kind);
       if (reasons) item.lending = reasons;
       else {
@@ -213,20 +219,44 @@ export class JobOffloader implements LifecycleService {
     const { router } = side.keeper.dispatcher;
     const route = router.route(view, job, item.note);
     const packed = route.is === 'placed' ? buildUncheckedLentJobRecords(side, view, job) : { why: route.reason };
+    const destination = route.is === 'placed' ? route.destination : undefined;
+    const institution = destination?.institution;
+    const isWaiting = () => side.keeper.needs.waiting.has(item) || (item.lane === 'remote' && side.queue.has(item.job));
+    const nodes = institution === undefined ? undefined : listInstitutionNodes(this.deps.peers.list(), institution);
+    if (institution !== undefined && nodes !== undefined) {
+      const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced?.(item.account, peer);
+      const why = 'why' in packed ? packed.why : findLastingObstacle(side, job, nodes, whyNotPlaced);
+      if (why !== undefined && isWaiting()) {
+        side.queue.remove(item.job);
+        side.keeper.needs.leave(item);
+        await side.keeper.dispatcher.endWithout(item, 'error', formatUnlendableJobMessage(institution, why));
+        return 'stays';
+      }
+      if (nodes.length === 0) {
+        item.lending = [`No other node of the network is named ${institution}.`];
+        return 'no lender';
+      }
+    }
     if ('why' in packed) {
       item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
       return 'stays';
     }
     // The tools and data that members advertise are only a hint for whom to query. Each member's response decides.
     const advertising = await nodesWith?.(getJobRunRequirements(job), signal).catch(() => []);
-    const { open, closed } = this.sortPeers(item.account, job, [], advertising);
-    const query = this.buildSlotQuery(job, listLentJobInputFiles(packed.records));
-    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
+    const { open, closed } = this.sortPeers(item.account, job, [], advertising, nodes);
+    const query = this.buildSlotQuery(
+      job,
+      listLentJobInputFiles(packed.records),
+      getRequestedResources(destination, true),
+    );
+    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal, nodes !== undefined)));
     const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
     if (to === undefined) return 'no lender';
-    if (route.is !== 'placed' || !side.keeper.needs.waiting.has(item)) return 'stays';
-    router.place(item, route.destination);
+    if (destination === undefined || !isWaiting()) return 'stays';
+    // A queued job has been placed, and the rules may have changed since the query.
+    if (!side.queue.has(item.job)) router.place(item, destination);
+    else if (item.destination?.institution !== institution) return 'stays';
     return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
@@ -269,7 +299,7 @@ export class JobOffloader implements LifecycleService {
     const lenders = this.sortPeers(item.account, job, had).open.length;
     if (had.length >= OFFLOADS_PER_JOB_MAX || lenders === 0) return;
     // This node cannot render the command without the inputs, so the lender checks it.
-    const why = checkDestinationOffloadable(route.destination);
+    const why = checkDestinationOffloadable(route.destination, true);
     const packed = why === undefined ? buildUncheckedLentJobRecords(side, view, job) : { why };
     if ('why' in packed) {
       item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
@@ -280,7 +310,7 @@ export class JobOffloader implements LifecycleService {
     const holders = (lenders < QUERIED_PEERS_MAX ? undefined : await holdersOf?.(largest.blob, limit)) ?? [];
     const { open, closed } = this.sortPeers(item.account, job, had, [...holders, ...listInputMakers(view, job)]);
     const files = listLentJobInputFiles(packed.records);
-    const query = this.buildSlotQuery(job, files);
+    const query = this.buildSlotQuery(job, files, getRequestedResources(route.destination));
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, limit)));
     if (item.phase !== 'waiting' || side.queue.findReachedLimit(route.destination.claim)) return;
     router.place(item, route.destination);
@@ -295,9 +325,21 @@ export class JobOffloader implements LifecycleService {
     if (to !== undefined) await this.lent.send(item, to, packed.records, signal, true);
   }
 
-  private buildSlotQuery(job: JobRecord, files: JobSlotAvailabilityRequest['files']): JobSlotAvailabilityRequest {
+  private buildSlotQuery(
+    job: JobRecord,
+    files: JobSlotAvailabilityRequest['files'],
+    resources: JobResources | undefined,
+  ): JobSlotAvailabilityRequest {
     const { tool, toolVersion, toolCode, references } = job;
-    return { tool, toolVersion, toolDigest: getLocalToolDigest(this.deps.side, job), toolCode, references, files };
+    return {
+      tool,
+      toolVersion,
+      toolDigest: getLocalToolDigest(this.deps.side, job),
+      toolCode,
+      references,
+      resources,
+      files,
+    };
   }
 
   private async tryOffload(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
@@ -317,7 +359,7 @@ export class JobOffloader implements LifecycleService {
     const why =
       had.length >= OFFLOADS_PER_JOB_MAX
         ? 'other nodes have returned it too often'
-        : checkDestinationOffloadable(item.destination);
+        : checkDestinationOffloadable(item.destination, true);
     if (why !== undefined) return this.pin(item, why);
     const { open, closed } = this.sortPeers(item.account, job, had, listInputMakers(view, job));
     let records = this.packed.get(item);
@@ -328,7 +370,7 @@ export class JobOffloader implements LifecycleService {
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : listLentJobInputFiles(records);
-    const query = this.buildSlotQuery(job, files);
+    const query = this.buildSlotQuery(job, files, getRequestedResources(item.destination));
     const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.estimates.waitOf(item);
@@ -360,10 +402,16 @@ export class JobOffloader implements LifecycleService {
   }
 
   /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
-  private sortPeers(account: string, job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
+  private sortPeers(
+    account: string,
+    job: JobRecord,
+    had: readonly string[],
+    preferred: readonly string[] = [],
+    peers = this.deps.peers.list(),
+  ) {
     const open: JobSlotLenderCandidate[] = [];
     const closed: JobOffloadDecisionInput['peers'][number][] = [];
-    for (const peer of this.deps.peers.list()) {
+    for (const peer of peers) {
       const { peerId, name } = peer;
       const whyNot =
         checkLenderEligibility(peer, this.options.maySendTo, had.includes(peerId)) ??
@@ -382,6 +430,7 @@ export class JobOffloader implements LifecycleService {
     { peerId: peer, name }: JobSlotLenderCandidate,
     query: JobSlotAvailabilityRequest,
     signal: AbortSignal,
+    isRemoteOnly = false,
   ) {
     let response = await this.deps.line
       .slot(peer, query, signal)
@@ -398,9 +447,20 @@ export class JobOffloader implements LifecycleService {
     ) {
       response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
     }
+    const { cores = 1, gpus = 0 } = query.resources ?? {};
+    if (!('refusal' in response) && !response.hasResources && (cores > 1 || gpus > 0 || isRemoteOnly))
+      response = {
+        refusal: { of: 'job', reason: "it runs an earlier version, which cannot confirm the job's resources" },
+      };
     if (!('refusal' in response)) {
       this.refusals.forget(peer);
-      return { peer, name, lackingBytes: response.lackingBytes, bytesPerSecond: this.deps.bytesPerSecond(peer) };
+      return {
+        peer,
+        name,
+        lackingBytes: response.lackingBytes,
+        waitMs: response.waitMs,
+        bytesPerSecond: this.deps.bytesPerSecond(peer),
+      };
     }
     this.refusals.remember(peer, query, response.refusal);
     return { peer, name, whyNot: response.refusal.reason };
