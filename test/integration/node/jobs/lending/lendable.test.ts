@@ -3,7 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
-import { checkDestinationOffloadable, checkToolOffloadable } from '../../../../../node/jobs/lending/lendable.js';
+import {
+  buildLentJobRecords,
+  checkDestinationOffloadable,
+  checkToolOffloadable,
+} from '../../../../../node/jobs/lending/lendable.js';
 import { JobRoutingRules } from '../../../../../node/jobs/routing/routing.js';
 import { createToolParameterDataLookup } from '../../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
@@ -11,6 +15,7 @@ import type { DataTable } from '../../../../../node/toolbox/data-tables/data-tab
 import type { Tool, Toolbox } from '../../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import type { JobRecord } from '../../../../../protocol/account/records.js';
 import { lentJobAccountDataSchema } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ANNA_ACCOUNT_ID, JOB_HISTORY_ID, nextId } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
@@ -141,6 +146,20 @@ describe('with real wrappers', () => {
     expect(await waitForLenderCommand(pair, await run(pair, 'index', { g: 'phix' }))).toContain(
       "uses this node's data tables",
     );
+  });
+
+  it('a job that reads only the rows that were pinned for it can be offloaded', async () => {
+    const pair = await createBusyPair();
+    const { jobSide } = pair.home.jobs;
+    const id = await run(pair, 'index', { g: 'phix' });
+    const view = await pair.home.view();
+    const limits = { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 1 };
+    const build = (key: string) => {
+      const job = { ...(view.get('job', id) as JobRecord), references: [{ table: 'genomes', key }] };
+      return buildLentJobRecords(jobSide, view, job, { cores: 1, memoryMb: 1, limits });
+    };
+    expect(await build('phix')).toHaveProperty('records.job.references', [{ table: 'genomes', key: 'phix' }]);
+    expect(await build('another')).toEqual({ why: expect.stringContaining("uses this node's data tables") });
   });
 
   it('a job with a linked input is not offloaded', async () => {
