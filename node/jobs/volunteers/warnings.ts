@@ -9,6 +9,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { deleteRows, keyRangeForId } from '../../../protocol/runtime/store/delete-rows.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { NewNotification } from '../../accounts/notifications/notifications.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
@@ -18,7 +19,7 @@ const DAY_MS = 24 * 3_600_000;
 /** How long an unchecked result is remembered. */
 const REMEMBERED_MS = 180 * DAY_MS;
 /** The delay before another attempt to reach a user's home node. */
-const RETRY_MS = 600_000;
+const RETRY_BACKOFF = { firstMs: 5000, mostMs: 600_000 };
 
 interface UncheckedResult {
   account: string;
@@ -57,6 +58,7 @@ export class ResultWarnings implements LifecycleService {
 
   async start(): Promise<void> {
     const { registry, store, clock } = this.deps;
+    let misses = 0;
     this.background.repeat("warning of a faulty volunteer's results", {
       clock,
       wakeOn: [(wake) => registry.changes.add(({ owesWarnings }) => owesWarnings && wake())],
@@ -64,7 +66,8 @@ export class ResultWarnings implements LifecycleService {
         const oldest = clock.now() - REMEMBERED_MS;
         await deleteRows(store, JOB_DB_NAMESPACES.unchecked, {}, (_key, row) => JSON.parse(row).at < oldest);
         for (const volunteer of registry.list()) if (volunteer.owesWarnings) await this.warnOwners(volunteer);
-        return registry.list().some(({ owesWarnings }) => owesWarnings) ? RETRY_MS : DAY_MS;
+        misses = registry.list().some(({ owesWarnings }) => owesWarnings) ? misses + 1 : 0;
+        return misses > 0 ? getExponentialDelayMs(misses - 1, RETRY_BACKOFF) : DAY_MS;
       },
     });
   }
@@ -135,7 +138,7 @@ export function buildResultWarningNotification(view: AccountView, { volunteer, j
     lines.join('\n'),
   ].join('\n\n');
   return {
-    id: deriveEntityId(jobs[0] ?? view.account, 'volunteer warning'),
+    id: deriveEntityId(view.account, 'volunteer warning', ...jobs),
     source: 'galaxy',
     variant: 'urgent',
     category: 'message',
