@@ -32,6 +32,7 @@ export const PER_USER_INVARIANT_CHECKS = [
   checkOutcomesWrittenOnce,
   checkItemNumbersUnique,
   checkAccountViewsEqual,
+  (world: SimCluster, user: SimUser) => world.volunteers.checkResults(user),
 ];
 
 /** Checks that no node reports any data as at risk. */
@@ -45,7 +46,7 @@ export function checkAllDataSafe(world: SimCluster): void {
 
 /** Checks that every background task has run again since an error was injected into it. */
 export function checkTasksResumed(world: SimCluster): void {
-  for (const { name, tasks, isRunning } of world.machines) {
+  for (const { name, tasks, isRunning } of [...world.machines, ...world.volunteers.machines]) {
     if (!isRunning || tasks.unrecovered.length === 0) continue;
     throw new InvariantViolation('every task resumes', `${name} has not resumed: ${tasks.unrecovered.join(', ')}`, [
       name,
@@ -96,8 +97,11 @@ export async function checkNoDataLost(world: SimCluster, user: SimUser): Promise
     if (outcome === undefined) throw lost(`the outcome of job ${job}`);
     if (outcome.state !== 'ok')
       throw lost(`the output of job ${job}: its state is ${outcome.state} (${outcome.message})`);
-    const expected = hashToolInputs(inputs);
-    if ((await readDatasetTextAt(home, view, id)) !== expected) throw lost(`the output of job ${job}`);
+    const text = world.volunteers.withoutAdmittedLie(
+      view.get('job', job),
+      (await readDatasetTextAt(home, view, id)) ?? '',
+    );
+    if (text !== hashToolInputs(inputs)) throw lost(`the output of job ${job}`);
   }
 }
 

@@ -24,13 +24,23 @@ export const BROKEN_PROGRAM_EXIT_CODE = 127;
 
 type PartialRunResult = Pick<JobRunResult, 'state' | 'outputs'> & Partial<JobRunResult>;
 
+interface SimExecutorOptions {
+  slots: number;
+  runMs?: () => number | undefined;
+  failingTools: ReadonlySet<string>;
+  /** The exit code of `failingTools`. Defaults to `BROKEN_PROGRAM_EXIT_CODE`. */
+  brokenExitCode?: number;
+  /** Changes the output of a successful tool, as a faulty machine would. */
+  distort?: (job: string, text: string) => string;
+}
+
 export class SimExecutor implements JobExecutor {
   private readonly running = new Map<string, { end: (state: 'stopped') => void }>();
   private readonly listeners = new Set<() => void>();
 
   constructor(
     private readonly deps: { clock: Clock; chance: SimRandom },
-    private readonly options: { slots: number; runMs?: () => number | undefined; failingTools: ReadonlySet<string> },
+    private readonly options: SimExecutorOptions,
   ) {}
 
   slots(): number {
@@ -81,7 +91,7 @@ export class SimExecutor implements JobExecutor {
       const deps = { datatypes, clock: this.deps.clock, indexed: async <T>(result: T) => result, tell: () => {} };
       return runUploadJob(deps, spec, work, new AbortController().signal);
     }
-    const { exitCode, text, message } = this.execute(work.command.script);
+    const { exitCode, text, message } = this.execute(spec.job, work.command.script);
     const state: 'ok' | 'error' = exitCode === 0 ? 'ok' : 'error';
     const outputs = work.outputs.map(({ name, file, extension }) => {
       writeFileSync(file, text);
@@ -93,12 +103,14 @@ export class SimExecutor implements JobExecutor {
       : { state, outputs, exitCode, message, failure: 'tool_detected_failure' };
   }
 
-  private execute(script: string): { exitCode: number; text: string; message?: string } {
-    if (this.options.failingTools.has(parseSimToolId(script) ?? '')) {
-      return { exitCode: BROKEN_PROGRAM_EXIT_CODE, text: '', message: 'The program does not start.' };
+  private execute(job: string, script: string): { exitCode: number; text: string; message?: string } {
+    const { failingTools, brokenExitCode = BROKEN_PROGRAM_EXIT_CODE, distort } = this.options;
+    if (failingTools.has(parseSimToolId(script) ?? '')) {
+      return { exitCode: brokenExitCode, text: '', message: 'The program does not start.' };
     }
     try {
-      return { exitCode: 0, text: runSimToolCommand(script, this.deps.chance) };
+      const text = runSimToolCommand(script, this.deps.chance);
+      return { exitCode: 0, text: distort?.(job, text) ?? text };
     } catch (error) {
       return { exitCode: 1, text: '', message: (error as Error).message };
     }

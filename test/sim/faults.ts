@@ -12,6 +12,7 @@ import { SimOperator } from './operator.js';
 import type { SimRandom } from './random.js';
 import type { SimResearcher } from './researcher.js';
 import type { SimUserPopulation } from './user-population.js';
+import { VolunteerFaultInjector } from './volunteers/faults.js';
 import type { SimCluster } from './world.js';
 
 const MEAN_INTERVAL_MS = 20_000;
@@ -33,6 +34,7 @@ type WeightedFault = [weight: number, inject: (node: NodeMachine) => void];
 export class FaultInjector {
   private readonly operator: SimOperator;
   readonly losses: DataLossInjector;
+  readonly volunteers: VolunteerFaultInjector;
   private readonly kinds: WeightedFault[];
   private end = 0;
   private readonly uploading = new Set<SimResearcher>();
@@ -44,6 +46,7 @@ export class FaultInjector {
   ) {
     this.operator = new SimOperator(world, chance);
     this.losses = new DataLossInjector(world, this.operator, chance);
+    this.volunteers = new VolunteerFaultInjector(world, community, this.operator);
     const { losses } = this;
     const any = () => chance.pick(world.machines) as SimMachine;
     const kinds: WeightedFault[] = [
@@ -99,13 +102,14 @@ export class FaultInjector {
   async mendAll(): Promise<void> {
     const { operator, losses, world } = this;
     losses.spare();
-    for (const machine of world.machines) machine.diesAtWrite = false;
+    for (const machine of [...world.machines, ...world.volunteers.machines]) machine.diesAtWrite = false;
     await operator.mendAll();
     await operator.joinAll();
     await losses.untilDrained();
     await operator.mendAll();
     await operator.joinAll();
     await losses.revokeBurnt();
+    await this.volunteers.mendAll();
     world.trace.step('all faults are repaired');
   }
 
@@ -113,9 +117,11 @@ export class FaultInjector {
   async switchAllOff(ms: number): Promise<void> {
     const { world, operator } = this;
     for (const machine of world.machines) machine.cutPower();
+    const startVolunteers = this.volunteers.switchAllOff();
     world.trace.step(`all machines are off for ${ms / 3_600_000} hours`);
     await world.pass(ms);
     for (const machine of world.machines) operator.startLater(machine, 'has power again');
+    startVolunteers();
   }
 
   private injectRandomFault(): void {

@@ -46,6 +46,7 @@ export class RandomInstitutions {
     }
     this.hasRules = chance.is(0.6);
     if (this.hasRules) this.drawRules([...new Set(owners)]);
+    this.drawVolunteerConsent([...new Set(owners)]);
     for (const [index, institution] of owners.entries())
       this.setups[getSimNodeName(index)] = this.drawNode(institution);
   }
@@ -78,6 +79,15 @@ export class RandomInstitutions {
         : ([to, 'replication.mayHoldFrom', from] as const);
       const listed = (rules.get(owner)?.[option] ?? names).filter((name) => name !== excluded);
       rules.set(owner, { ...rules.get(owner), [option]: listed });
+    }
+  }
+
+  /** Lets about half of the institutions opt in to the volunteers of most others. */
+  private drawVolunteerConsent(names: readonly string[]): void {
+    const { chance, rules } = this;
+    for (const name of names.filter(() => chance.is(0.5))) {
+      const sponsors = names.filter((other) => other !== name && chance.is(0.7));
+      rules.set(name, { ...rules.get(name), 'replication.mayUseVolunteersOf': sponsors });
     }
   }
 

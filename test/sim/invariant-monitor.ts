@@ -41,7 +41,7 @@ export class InvariantMonitor {
   private readonly blobs = new Map<string, TrackedItem & { datasets: Set<string> }>();
   private isDue = false;
 
-  constructor(private readonly world: Pick<SimCluster, 'machines' | 'time' | 'network'>) {}
+  constructor(private readonly world: Pick<SimCluster, 'machines' | 'volunteers' | 'time' | 'network'>) {}
 
   acknowledged(user: string, segment: string, row: string): void {
     this.entries.set(segment, { what: `the entry ${row} of ${user}`, row });
@@ -137,13 +137,13 @@ export class InvariantMonitor {
   }
 
   private findViolation(): InvariantViolation | undefined {
-    const { machines, network } = this.world;
+    const { machines, volunteers, network } = this.world;
     const lost = this.findMissing(machines);
     if (lost !== undefined) {
       const promise = 'row' in lost ? 'nothing acknowledged is lost' : 'no last good copy is deleted';
       return new InvariantViolation(promise, `no disk has ${lost.what}`, lost.at ? [lost.at.name] : []);
     }
-    const leaking = machines.find(({ timers }) => timers > TIMERS_MAX);
+    const leaking = [...machines, ...volunteers.machines].find(({ timers }) => timers > TIMERS_MAX);
     if (leaking)
       return new InvariantViolation('limits hold', `${leaking.name} has ${leaking.timers} timers`, [leaking.name]);
     return network.excess === undefined ? undefined : new InvariantViolation('limits hold', network.excess);

@@ -39,7 +39,7 @@ export function initSimDataFolder(
   kind: 'node' | 'coordinator',
   key: NodeKey,
   chance: SimRandom,
-  more: { fromKey?: boolean; enrolment?: string } = {},
+  more: { fromKey?: boolean; enrolment?: string; isVolunteer?: true } = {},
 ): void {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, KEY_FILES[kind]), privateKeyToProtobuf(key.privateKey), { mode: 0o600 });
@@ -100,6 +100,10 @@ export class NodeMachine extends SimMachine {
     mkdirSync(join(this.softwareFolder, 'tools'), { recursive: true });
     for (const tool of setup.tools ?? []) this.addTool(tool);
     for (const [genome, content] of Object.entries(setup.genomes ?? {})) this.addGenome(genome, content);
+  }
+
+  get toolFolders(): string[] {
+    return [join(BUNDLED_TOOLS_FOLDER, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')];
   }
 
   /** Writes a tool's wrapper and returns its path. A running node loads it after the command `reload-tools`. */
@@ -169,7 +173,7 @@ export class NodeMachine extends SimMachine {
       'network.listen': [`/ip4/${this.address}/tcp/0`],
       'storage.minFreeBytes': 0,
       'storage.capacityBytes': 2 ** 40,
-      'tools.folders': [join(BUNDLED_TOOLS_FOLDER, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')],
+      'tools.folders': this.toolFolders,
       'network.onTerminate': 'away',
       passwordHashing: CHEAP_PASSWORD_HASHING,
       ...this.options,

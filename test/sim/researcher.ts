@@ -17,8 +17,6 @@ const SECOND_HOLDER = 'an acknowledged write has a second holder';
 
 export class SimResearcher extends SimUser {
   isAdmin = false;
-  /** Blobs that another user can get only by importing them. */
-  readonly ownBlobs = new Set<string>();
   private key: string | undefined;
 
   constructor(
@@ -34,11 +32,6 @@ export class SimResearcher extends SimUser {
     return this.key !== undefined;
   }
 
-  /** The user's institution. Undefined after sign-up attempts at several, since any of them may have succeeded. */
-  get institution(): string | undefined {
-    return this.account !== undefined && this.triedInstitutions.size === 1 ? [...this.triedInstitutions][0] : undefined;
-  }
-
   /** Creates the user's account, first history and API key. After a failure, the next call resumes. */
   async getReady(at?: NodeMachine): Promise<void> {
     if (this.account === undefined) await this.signUp(at);
@@ -51,12 +44,6 @@ export class SimResearcher extends SimUser {
   async uploadAnywhere(at?: NodeMachine): Promise<void> {
     const history = this.chance.pick([...this.memory.histories.keys()]);
     if (history !== undefined) await this.upload(history, undefined, at);
-  }
-
-  override async upload(history: string, common?: string, at?: NodeMachine): Promise<void> {
-    const text = common ?? this.newText();
-    if (common === undefined) this.ownBlobs.add(computeTextBlobId(text));
-    await super.upload(history, text, at);
   }
 
   /** Picks an upload with unique content as a job input, and protects it from purging. */

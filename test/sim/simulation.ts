@@ -7,6 +7,7 @@ import { SIM_MASTER_API_KEY } from './activities/rights.js';
 import { checkAllDataSafe, checkCorruptionRepaired, checkTasksResumed, InvariantViolation } from './checks.js';
 import { FaultInjector } from './faults.js';
 import { RandomInstitutions } from './institutions.js';
+import type { SimMachine } from './machine.js';
 import type { NodeMachine, NodeSetup } from './node-machine.js';
 import { SimRandom } from './random.js';
 import type { SimResearcher } from './researcher.js';
@@ -64,6 +65,7 @@ export const COMMON_OPTIONS = {
     'storage.graceDays': 1,
     'storage.scrubDays': 1,
     'replication.compareHours': 0.25,
+    'volunteers.checkEvery': 4,
   },
   coordinatorOptions: { 'repository.graceDays': 1, 'repository.scrubDays': 1, 'liveness.graceMinutes': 5 },
 };
@@ -101,6 +103,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
     for (const { name, setup } of world.nodes) trace.step(`${name} has ${JSON.stringify(setup)}`);
     await world.found();
     await community.found();
+    await faults.volunteers.found();
     for (let round = 0; time.now - offMs < minutes * 60_000; round++) {
       if (round > 0 && chance.is(OFF_SHARE)) {
         await faults.switchAllOff(OFF_MS);
@@ -157,7 +160,11 @@ async function runRound(
     keepActing(user, chance, chance.pick(PACES_MS) as number);
   }
   faults.begin(end);
-  const stopSearching = world.time.every(PLACEMENT_EVERY_MS, () => community.placement.check());
+  faults.volunteers.begin(end);
+  const stopSearching = world.time.every(PLACEMENT_EVERY_MS, () => {
+    community.placement.check();
+    world.volunteers.checkMachines();
+  });
   await world.pass(end - world.time.now, () => failures.length + faults.failures.length > 0);
   stopSearching();
   for (const failure of [...failures, ...faults.failures]) throw failure;
@@ -173,6 +180,8 @@ export async function settleAndCheck(
   await settle(world, community, faults);
   checkTasksResumed(world);
   checkAllDataSafe(world);
+  world.volunteers.checkMachines();
+  world.volunteers.checkConnected();
   await community.check();
   checkCorruptionRepaired(world, scrubbedAt);
   world.watch.lost = [];
@@ -196,7 +205,8 @@ async function settle(world: SimCluster, community: SimUserPopulation, faults: F
   // A user whose home is lost gets a new one immediately only by sending a request.
   await comeBack();
   await world.until(Promise.all(users.map((user) => user.tolerating(analyses.resumeAll(user)))));
-  await calm((node) => isSettled(node) && world.machines.every(({ tasks }) => tasks.unrecovered.length === 0));
+  const hasResumed = ({ tasks, isRunning }: SimMachine) => !isRunning || tasks.unrecovered.length === 0;
+  await calm((node) => isSettled(node) && [...world.machines, ...world.volunteers.machines].every(hasResumed));
   // Send another request: recently active users are not failed back, so they stay in place during the checks.
   await comeBack();
   await world.pass(MOVED_MS);
@@ -204,7 +214,8 @@ async function settle(world: SimCluster, community: SimUserPopulation, faults: F
 }
 
 function isSettled(node: NodeMachine): boolean {
-  return isIdle(node) && node.isAllSafe;
+  const owesWarnings = node.services.domain.volunteers.registry.list().some((one) => one.owesWarnings);
+  return isIdle(node) && node.isAllSafe && !owesWarnings;
 }
 
 /**

@@ -217,6 +217,8 @@ export class MachineClock implements Clock {
   /** Number of pending timers. */
   timers = 0;
   private stopped = false;
+  /** The timers that became due while the process is frozen. */
+  private overdue: (() => void)[] | undefined;
 
   constructor(
     private readonly time: VirtualTime,
@@ -239,10 +241,14 @@ export class MachineClock implements Clock {
       isWaiting = false;
     };
     this.timers += 1;
-    const cancel = this.time.after(delayMs, () => {
-      end();
-      if (!this.stopped) run();
-    });
+    const fire = () => {
+      if (this.overdue !== undefined) this.overdue.push(fire);
+      else if (isWaiting) {
+        end();
+        if (!this.stopped) run();
+      }
+    };
+    const cancel = this.time.after(delayMs, fire);
     return () => {
       end();
       cancel();
@@ -251,6 +257,16 @@ export class MachineClock implements Clock {
 
   every(intervalMs: number, run: () => void): Cancel {
     return every(this, intervalMs, run);
+  }
+
+  /** Holds back all timers until the returned function is called. */
+  freeze(): () => void {
+    const overdue: (() => void)[] = [];
+    this.overdue = overdue;
+    return () => {
+      this.overdue = undefined;
+      for (const fire of overdue) this.time.after(0, fire);
+    };
   }
 
   /** Disables all timers, because the process has exited. */

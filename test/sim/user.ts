@@ -3,6 +3,7 @@
  * Requests go to the node that the gateway would choose, or to a node where the user still has a page open.
  */
 
+import { VOLUNTEER_OPT_OUT_PREFERENCE } from '../../node/accounts/volunteer-choice.js';
 import { createToolParameterDataLookup } from '../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../node/jobs/submit/tool-run.js';
 import type { EmbeddedNodeServices } from '../../node/node.js';
@@ -70,8 +71,13 @@ export class SimUser {
   /** If set, all of the user's requests go to this node. */
   staysAt: NodeMachine | undefined;
   isLocalOnly = false;
+  hasOptedOut = false;
+  /** Blobs that another user can get only by importing them. */
+  readonly ownBlobs = new Set<string>();
+  /** The histories whose datasets have had access roles since their creation. */
+  readonly restrictedHistories = new Set<string>();
   /** The institutions at which the user has tried to sign up. */
-  protected readonly triedInstitutions = new Set<string>();
+  private readonly triedInstitutions = new Set<string>();
   /** Nodes where the user has a page open, most recent first. One may be a partitioned former home. */
   private windows: NodeMachine[] = [];
   private isBusy = false;
@@ -92,10 +98,16 @@ export class SimUser {
   ) {
     this.place = { lat: chance.int(37, 61), lon: chance.int(-9, 27) };
     this.clock = { after: (...given) => world.time.after(...given), monotonic: () => world.time.now };
+    world.users.push(this);
   }
 
   get email(): string {
     return `${this.name}@example.org`;
+  }
+
+  /** The user's institution. Undefined after sign-up attempts at several, since any of them may have succeeded. */
+  get institution(): string | undefined {
+    return this.account !== undefined && this.triedInstitutions.size === 1 ? [...this.triedInstitutions][0] : undefined;
   }
 
   /** Closes all open pages and sends a request through the network address. */
@@ -173,13 +185,35 @@ export class SimUser {
     this.memory.histories.set(id, { name });
   }
 
-  protected newText(title = this.called('text')): string {
+  /** Uploads a file into a new history whose datasets require the user's private role. Returns the dataset's id. */
+  async uploadRestricted(): Promise<string> {
+    const name = this.called('history');
+    const history = await this.ask(`creates the restricted ${name}`, async ({ histories }, account) => {
+      const { id } = await histories.create(account, { name });
+      await histories.update(account, id, { newAccess: [account] });
+      return id;
+    });
+    this.memory.histories.set(history, { name });
+    this.restrictedHistories.add(history);
+    await this.upload(history);
+    return [...this.memory.uploads.keys()].at(-1) as string;
+  }
+
+  async optOutOfVolunteers(): Promise<void> {
+    await this.ask('opts out of volunteers', ({ accounts }, account) =>
+      accounts.setPreferences(account, { [VOLUNTEER_OPT_OUT_PREFERENCE]: true }),
+    );
+    this.hasOptedOut = true;
+  }
+
+  private newText(title: string): string {
     return `${title}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
   }
 
   async upload(history: string, common?: string, at?: NodeMachine): Promise<void> {
     const name = this.called('file');
     const text = common ?? this.newText(name);
+    if (common === undefined) this.ownBlobs.add(computeTextBlobId(text));
     const { outputs, job } = await this.ask(
       `uploads ${name}`,
       ({ jobs }, account) =>

@@ -20,6 +20,8 @@ import { SimRandom } from './random.js';
 import { installFakeSignatures } from './signatures.js';
 import { VirtualTime } from './time.js';
 import { SimTrace } from './trace.js';
+import type { SimUser } from './user.js';
+import { SimVolunteerPool } from './volunteers/pool.js';
 
 const MEMORY = '/dev/shm';
 /** Maximum number of nodes that can be added as replacements. */
@@ -70,6 +72,9 @@ export class SimCluster {
   coordinator: CoordinatorMachine;
   readonly coordinators: CoordinatorMachine[] = [];
   readonly watch = new InvariantMonitor(this);
+  /** Volunteers hold no copies that count, so `machines` does not include them. */
+  readonly volunteers: SimVolunteerPool;
+  readonly users: SimUser[] = [];
   /** Called when a node exits by itself. */
   onEnd = ({ name }: NodeMachine, problem: Error | undefined): void =>
     this.trace.step(`${name} exits by itself${problem ? `: ${problem.message}` : ''}`);
@@ -111,6 +116,7 @@ export class SimCluster {
       options.coordinatorOptions,
     );
     this.coordinators.push(this.coordinator);
+    this.volunteers = new SimVolunteerPool(this);
     for (let count = 0; count < options.nodes; count++) this.addNode();
   }
 
@@ -220,7 +226,7 @@ export class SimCluster {
   }
 
   async end(): Promise<void> {
-    for (const machine of [...this.machines, ...this.copies]) machine.kill();
+    for (const machine of [...this.machines, ...this.copies, ...this.volunteers.machines]) machine.kill();
     await this.time.settle();
     this.release();
     rmSync(this.folder, { recursive: true, force: true });

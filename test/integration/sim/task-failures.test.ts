@@ -101,6 +101,10 @@ it('every background task is reported when it keeps failing, and then resumes an
     NodeMachine,
   ];
   const [mover, local] = [community.users[0], community.users[4]] as [SimResearcher, SimResearcher];
+  const volunteer = await world.until(world.volunteers.invite(first));
+  failEveryTask(volunteer);
+  await world.until(volunteer.start());
+  await world.until(volunteer.running.connected);
   await world.until(local.getReady(first));
   await world.until(first.command('user-local-only', { login: local.name, localOnly: true }));
   local.isLocalOnly = true;

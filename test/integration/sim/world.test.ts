@@ -82,6 +82,7 @@ it('a random simulation exercises every activity, so no check passes vacuously',
   expect(broken).toBeUndefined();
   const steps = [
     / submits a job /,
+    / invites pc1, /,
     /200 for PUT \/api\/invocations/,
     / shares history /,
     / unshares history /,

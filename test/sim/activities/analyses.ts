@@ -57,7 +57,7 @@ export class AnalysisActivity implements SimUserActivity {
   async act(user: SimResearcher): Promise<void> {
     const draw = this.chance.float();
     const paused = this.workOf(user).invocations.find(({ isPaused }) => isPaused);
-    if (draw < 0.06) await this.runJobs(user, BATCH_JOBS, 'parallel');
+    if (draw < 0.06) await this.runBatch(user);
     else if (draw < 0.3) await this.runChain(user);
     else if (draw < 0.5) await (paused ? this.resume(user, paused) : this.invoke(user));
     await this.readResults(user);
@@ -98,6 +98,11 @@ export class AnalysisActivity implements SimUserActivity {
   /** Submits a chain of jobs, each reading the still unfinished output of the previous one. */
   runChain(user: SimResearcher): Promise<void> {
     return this.runJobs(user, this.chance.int(1, 4), 'chained');
+  }
+
+  /** Submits more jobs than a node has slots. */
+  runBatch(user: SimResearcher): Promise<void> {
+    return this.runJobs(user, BATCH_JOBS, 'parallel');
   }
 
   private async runJobs(user: SimResearcher, count: number, order: 'chained' | 'parallel'): Promise<void> {

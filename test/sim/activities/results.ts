@@ -108,7 +108,7 @@ export async function checkJobResult(
       throw broken('lender', `did not run again at ${home.name}`);
     }
   } else {
-    const output = parseSimToolOutput(await read(dataset));
+    const output = parseSimToolOutput(world.volunteers.withoutAdmittedLie(job, await read(dataset)));
     if (output.tool !== step.tool || output.version !== step.version || output.genome !== step.genome) {
       throw broken('accepted', `was produced with ${JSON.stringify(output)}`);
     }

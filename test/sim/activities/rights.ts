@@ -125,7 +125,8 @@ export class PermissionsActivity implements SimUserActivity {
 
   private async addToLibrary(user: SimResearcher, lab: Lab): Promise<void> {
     const input = user.pickInput();
-    if (input === undefined) return;
+    // A restricted dataset keeps its roles in a library, so the group could not read it.
+    if (input === undefined || user.restrictedHistories.has(input.history)) return;
     lab.added.push(
       requireSuccessBody(await user.call('POST', `/api/folders/${lab.folder}/contents`, { from_hda_id: input.dataset }))
         .id,

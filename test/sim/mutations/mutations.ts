@@ -148,6 +148,11 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['node/peers/replication-channels.ts', '{ isOwn: true }', '{}']],
   },
   {
+    name: 'uncompared-result',
+    breaks: 'a constant liar is never believed',
+    edits: [['node/jobs/volunteers/checks.ts', 'withOwn.different.length === 0', 'true']],
+  },
+  {
     name: 'clock-jump',
     test: {
       file: 'test/unit/protocol/runtime/p2p/long-run.test.ts',

@@ -13,6 +13,7 @@ import { SimRandom } from '../random.js';
 import { submitTool } from '../requests.js';
 import { sendFile } from '../tus.js';
 import { SimUser } from '../user.js';
+import type { VolunteerMachine, VolunteerSetup } from '../volunteers/machine.js';
 import { requireSuccessBody, SimHttpServers } from '../web.js';
 import { SimCluster, type SimClusterOptions } from '../world.js';
 
@@ -78,6 +79,15 @@ export class SimScenarioDriver {
     if (this.homeOf(user) !== at) throw new Error(`${name} did not sign up at ${at.name}`);
     await world.pass(3000);
     return user;
+  }
+
+  /** Invites and starts a volunteer, and waits for its first report. */
+  async volunteer(sponsor: NodeMachine, setup?: VolunteerSetup): Promise<VolunteerMachine> {
+    const { world } = this;
+    const machine = await world.until(world.volunteers.invite(sponsor, setup));
+    await world.until(machine.start());
+    await world.until(machine.running.connected);
+    return machine;
   }
 
   /** Leaves a user who is about to be erased out of the checks. */
@@ -296,6 +306,7 @@ export class SimScenarioDriver {
     for (const user of users) await this.requireSuccess('everybody has a home', user, user.comeBack());
     for (const file of this.sent.splice(0))
       await this.requireSuccess('nothing acknowledged is lost', file.user, useSentFile(file));
+    world.volunteers.checkMachines();
     await world.pass(SETTLE_MS);
     for (const { name, key } of this.revoked) {
       const state = world.coordinator.parts.registry.get(key.peerId)?.record.state;

@@ -286,4 +286,12 @@ export const MUTATION_SCENARIOS = {
     () => [],
     async () => {},
   ),
+
+  'uncompared-result': withAnna(async (scene, { world, anna, home }) => {
+    await scene.volunteer(home, { lies: true });
+    await scene.dataset(anna);
+    home.runMs = 10_000;
+    for (let count = 0; count < 12; count++) await world.until(anna.runTool(getFirstHistoryId(anna)));
+    await scene.until('all jobs have ended', () => [...home.parts.jobs.watched.keeper.all()].length === 0);
+  }),
 } satisfies Record<string, SimScenario>;

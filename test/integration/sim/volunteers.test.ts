@@ -1,0 +1,198 @@
+/** Runs real volunteers and sponsors through scripted faults. The simulator's own checks follow each scenario. */
+import { createHook } from 'node:async_hooks';
+import { expect, it, onTestFinished } from 'vitest';
+import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import { hashToolInputs, parseSimToolOutput } from '../../sim/tools.js';
+import type { SimUser } from '../../sim/user.js';
+
+const SOFTWARE = {
+  tools: [{ id: 'caller' }, { id: 'mapper', readsGenome: true }, { id: 'sampler', varies: true }],
+  genomes: { hg38: 'ACGT' },
+};
+const SPONSOR = { ...SOFTWARE, options: { 'jobs.slots': 1, 'volunteers.checkEvery': 1_000_000 } };
+const READS = 'reads\n';
+
+/** Uppsala has one slot, and checks only the results that it must. */
+async function annaAtSponsor(scene: SimScenarioDriver) {
+  const { world } = scene;
+  const uppsala = scene.node('Uppsala');
+  const anna = await scene.user('anna', uppsala);
+  const reads = await scene.dataset(anna, READS);
+  uppsala.runMs = 5000;
+  const viewOf = (user: SimUser) => world.until(user.ask('reads the log', ({ log }, account) => log.view(account)));
+  const submit = async (count: number, { tool = 'caller', user = anna, input = reads } = {}) => {
+    const jobs = [];
+    for (let left = count; left > 0; left--)
+      jobs.push({ user, ...(await scene.run(user, tool, input, tool === 'mapper' ? { ref: 'hg38' } : {})) });
+    return jobs;
+  };
+  /** Waits until the jobs have succeeded, and returns where each ran and what it wrote. */
+  const finish = async (jobs: Awaited<ReturnType<typeof submit>>) => {
+    const results = [];
+    for (const { user, job, output } of jobs) {
+      const { state, text } = await scene.result(user, output);
+      expect(state, text).toBe('ok');
+      const metrics = (await viewOf(user)).get('job', job)?.outcome?.metrics;
+      results.push({ job, text, volunteer: metrics?.volunteer, check: metrics?.volunteer_check });
+    }
+    return results;
+  };
+  const isRight = ({ text }: { text: string }) => parseSimToolOutput(text).input === hashToolInputs([READS]);
+  return { scene, world, uppsala, anna, viewOf, submit, finish, isRight };
+}
+
+function runWithSponsor(
+  play: (at: Awaited<ReturnType<typeof annaAtSponsor>>) => Promise<void>,
+  setups: SimScenario['setups'] = {},
+) {
+  return runSimScenario({
+    nodes: 3,
+    setups: { Uppsala: SPONSOR, Freiburg: SOFTWARE, Lyon: SOFTWARE, ...setups },
+    play: async (scene) => play(await annaAtSponsor(scene)),
+  });
+}
+
+const countRuns = (node: NodeMachine) => node.services.domain.volunteers.summary().running;
+
+it('volunteers get work, and no job fails when they are killed, frozen, paused, stopped or revoked', () =>
+  runWithSponsor(async ({ scene, world, uppsala, submit, finish, isRight }) => {
+    // Synchronous zlib calls create a resource too, so only the resources that call back count.
+    const [types, calledBack] = [new Map<number, string>(), new Set<string | undefined>()];
+    const hook = createHook({
+      init: (id, type) => void (/ZLIB|FSREQ|PROCESS|WORKER/.test(type) && types.set(id, type)),
+      before: (id) => void (types.has(id) && calledBack.add(types.get(id))),
+    }).enable();
+    onTestFinished(() => void hook.disable());
+    const [pc, steady] = [await scene.volunteer(uppsala), await scene.volunteer(uppsala, { cores: 1 })];
+    [pc.runMs, steady.runMs] = [4000, 4000];
+    const first = await finish([...(await submit(8)), ...(await submit(4, { tool: 'mapper' }))]);
+    expect(new Set(first.map(({ volunteer, check }) => `${volunteer} ${check}`))).toEqual(
+      new Set(['undefined undefined', 'pc1 passed', 'pc1 unchecked', 'pc2 passed', 'pc2 unchecked']),
+    );
+
+    const interrupt = async (fault: () => unknown, repair: () => unknown) => {
+      const jobs = await submit(4);
+      await scene.until('pc1 runs a job', () => pc.running.describe().runs.some(({ state }) => state === 'running'));
+      await fault();
+      expect((await finish(jobs)).filter((one) => one.volunteer === 'pc1' || !isRight(one))).toEqual([]);
+      await repair();
+      await world.pass(10_000);
+    };
+    const start = () => world.until(pc.start());
+    let wake = () => {};
+    await interrupt(() => pc.cutPower(), start);
+    await interrupt(
+      () => (wake = pc.freeze()),
+      () => wake(),
+    );
+    await interrupt(
+      () => pc.running.setPaused(true, true),
+      () => pc.running.setPaused(false),
+    );
+    await interrupt(() => world.until(pc.stop()), start);
+    await interrupt(
+      () => world.until(uppsala.command('pool-revoke', { name: 'pc1' })),
+      () => expect(pc.isRunning).toBe(false),
+    );
+    expect(pc.listFiles().filter((file) => file.includes(READS))).toEqual([]);
+    // Virtual time would not wait for a thread or a process.
+    expect([...calledBack]).toEqual([]);
+  }));
+
+it('a volunteer that starts to lie is suspended, and the owner is warned soon after the new home returns', () =>
+  runWithSponsor(async ({ scene, world, uppsala, anna, viewOf, submit, finish }) => {
+    const pc = await scene.volunteer(uppsala);
+    pc.runMs = 1000;
+    await finish(await submit(4));
+    pc.lies = true;
+    const wrong = (await finish(await submit(4))).filter(({ volunteer }) => volunteer === 'pc1');
+    expect(new Set(wrong.map(({ check }) => check))).toEqual(new Set(['unchecked']));
+
+    const bea = await scene.user('bea', uppsala);
+    const input = await scene.dataset(bea);
+    const freiburg = scene.node('Freiburg');
+    await scene.rehome(anna, freiburg);
+    anna.staysAt = freiburg;
+    const mend = scene.cutOff(uppsala, [freiburg]);
+    // The first result of another tool is always checked.
+    const checked = await finish(await submit(3, { tool: 'mapper', user: bea, input }));
+    expect(checked.map(({ check }) => check)).toContain('failed');
+    await world.pass(20_000);
+    expect(pc.record).toMatchObject({ standing: 'suspended', owesWarnings: true });
+    mend();
+    await world.pass(60_000);
+    const warnings = JSON.stringify([...(await viewOf(anna)).list('notification')]);
+    expect(wrong.filter(({ job }) => !warnings.includes(job))).toEqual([]);
+  }));
+
+it('a tool whose output varies, or that fails only on the volunteer, suspends nobody and fails no job', () =>
+  runWithSponsor(async ({ scene, uppsala, submit, finish }) => {
+    const pc = await scene.volunteer(uppsala, { failingTools: ['caller'] });
+    const results = await finish([...(await submit(3, { tool: 'sampler' })), ...(await submit(3))]);
+    expect(results.map(({ check }) => check)).toContain('inconclusive');
+    expect(pc.record?.standing).toBe('active');
+  }));
+
+it('a volunteer gets only the jobs whose owners allow it', () =>
+  runWithSponsor(
+    async ({ scene, world, uppsala, anna, submit, finish }) => {
+      const [local, shy] = [await scene.user('local', uppsala), await scene.user('shy', uppsala)];
+      const [guest, stranger] = [
+        await scene.user('guest', scene.node('Freiburg')),
+        await scene.user('stranger', scene.node('Lyon')),
+      ];
+      await world.until(uppsala.command('user-local-only', { login: local.name, localOnly: true }));
+      local.isLocalOnly = true;
+      await world.until(shy.optOutOfVolunteers());
+      for (const user of [guest, stranger]) await scene.rehome(user, uppsala);
+      await scene.volunteer(uppsala);
+      const isVolunteered = async (user: SimUser, input: string) =>
+        (await finish(await submit(3, { user, input }))).some(({ volunteer }) => volunteer !== undefined);
+      expect(await isVolunteered(guest, await scene.dataset(guest))).toBe(true);
+      for (const user of [local, shy, stranger])
+        expect(await isVolunteered(user, await scene.dataset(user)), user.name).toBe(false);
+      expect(await isVolunteered(anna, await world.until(anna.uploadRestricted()))).toBe(false);
+    },
+    { Freiburg: { ...SOFTWARE, options: { 'replication.mayUseVolunteersOf': ['Uppsala'] } } },
+  ));
+
+it("runs on volunteers outlast their sponsor's crash, and end well when it drains", () =>
+  runWithSponsor(async ({ scene, world, uppsala, anna, submit, finish, isRight }) => {
+    const pc = await scene.volunteer(uppsala);
+    pc.runMs = 1000;
+    await finish(await submit(3));
+    pc.runMs = 30_000;
+    const before = await submit(4);
+    await scene.until('the volunteer is busy', () => countRuns(uppsala) === 2);
+    await world.pass(1000);
+    await scene.restart(uppsala);
+    expect((await finish(before)).filter(({ volunteer }) => volunteer === 'pc1').length).toBeGreaterThanOrEqual(2);
+
+    const during = await submit(4);
+    await scene.until('the volunteer is busy', () => countRuns(uppsala) === 2);
+    await scene.drain(uppsala);
+    await world.until(anna.comeBack());
+    expect((await finish(during)).every(isRight)).toBe(true);
+  }));
+
+it('a restored sponsor uses its volunteers only after they are reinstated', () =>
+  runWithSponsor(async ({ scene, world, uppsala, anna, submit, finish, isRight }) => {
+    const pc = await scene.volunteer(uppsala);
+    pc.runMs = 4000;
+    const before = await submit(4);
+    await scene.until('the volunteer is busy', () => countRuns(uppsala) === 2);
+    const backup = uppsala.backUp();
+    await finish(before);
+    await scene.untilSafe(anna, uppsala);
+    scene.putBack(uppsala, backup);
+    uppsala.rejoin();
+    await scene.restart(uppsala);
+    await world.pass(60_000);
+    await scene.rehome(anna, uppsala);
+    expect((await finish(before)).every(isRight)).toBe(true);
+    const isUsed = async () => (await finish(await submit(3))).some(({ volunteer }) => volunteer === 'pc1');
+    expect(await isUsed()).toBe(false);
+    await world.until(uppsala.command('pool-reinstate', { name: 'pc1' }));
+    expect(await isUsed()).toBe(true);
+  }));
