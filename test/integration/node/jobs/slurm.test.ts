@@ -222,6 +222,21 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     expect([await node.text(output), existsSync(leftover), existsSync(sibling)]).toEqual(['step\n', false, true]);
   });
 
+  it('that is isolated has time to clean up when it is cancelled', async () => {
+    const runs = await useSharedFolder();
+    isolate();
+    await start('--mem=100');
+    const [started, cleaned] = [at('scratch/trapping'), at('scratch/cleaned')];
+    const { job } = await fixture.submit(
+      `trap 'sleep 0.2; touch ${cleaned}; exit' TERM; touch ${started}; sleep 60 & wait`,
+    );
+    await pollForValue(() => existsSync(started));
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
+    expect(existsSync(cleaned)).toBe(true);
+    await pollForValue(() => slurm.ask('squeue', '-h') === '' && readdirSync(runs).length === 0);
+  });
+
   it('that started in the data folder is recovered by a node that uses the shared folder', async () => {
     await start('--mem=100');
     const { job, output } = await fixture.submit(`${node.held}; echo kept > $out_out`);
