@@ -201,14 +201,17 @@ export class JobTracker {
   track(note: JobQueueRecord, record: JobRecord | undefined, isReserved = false): TrackedJob {
     const known = this.table.get(note.job);
     if (known !== undefined) return known;
-    const attempts = Object.entries(record?.attempts ?? {});
-    const attempt = Math.max(0, ...attempts.map(([number]) => Number(number)));
-    const here = attempts.filter(([, { executor }]) => executor === this.options.executor).length;
-    const item = createTrackedJob(note, { attempt, crashes: Math.max(0, here - note.forgiven) });
+    const attempt = Math.max(0, ...Object.keys(record?.attempts ?? {}).map(Number));
+    const item = createTrackedJob(note, { attempt, crashes: Math.max(0, this.countAttempts(record) - note.forgiven) });
     this.table.set(note.job, item);
     if (note.loan !== undefined) this.loans.add(item);
     if (!isReserved) this.deps.queue.admit(1);
     return item;
+  }
+
+  /** Counts the job's attempts that this node has started, including those on its volunteers. */
+  countAttempts(record: JobRecord | undefined): number {
+    return Object.values(record?.attempts ?? {}).filter(({ executor }) => executor === this.options.executor).length;
   }
 
   /**

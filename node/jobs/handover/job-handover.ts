@@ -25,6 +25,12 @@ import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox } from './outbo
 import type { RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
 import type { JobResultConflictResolver } from './result-conflicts.js';
 
+/**
+ * When an account returns, this node no longer knows which of its earlier attempts were no crashes. It forgives as
+ * many as five runs on volunteers and a check can take. The limit still ends a job that crashes one home after another.
+ */
+const RETURNED_JOB_FORGIVEN_ATTEMPTS_MAX = 6;
+
 export interface MovedAccountJobHandoverDeps {
   log: AccountLog;
   store: Pick<KeyValueStore, 'commit'>;
@@ -64,7 +70,8 @@ export class MovedAccountJobHandover {
     const ended = outbox.brings(account, open);
     for (const id of open) {
       if (ended.has(id)) continue;
-      const note: JobQueueRecord = { account, job: id, order: queue.nextOrder(), epoch, forgiven: 0 };
+      const forgiven = Math.min(keeper.countAttempts(view.get('job', id)), RETURNED_JOB_FORGIVEN_ATTEMPTS_MAX);
+      const note: JobQueueRecord = { account, job: id, order: queue.nextOrder(), epoch, forgiven };
       const executor = running?.get(id);
       if (executor !== undefined) {
         note.elsewhere = executor.peer;

@@ -196,3 +196,23 @@ it('a restored sponsor uses its volunteers only after they are reinstated', () =
     await world.until(uppsala.command('pool-reinstate', { name: 'pc1' }));
     expect(await isUsed()).toBe(true);
   }));
+
+it("a volunteer's run and its checks do not count as crashes when the account returns to the sponsor", () =>
+  runWithSponsor(
+    async ({ scene, world, uppsala, anna, submit, finish, isRight }) => {
+      (await scene.volunteer(uppsala, { lies: true })).runMs = 1000;
+      const jobs = await submit(2);
+      await scene.until('a job has its third attempt', () =>
+        [...uppsala.parts.jobs.watched.keeper.all()].some(({ attempt, phase }) => attempt === 3 && phase === 'running'),
+      );
+      await world.pass(1000);
+      uppsala.kill();
+      await scene.rehome(anna, scene.node('Freiburg'));
+      await scene.restart(uppsala);
+      await world.pass(30_000);
+      await scene.rehome(anna, uppsala);
+      expect((await finish(jobs)).every(isRight)).toBe(true);
+    },
+    // Without the tool, the other nodes cannot finish the job meanwhile.
+    { Freiburg: {}, Lyon: {} },
+  ));
