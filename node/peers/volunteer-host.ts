@@ -18,7 +18,7 @@ import {
   volunteerGaveUpCall,
   volunteerResultCall,
 } from '../../protocol/calls/volunteer.js';
-import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
@@ -47,7 +47,7 @@ export interface VolunteerHostDeps {
 
 export class VolunteerHost implements LifecycleService, VolunteerClient {
   private readonly background: BackgroundTasks;
-  private readonly visits = new Map<string, Cancel>();
+  private readonly visits = new Map<string, AbortController>();
   private opening: Promise<P2pHost> | undefined;
 
   constructor(private readonly deps: VolunteerHostDeps) {
@@ -65,9 +65,10 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
   }
 
   async stop(): Promise<void> {
-    await this.background.stop();
+    const stopped = this.background.stop();
+    for (const visit of this.visits.values()) visit.abort();
+    await stopped;
     await (await this.opening?.catch(() => undefined))?.stop();
-    for (const cancel of this.visits.values()) cancel();
   }
 
   probe: VolunteerClient['probe'] = async (peer, kind, signal) =>
@@ -113,18 +114,19 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
 
   private onPeer(host: P2pHost, peer: string, connected: boolean): void {
     const sponsor = this.deps.sponsor();
-    this.visits.get(peer)?.();
+    this.visits.get(peer)?.abort();
     this.visits.delete(peer);
     if (!connected) {
       sponsor.disconnected(peer);
       return;
     }
-    const cancel = this.deps.clock.after(VISIT_MS, () => {
-      this.visits.delete(peer);
-      if ((sponsor.registry.get(peer)?.standing ?? 'revoked') === 'revoked')
-        this.background.run('disconnecting a stranger', () => host.disconnect(peer));
+    const visit = new AbortController();
+    this.visits.set(peer, visit);
+    this.background.run('disconnecting a stranger', async (stopped) => {
+      await sleep(this.deps.clock, VISIT_MS, visit.signal).catch(() => {});
+      if (visit.signal.aborted || stopped.aborted) return;
+      if ((sponsor.registry.get(peer)?.standing ?? 'revoked') === 'revoked') await host.disconnect(peer);
     });
-    this.visits.set(peer, cancel);
   }
 }
 
