@@ -28,6 +28,11 @@ export const NODE_DATABASE_NAMESPACES = {
   bundles: 'bundles',
   bundleHashes: 'bundle-hashes',
   subscriptions: 'bundle-subscriptions',
+  /** The unpublished bundles that a sponsor has created for its volunteers, and the chunk hashes of their files. */
+  volunteerBundles: 'volunteer-bundles',
+  volunteerBundleHashes: 'volunteer-bundle-hashes',
+  /** On a volunteer: when its bundles and conda environments were last used, and their sizes. */
+  volunteerSupplies: 'volunteer-supplies',
   broadcasts: 'broadcasts',
   landings: 'landings',
   /** Tools that administrators added by the API. */

@@ -25,7 +25,7 @@ export function addVolunteerCommands(program: Command): void {
     .option('--name <name>', "this machine's name at the sponsor (default: the host's name)")
     .option('--cores <count>', "cores for all jobs together (default: half of the machine's)", parsePositiveIntegerFlag)
     .option('--memory <size>', "memory for all jobs together, such as 8G (default: half of the machine's)", parseSize)
-    .option('--disk <size>', "disk space for jobs and users' files (default: 20G)", parseSize)
+    .option('--disk <size>', "disk space for jobs, users' files, programs and reference data (default: 20G)", parseSize)
     .option('--hours <from-to>', 'work only in these hours, such as 22:00-06:00, or "always" (the default)')
     .option('--only-when-idle', 'work only while nobody uses this machine')
     .option('--no-only-when-idle', 'work also while it is in use (the default)')

@@ -72,7 +72,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   });
   const { openId, ...accountServices } = await createSignInAndNotifyServices(core, siteUrl);
   const { mail, notifications } = accountServices;
-  const volunteerServices = await createVolunteerServices(core, jobs, notifications);
+  const volunteerServices = await createVolunteerServices(core, tools, jobs, notifications);
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
   const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });

@@ -127,5 +127,7 @@ export async function createToolServices(core: NodeCore) {
     programs,
     dataManagers,
     path: machine.path,
+    // The first call may join a listing that began before the change.
+    refreshPrograms: () => stock.look().then(() => stock.look()),
   };
 }

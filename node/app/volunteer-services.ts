@@ -13,16 +13,31 @@ import type { PeerSocketAcceptor } from '../api/http/upgrades.js';
 import type { JobManager } from '../jobs/manager.js';
 import { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
 import { buildResultWarningNotification, type ResultWarning } from '../jobs/volunteers/warnings.js';
+import { VolunteerSupplier } from '../network/bundles/volunteer-supplier.js';
 import { VolunteerHost } from '../peers/volunteer-host.js';
 import type { NodeCore } from './core.js';
+import type { ToolServices } from './tool-services.js';
 import { createVolunteerRules } from './volunteer-rules.js';
 
-export async function createVolunteerServices(core: NodeCore, jobs: JobManager, notifications: Notifications) {
+export async function createVolunteerServices(
+  core: NodeCore,
+  tools: ToolServices,
+  jobs: JobManager,
+  notifications: Notifications,
+) {
   const { options, live, lifecycle, folder, store, log, blobs, accounts, membership, neighbours } = core;
   const { clock, logger, random, createHost } = core.runtime;
   // A key of its own keeps a volunteer's connection apart from a member's. Deriving it leaves nothing more to back up.
   const key = await NodeKey.fromSeed(createHash('sha256').update('volunteers').update(core.key.seed()).digest());
+  const supplier = lifecycle.add(
+    'bundles for volunteers',
+    new VolunteerSupplier(
+      { local: tools.localTools, programs: tools.programs, store, clock, log: logger },
+      { dataFolder: folder.path, path: tools.path, channels: options['tools.condaChannels'] },
+    ),
+  );
   const host = new VolunteerHost({
+    supplier,
     key,
     createHost,
     sponsor: (): VolunteerSponsor => volunteers,

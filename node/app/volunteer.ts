@@ -19,6 +19,7 @@ import { JOB_DB_NAMESPACES } from '../jobs/namespaces.js';
 import { killJobProcessesUnderFolder } from '../jobs/run-folder/process-sweep.js';
 import { listJobRunFolders, listPersistedJobRunStates, removeJobRunFolders } from '../jobs/run-folder/run-state.js';
 import { removeRunCgroups } from '../jobs/runners/resource-limits.js';
+import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import { VolunteerFileCache } from '../volunteer/cache.js';
 import { volunteerMachineErrors } from '../volunteer/errors.js';
 import { readVolunteerEnrolment, type VolunteerEnrolment, writeVolunteerEnrolment } from '../volunteer/folder.js';
@@ -26,9 +27,10 @@ import { SponsorLink } from '../volunteer/link.js';
 import { LinuxMachine, type VolunteerMachine } from '../volunteer/machine.js';
 import { getVolunteerCapacity, toNodeOptions, type VolunteerOptions } from '../volunteer/options.js';
 import { AssignedResourceRules } from '../volunteer/resources.js';
-import { VolunteerRuns, type VolunteerToolSupplier } from '../volunteer/runs.js';
+import { VolunteerRuns } from '../volunteer/runs.js';
 import { VolunteerSandbox } from '../volunteer/sandbox.js';
 import type { VolunteerStatus } from '../volunteer/status.js';
+import { VolunteerSupply } from '../volunteer/supply/supply.js';
 import { VolunteerService } from '../volunteer/volunteer.js';
 import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './core.js';
 import { createJobManager } from './job-services.js';
@@ -125,8 +127,28 @@ async function assemble(
   );
   const link = lifecycle.add('sponsor', new SponsorLink({ host, blobs, clock, log }, enrolment));
   const tools = await createToolServices(core);
-  // Without a supplier, a volunteer runs only the tools that it already has.
-  const supplier = undefined as VolunteerToolSupplier | undefined;
+  const { heldBundles: held, localTools: local, programs, refreshPrograms, path } = tools;
+  const supplier: VolunteerSupply = lifecycle.add(
+    'supplies',
+    new VolunteerSupply(
+      {
+        ...{ host, held, local, programs, refreshPrograms, store, clock, random, log, say: notify },
+        listJobs: () => runs.listKinds(),
+        disk: { allowanceBytes: () => cache.installableBytes, trim: async () => void (await cache.sweep()) },
+      },
+      {
+        ...{ sponsor, dataFolder: folder.path, path },
+        minFreeBytes: options['storage.minFreeBytes'],
+        container: options['tools.container'],
+        conda: {
+          folder: folder.file(TOOL_PATHS_IN_DATA_FOLDER.conda),
+          channels: options['tools.condaChannels'],
+          path,
+          environment: process.env,
+        },
+      },
+    ),
+  );
   const folders = [folder.path, packageRoot(), ...toolFolders].filter((path) => path.length >= 4);
   const runs: VolunteerRuns = new VolunteerRuns(
     { jobs: () => jobs, lender: () => lender, cache: () => cache, link, blobs, supplier, clock, notify },
@@ -135,7 +157,7 @@ async function assemble(
   const cache = lifecycle.add(
     'file cache',
     new VolunteerFileCache(
-      { blobs, store, needs: runs, clock },
+      { blobs, store, needs: runs, installed: supplier.shelf, clock },
       { diskBytes: options.diskBytes, blobFolder: folder.file('blobs') },
     ),
   );

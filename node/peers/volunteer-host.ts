@@ -18,6 +18,7 @@ import {
   volunteerGaveUpCall,
   volunteerResultCall,
 } from '../../protocol/calls/volunteer.js';
+import { describeSponsorProgramsCall, requestVolunteerBundleCall } from '../../protocol/calls/volunteer-supply.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -26,10 +27,12 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { callPeer, defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import { callPeer, defineRpcHandler, type RpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
+import { sponsorErrors } from '../jobs/volunteers/errors.js';
 import type { VolunteerClient } from '../jobs/volunteers/presence.js';
 import { VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
 import type { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
+import type { VolunteerSupplier } from '../network/bundles/volunteer-supplier.js';
 
 /** A peer that is not an active or suspended volunteer after this long is disconnected. */
 const VISIT_MS = 15_000;
@@ -40,6 +43,7 @@ export interface VolunteerHostDeps {
   key: NodeKey;
   createHost: P2pHostFactory;
   sponsor(): VolunteerSponsor;
+  supplier: VolunteerSupplier;
   blobs: BlobServerDeps['blobs'];
   clock: Clock;
   log: Logger;
@@ -71,8 +75,10 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
     await (await this.opening?.catch(() => undefined))?.stop();
   }
 
-  probe: VolunteerClient['probe'] = async (peer, kind, signal) =>
-    printable(await callPeer(await this.open(), peer, probeVolunteerCall, kind, signal));
+  probe: VolunteerClient['probe'] = async (peer, kind, signal) => {
+    this.deps.supplier.allow(peer, kind);
+    return printable(await callPeer(await this.open(), peer, probeVolunteerCall, kind, signal));
+  };
 
   assign: VolunteerClient['assign'] = async (peer, assignment, signal) =>
     printable(await callPeer(await this.open(), peer, assignVolunteerJobCall, assignment, signal));
@@ -92,22 +98,29 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
   }
 
   private async createHost(): Promise<P2pHost> {
-    const { key, createHost, blobs, clock, log } = this.deps;
+    const { key, createHost, blobs, supplier, clock, log } = this.deps;
     const sponsor = this.deps.sponsor();
     const host = await createHost(
       { key, gate: sponsor, clock, log },
       { listen: [], announce: [], gossip: false, dht: false, peersMax: 2 * VOLUNTEERS_MAX },
     );
     host.onPeer(({ peer, connected }) => this.onPeer(host, peer, connected));
-    await serveCalls({ host, clock, log }, 'volunteer', createHandlers(sponsor));
+    await serveCalls({ host, clock, log }, 'volunteer', [
+      ...createHandlers(sponsor),
+      ...createSupplyHandlers(sponsor, supplier),
+    ]);
     const denied = { allowed: false, reason: 'it is not an input of one of your jobs' } as const;
     const access: BlobServerDeps['access'] = {
       mayServe: (peer, blob) => (sponsor.mayRead(peer, blob) ? { allowed: true } : denied),
       whyNotGiven: async () => undefined,
       mayHold: () => ({ allowed: false, reason: 'a volunteer cannot store files on its sponsor' }),
     };
+    const published: BlobServerDeps['published'] = {
+      blobs: supplier.files.blobs,
+      mayServe: (peer, blob) => sponsor.isActiveVolunteer(peer) && supplier.files.mayServe(peer, blob),
+    };
     // No volunteer counts copies, so it need not know the store's id.
-    await serveBlobs({ host, blobs, access, clock, log }, { storeId: '' });
+    await serveBlobs({ host, blobs, published, access, clock, log }, { storeId: '' });
     await host.start();
     return host;
   }
@@ -118,6 +131,8 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
     this.visits.delete(peer);
     if (!connected) {
       sponsor.disconnected(peer);
+      // The volunteer is probed again after it has reconnected.
+      this.deps.supplier.forget(peer);
       return;
     }
     const visit = new AbortController();
@@ -150,6 +165,16 @@ function createHandlers(sponsor: VolunteerSponsor): RpcHandler[] {
       return {};
     }),
   ];
+}
+
+function createSupplyHandlers(sponsor: VolunteerSponsor, supplier: VolunteerSupplier): RpcHandler[] {
+  const handlers = [
+    defineRpcHandler(requestVolunteerBundleCall, (item, { peer }) => supplier.provideBundle(peer, item)),
+    defineRpcHandler(describeSponsorProgramsCall, (tool, { peer }) => supplier.describePrograms(peer, tool)),
+  ];
+  return withCallerCheck(handlers, (peer) => {
+    if (!sponsor.isActiveVolunteer(peer)) throw sponsorErrors('not-enrolled');
+  });
 }
 
 /** Removes control characters from a volunteer's reason, which is shown to users and in terminals. */

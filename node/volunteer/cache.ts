@@ -12,6 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import type { SupplyShelf } from './supply/shelf.js';
 
 /** A file is deleted this long after its last use. */
 export const VOLUNTEER_FILE_LIFETIME_MS = DAY_MS;
@@ -56,6 +57,8 @@ export interface VolunteerFileCacheDeps {
   blobs: Pick<BlobStore, 'has' | 'size' | 'list' | 'onAdded' | 'remove' | 'removeRemnants' | 'room' | 'usage'>;
   store: Pick<KeyValueStore, 'compact'>;
   needs: RunFileNeeds;
+  /** The tools, programs and reference data, which share the owner's limit. Cached files are dropped before them. */
+  installed: Pick<SupplyShelf, 'usedBytes' | 'evictableBytes' | 'evict'>;
   clock: Pick<Clock, 'now' | 'monotonic'>;
 }
 
@@ -102,7 +105,12 @@ export class VolunteerFileCache implements LifecycleService {
 
   /** The space for further inputs, counting the files that could be dropped. Negative if the runs need too much. */
   get roomBytes(): number {
-    return this.capacityBytes - sum([...this.deps.needs.files().values()]);
+    return this.spareBytes + this.deps.installed.evictableBytes();
+  }
+
+  /** The space that tools, programs and reference data may take together. */
+  get installableBytes(): number {
+    return this.spareBytes + this.deps.installed.usedBytes();
   }
 
   /** Whether files must be dropped to make space for the inputs of the runs. */
@@ -136,6 +144,7 @@ export class VolunteerFileCache implements LifecycleService {
         this.isCompactionDue = true;
       }
       if (dropped.length > 0) this.drops += 1;
+      if (this.spareBytes < 0) await this.deps.installed.evict(-this.spareBytes);
       for (const blob of await this.listRemnants()) if (isUnneeded(blob)) await blobs.removeRemnants?.(blob);
       if (this.isCompactionDue && clock.monotonic() - this.compactedAt > COMPACTION_INTERVAL_MS) {
         await store.compact?.([]);
@@ -146,9 +155,16 @@ export class VolunteerFileCache implements LifecycleService {
     });
   }
 
+  private get spareBytes(): number {
+    return this.capacityBytes - sum([...this.deps.needs.files().values()]);
+  }
+
   private get capacityBytes(): number {
-    const { blobs, needs } = this.deps;
-    return Math.min(this.options.diskBytes - needs.workBytes(), blobs.usage().bytes + blobs.room());
+    const { blobs, needs, installed } = this.deps;
+    return Math.min(
+      this.options.diskBytes - needs.workBytes() - installed.usedBytes(),
+      blobs.usage().bytes + blobs.room(),
+    );
   }
 
   private get bytesMax(): number {

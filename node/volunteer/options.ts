@@ -20,7 +20,6 @@ const SHARED_OPTIONS = {
   'jobs.bounds': NODE_OPTIONS['jobs.bounds'],
   'jobs.readable': defineOption(readable.schema, [], 'Further files and folders that every job may read.'),
   'tools.folders': defineOption(folders.schema, [], folders.doc),
-  'tools.condaChannels': NODE_OPTIONS['tools.condaChannels'],
   'tools.container': defineOption(
     container.schema,
     null,
@@ -47,7 +46,7 @@ export const VOLUNTEER_OPTIONS = {
   diskBytes: defineOption(
     z.number().int().min(1_000_000),
     20e9,
-    'Disk space for inputs, outputs and the files of running jobs, in bytes.',
+    "Disk space for users' files, running jobs, tools, programs and reference data, in bytes.",
   ),
   hours: defineOption(
     NODE_OPTIONS['replication.hours'].schema,
@@ -56,6 +55,11 @@ export const VOLUNTEER_OPTIONS = {
   ),
   onlyWhenIdle: defineOption(z.boolean(), false, 'Whether jobs run only while nobody uses this machine.'),
   onlyOnMains: defineOption(z.boolean(), true, 'Whether jobs run only while this machine is not on its battery.'),
+  'tools.condaChannels': defineOption(
+    NODE_OPTIONS['tools.condaChannels'].schema.nullable(),
+    null,
+    "The conda channels from which programs are installed, by priority. null: the sponsor's public ones.",
+  ),
   ...SHARED_OPTIONS,
 } as const;
 

@@ -31,15 +31,7 @@ import type { RunFileNeeds, VolunteerFileCache } from './cache.js';
 import type { SponsorLink } from './link.js';
 import type { VolunteerCapacity } from './options.js';
 import { checkFreeResources, checkOwnerLimits, type GrantedResources, grantResources } from './resources.js';
-
-/** Installs the tools, programs and reference data that the sponsor's jobs need. */
-export interface VolunteerToolSupplier {
-  /** Changes when an installation has succeeded or failed. It is the report's `toolsRevision`. */
-  readonly revision: number;
-  onChange(listener: () => void): () => void;
-  /** Starts to install what such a job lacks, without waiting for it. Returns the rejection that the sponsor gets. */
-  provide(kind: VolunteerJobKind, rejection: LendingRejection): LendingRejection;
-}
+import type { VolunteerSupply } from './supply/supply.js';
 
 export interface VolunteerRunsDeps {
   /** The job manager is built later, because it calls this service. */
@@ -48,7 +40,7 @@ export interface VolunteerRunsDeps {
   cache(): Pick<VolunteerFileCache, 'roomBytes' | 'isOverfull' | 'use' | 'sweep'>;
   link: Pick<SponsorLink, 'call' | 'untilConnected' | 'fetchInput'>;
   blobs: Pick<BlobStore, 'read' | 'size'>;
-  supplier: VolunteerToolSupplier | undefined;
+  supplier: Pick<VolunteerSupply, 'check'>;
   clock: Clock;
   /** Shows a sentence to the owner. */
   notify(text: string): void;
@@ -72,6 +64,7 @@ export interface VolunteerRunSummary extends VolunteerRunRef {
 interface Run extends VolunteerRunRef {
   account: string;
   tool: string;
+  kind: VolunteerJobKind;
   resources: GrantedResources;
   inputs: { blob: string; size: number }[];
   acceptedAt: number;
@@ -101,11 +94,11 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
   /** Returns why such a job could not run here even if no other did, or undefined. */
   probe(kind: VolunteerJobKind): LendingRejection | undefined {
     const { sponsor, capacity } = this.options;
-    const excess = kind.resources && checkOwnerLimits(kind.resources, capacity);
-    if (excess) return excess;
+    const rejection = (kind.resources && checkOwnerLimits(kind.resources, capacity)) ?? this.deps.supplier.check(kind);
+    if (rejection) return rejection;
     const { resources: _, ...query } = kind;
     const response = this.deps.lender().slot(sponsor, { ...query, files: [] });
-    return 'refusal' in response ? this.supply(kind, response.refusal) : undefined;
+    return 'refusal' in response ? this.show(kind, response.refusal) : undefined;
   }
 
   /** Accepts a job unless there is a `pause`. Returns a rejection, or undefined once the job is stored on disk. */
@@ -120,22 +113,35 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     if (known !== undefined) return { of: 'busy', reason: 'it still has an earlier run of this job' };
     if (pause !== undefined) return { of: 'busy', reason: pause };
     const resources = grantResources(assignment.resources, capacity);
+    const kind = { tool, toolVersion, toolDigest, toolCode, references };
     const inputs = listLentJobInputFiles(records);
     const occupying = others.filter((run) => this.isOccupying(run)).map((run) => run.resources);
     const rejection =
       checkOwnerLimits(assignment.resources, capacity) ??
       checkFreeResources(resources, occupying, capacity) ??
+      this.deps.supplier.check(kind) ??
       this.checkSpace(inputs);
     if (rejection !== undefined) return rejection;
     const acceptedAt = this.deps.clock.now();
-    const run: Run = { job, attempt, account, tool, resources, inputs, acceptedAt, isAccepting: true, workBytes: 0 };
+    const run: Run = {
+      job,
+      attempt,
+      account,
+      tool,
+      kind,
+      resources,
+      inputs,
+      acceptedAt,
+      isAccepting: true,
+      workBytes: 0,
+    };
     this.runs.set(job, run);
     try {
       cache.use(inputs.map(({ blob }) => blob));
       if (cache.isOverfull) await cache.sweep();
       // The sponsor is the only peer, so there is no lease to check.
       const refusal = await this.deps.lender().offer(sponsor, { ...assignment, lease: '' });
-      if (refusal) return this.supply({ tool, toolVersion, toolDigest, toolCode, references }, refusal);
+      if (refusal) return this.show(kind, refusal);
       this.deps.notify(`Started a job of ${tool}.`);
       if (run.returned !== undefined) await this.giveBack(run, run.returned);
       return undefined;
@@ -177,6 +183,10 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
 
   resourcesOf(job: string): GrantedResources | undefined {
     return this.runs.get(job)?.resources;
+  }
+
+  listKinds(): VolunteerJobKind[] {
+    return this.list().map(({ kind }) => kind);
   }
 
   summarise(): VolunteerRunSummary[] {
@@ -287,10 +297,9 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     return { of: 'job', reason: 'it does not have enough disk space for the inputs' };
   }
 
-  /** Passes a rejection for a missing tool, program or reference data to the supplier, and shows it to the owner. */
-  private supply(kind: VolunteerJobKind, refusal: LendingRejection): LendingRejection {
-    if (refusal.of !== 'tool') return refusal;
-    const rejection = this.deps.supplier?.provide(kind, refusal) ?? refusal;
+  /** Tells the owner of a tool that cannot run although nothing is left to install. */
+  private show(kind: VolunteerJobKind, rejection: LendingRejection): LendingRejection {
+    if (rejection.of !== 'tool') return rejection;
     const notice = `This machine takes no jobs of ${kind.tool} for now: ${rejection.reason.replace(/\.$/, '')}.`;
     if (!this.shownNotices.has(notice) && this.shownNotices.size < NOTICES_MAX) {
       this.shownNotices.add(notice);

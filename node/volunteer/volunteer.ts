@@ -35,8 +35,9 @@ import type { VolunteerEnrolment } from './folder.js';
 import type { SponsorLink } from './link.js';
 import type { VolunteerMachine } from './machine.js';
 import type { VolunteerCapacity, VolunteerOptions } from './options.js';
-import type { VolunteerRuns, VolunteerToolSupplier } from './runs.js';
+import type { VolunteerRuns } from './runs.js';
 import { formatVolunteerState, type VolunteerStatus } from './status.js';
+import type { VolunteerSupply } from './supply/supply.js';
 
 /** How long running jobs may continue after a pause has begun or a condition has ended. */
 export const VOLUNTEER_PAUSE_GRACE_MS = 30_000;
@@ -58,7 +59,7 @@ export interface VolunteerServiceDeps {
   runs: VolunteerRuns;
   cache: VolunteerFileCache;
   jobs: Pick<JobManager, 'jobSide' | 'liveLog' | 'onForgotten' | 'bounds'>;
-  supplier: VolunteerToolSupplier | undefined;
+  supplier: Pick<VolunteerSupply, 'revision' | 'changes'>;
   machine: VolunteerMachine;
   storedBytes(): number;
   /** Stores the enrolment durably. */
@@ -142,7 +143,7 @@ export class VolunteerService implements LifecycleService {
       wakeup: this.reports,
       wakeOn: [
         (wake) => link.onDisconnect(() => (this.outage === undefined ? wake() : undefined)),
-        ...(supplier ? [(wake: () => void) => supplier.onChange(wake)] : []),
+        (wake) => supplier.changes.add(wake),
       ],
       pass: (signal) => this.keepInTouch(signal),
     });
@@ -313,7 +314,7 @@ export class VolunteerService implements LifecycleService {
       roomBytes: Math.max(0, cache.roomBytes),
       runs: runs.summarise().map(({ job, attempt }) => ({ job, attempt })),
       files: this.reportedDrops === cache.drops ? undefined : cache.list(),
-      toolsRevision: supplier?.revision ?? 0,
+      toolsRevision: supplier.revision,
     };
   }
 

@@ -50,7 +50,11 @@ export interface BlobServerDeps {
   fastLane?: Pick<FastTransferChannel, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
   published?:
-    | { blobs: ServableExternalBlobs; mayServe(peer: string): boolean; pace?: BandwidthThrottle | undefined }
+    | {
+        blobs: ServableExternalBlobs;
+        mayServe(peer: string, id: BlobId): boolean;
+        pace?: BandwidthThrottle | undefined;
+      }
     | undefined;
   access: PeerBlobTransferPolicy;
   clock: Clock;
@@ -128,7 +132,8 @@ class BlobSession {
 
   private async handleGet({ id, manifest: isManifestWanted, start, count }: GetRequest): Promise<void> {
     const { published } = this.deps;
-    const files = published?.blobs.has(id) && published.mayServe(this.stream.remotePeer) ? published.blobs : undefined;
+    const files =
+      published?.blobs.has(id) && published.mayServe(this.stream.remotePeer, id) ? published.blobs : undefined;
     const chunks = (files && this.publishedChunks) ?? this.chunks;
     let manifest: BlobManifest;
     try {

@@ -4,13 +4,14 @@
  */
 
 import { once } from 'node:events';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { addCachedCondaPackages } from '../support/conda-channel.js';
 import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
 import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 import { buildEchoToolWrapper, FakeToolShed } from '../support/tool-shed.js';
@@ -20,26 +21,6 @@ const MASTER_KEY = 'the-master-key-of-this-test';
 const scratch = scratchFolder('workflow-install-');
 const at = (name: string) => join(scratch.path, name);
 const ENVS = at('node/conda/envs');
-
-/**
- * Builds a local conda channel from micromamba's package cache, using the index record stored with each unpacked
- * package.
- */
-function buildChannel(): void {
-  const indexes: Record<string, Record<string, Record<string, object>>> = { noarch: {} };
-  for (const path of readdirSync(PACKAGES, { recursive: true, encoding: 'utf8' })) {
-    if (!path.endsWith('/info/repodata_record.json')) continue;
-    const { url: _, channel: __, ...record } = JSON.parse(readFileSync(join(PACKAGES, path), 'utf8'));
-    const { subdir, fn } = record as { subdir: string; fn: string };
-    const kind = fn.endsWith('.conda') ? 'packages.conda' : 'packages';
-    indexes[subdir] = { ...indexes[subdir], [kind]: { ...indexes[subdir]?.[kind], [fn]: record } };
-    mkdirSync(at(`channel/${subdir}`), { recursive: true });
-    copyFileSync(join(PACKAGES, path, '../../..', fn), at(`channel/${subdir}/${fn}`));
-  }
-  mkdirSync(at('channel/noarch'), { recursive: true });
-  for (const [subdir, index] of Object.entries(indexes))
-    writeFileSync(at(`channel/${subdir}/repodata.json`), JSON.stringify(index));
-}
 
 function wrapper(id: string, packages: Record<string, string>, inputs = ''): string {
   const requirements = Object.entries(packages).map(
@@ -99,7 +80,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
   }
 
   beforeAll(async () => {
-    buildChannel();
+    addCachedCondaPackages(at('channel'), PACKAGES);
     shed = await FakeToolShed.start();
     revision = await shed.publishByMercurial('ada/text', FILES, at('repository'));
     // A later revision with the same versions must not be chosen.

@@ -14,6 +14,7 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import { compareToolVersions } from '../../toolbox/toolbox.js';
+import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
 import type { ToolCodeBundleManifest } from './manifest.js';
@@ -41,7 +42,7 @@ export async function stageToolCodeBundle(
   local: NodeToolboxAndDataTables,
   { id, name }: PublishedToolOrDataBundle,
   manifest: ToolCodeBundleManifest,
-  { staged, now }: { staged: string; now: number },
+  { staged, now, isMirror }: { staged: string; now: number; isMirror?: boolean },
 ): Promise<StagedToolCodeBundle> {
   const files = getShedRevisionFilesFolder(staged);
   const record = manifest.kind === 'repository' && {
@@ -62,8 +63,10 @@ export async function stageToolCodeBundle(
   const to = record
     ? new InstalledShedRepositoryStore(local.toolsFolder).revisionFolder(record)
     : join(local.toolsFolder, `bundle-${shortenToolOrDataBundleId(id)}`);
+  // Installed tools are loaded last, so a mirror's bundle can take the place of a built-in or configured tool.
+  const isOverridden = ({ file }: Tool) => isMirror && isOutsideFolder(local.toolsFolder, file);
   const findExisting = (tool: Tool) =>
-    local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version);
+    local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version && !isOverridden(one));
   for (const tool of tools) {
     const existing = findExisting(tool);
     // Revisions of one repository often share a tool version. One then overrides the other, which the administrator may

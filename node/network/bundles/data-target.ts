@@ -3,9 +3,10 @@
  */
 import { dirname, join, relative } from 'node:path';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
+import type { DataTableDefinition } from '../../toolbox/data-tables/data-table-conf.js';
 import { appendMissingTableRows } from '../../toolbox/data-tables/data-table-row.js';
 import { groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
-import { defineMissingDataTables } from '../../toolbox/data-tables/sample-tables.js';
+import { defineMissingDataTables, redefineDataTable } from '../../toolbox/data-tables/sample-tables.js';
 import { columnNames, removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import type { DataTableLines } from './held.js';
@@ -15,6 +16,7 @@ import { bundleCliNameFormatters } from './names.js';
 
 /** Galaxy's placeholder for the folder of the `.loc` file. Lines that use it stay valid when the data folder moves. */
 const HERE = '$__HERE__';
+const CONFIGURATION_NAME = 'bundles';
 
 const conflict = ({ table, key }: DataBundleManifest, reason: string) =>
   toolOrDataBundleErrors('conflict', { name: bundleCliNameFormatters.data(table, key), reason });
@@ -51,6 +53,23 @@ export async function hasBundleReferenceData(
   throw conflict(manifest, `this node already has "${key}" in ${table} with different content`);
 }
 
+function toTableDefinition({ table, columns }: DataBundleManifest): DataTableDefinition {
+  const plain = { comment: '#', separator: '\t', duplicates: true, empty: new Map<string, string>() };
+  // The file suffix prevents a publisher from naming a table so that it writes to another table's `.loc` file.
+  return { ...plain, name: table, columns: new Map(columns), files: [`${table}.bundles.loc`] };
+}
+
+/** Whether this node defines the bundle's table with other columns. */
+export function hasOtherColumns({ tables }: NodeToolboxAndDataTables, { table, columns }: DataBundleManifest): boolean {
+  const ours = tables.definition(table)?.columns;
+  return ours !== undefined && String([...ours].sort()) !== String([...columns].sort());
+}
+
+/** Gives the table the bundle's columns. The table must have no rows. */
+export function adoptTableColumns({ tablesPlace }: NodeToolboxAndDataTables, manifest: DataBundleManifest): void {
+  redefineDataTable(toTableDefinition(manifest), tablesPlace.folder, CONFIGURATION_NAME);
+}
+
 /** Defines the data table if it is new, and returns its lines for files that will be stored in `folder`. */
 export function prepareDataTableLines(
   { tables, tablesPlace }: NodeToolboxAndDataTables,
@@ -58,10 +77,7 @@ export function prepareDataTableLines(
   folder: string,
 ): DataTableLines {
   const { table } = manifest;
-  const plain = { comment: '#', separator: '\t', duplicates: true, empty: new Map<string, string>() };
-  // The file suffix prevents a publisher from naming a table so that it writes to another table's `.loc` file.
-  const definition = { ...plain, name: table, columns: new Map(manifest.columns), files: [`${table}.bundles.loc`] };
-  defineMissingDataTables([definition], tablesPlace.folder, 'bundles', tablesPlace.adopted);
+  defineMissingDataTables([toTableDefinition(manifest)], tablesPlace.folder, CONFIGURATION_NAME, tablesPlace.adopted);
   const isBeside = dirname(tables.definition(table)?.files[0] ?? '') === tablesPlace.folder;
   const root = isBeside ? join(HERE, relative(tablesPlace.folder, folder)) : folder;
   const lines = manifest.lines.map((line) =>

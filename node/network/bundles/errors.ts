@@ -62,6 +62,11 @@ export const toolOrDataBundleErrors = defineErrors('bundle', {
     say: 'This node already has the maximum of {max} bundles.',
     mend: 'Remove unused bundles with `galaxy-node bundle remove`.',
   },
+  'not-probed': {
+    kind: 'forbidden',
+    say: 'The sponsor has offered this volunteer no job that needs this tool or reference data.',
+    mend: 'The volunteer asks again when it is offered one.',
+  },
   'no-institution': {
     kind: 'not-found',
     say: '"{institution}" is not among {known}.',

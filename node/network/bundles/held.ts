@@ -23,7 +23,18 @@ import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { toolOrDataBundleErrors } from './errors.js';
 
-const MANIFESTS_FOLDER = 'bundles';
+/** The store namespaces of a set of bundles, and the folder of their manifests within the data folder. */
+interface BundleStorePlace {
+  records: string;
+  hashes: string;
+  manifestsFolder: string;
+}
+
+const USUAL_PLACE: BundleStorePlace = {
+  records: NODE_DATABASE_NAMESPACES.bundles,
+  hashes: NODE_DATABASE_NAMESPACES.bundleHashes,
+  manifestsFolder: 'bundles',
+};
 
 /**
  * One file of a bundle. Paths inside the data folder are relative, so that the folder can be moved or restored
@@ -54,6 +65,8 @@ const localBundleSchema = toolOrDataBundleSummarySchema.extend({
       subscription: z.string().optional(),
     })
     .optional(),
+  /** For a bundle that is rebuilt on demand: a digest of the paths, sizes and times of its files. */
+  sourceStamp: z.string().optional(),
   files: z.array(heldFile),
 });
 export type StoredToolOrDataBundle = z.output<typeof localBundleSchema>;
@@ -90,14 +103,17 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
   private readonly changed = new WeakMap<HeldFile, number | undefined>();
   private readonly checks = new KeyedMutex();
   private readonly stopping = new AbortController();
+  private readonly place: BundleStorePlace;
 
   constructor(
     private readonly deps: { store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>; log: Logger },
-    private readonly options: { dataFolder: string },
-  ) {}
+    private readonly options: { dataFolder: string; place?: BundleStorePlace },
+  ) {
+    this.place = options.place ?? USUAL_PLACE;
+  }
 
   async start(): Promise<void> {
-    for await (const [, value] of this.deps.store.iterate(NODE_DATABASE_NAMESPACES.bundles)) {
+    for await (const [, value] of this.deps.store.iterate(this.place.records)) {
       this.index(localBundleSchema.parse(parseStoredJson(value)));
     }
   }
@@ -132,8 +148,8 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
     const { dataFolder } = this.options;
     if (!this.bundles.has(id) && this.bundles.size >= TOOL_AND_DATA_BUNDLES_PER_NODE_MAX)
       throw toolOrDataBundleErrors('too-many', { max: TOOL_AND_DATA_BUNDLES_PER_NODE_MAX });
-    makeFolder(join(dataFolder, MANIFESTS_FOLDER));
-    writeDurably(join(dataFolder, MANIFESTS_FOLDER), `${id}.json`, manifest);
+    makeFolder(join(dataFolder, this.place.manifestsFolder));
+    writeDurably(join(dataFolder, this.place.manifestsFolder), `${id}.json`, manifest);
     const hashed = [await hashFileInPlace(this.manifestPath(id), this.stopping.signal), ...content];
     const files = hashed.map(({ hashes: _, ...file }) =>
       isOutsideFolder(dataFolder, file.path) ? file : { ...file, path: relative(dataFolder, file.path) },
@@ -141,31 +157,29 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
     const record = { ...bundle, files };
     await this.deps.store.commit([
       ...hashed.map(({ blob, hashes }) => ({
-        ns: NODE_DATABASE_NAMESPACES.bundleHashes,
+        ns: this.place.hashes,
         key: `${id}/${blob}`,
         value: hashes,
       })),
-      { ns: NODE_DATABASE_NAMESPACES.bundles, key: id, value: JSON.stringify(record) },
+      { ns: this.place.records, key: id, value: JSON.stringify(record) },
     ]);
     this.index(record);
     return record;
   }
 
   async update(record: StoredToolOrDataBundle): Promise<void> {
-    await this.deps.store.commit([
-      { ns: NODE_DATABASE_NAMESPACES.bundles, key: record.id, value: JSON.stringify(record) },
-    ]);
+    await this.deps.store.commit([{ ns: this.place.records, key: record.id, value: JSON.stringify(record) }]);
     this.index(record);
   }
 
   async delete({ id, files }: StoredToolOrDataBundle): Promise<void> {
     await this.deps.store.commit([
       ...files.map(({ blob }) => ({
-        ns: NODE_DATABASE_NAMESPACES.bundleHashes,
+        ns: this.place.hashes,
         key: `${id}/${blob}`,
         delete: true as const,
       })),
-      { ns: NODE_DATABASE_NAMESPACES.bundles, key: id, delete: true },
+      { ns: this.place.records, key: id, delete: true },
     ]);
     this.unindex(id);
     await rm(this.manifestPath(id), { force: true });
@@ -193,6 +207,11 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
     return undefined;
   }
 
+  /** Returns the ids of the ready bundles that contain a blob. */
+  listBundlesWith(blob: BlobId): string[] {
+    return [...(this.copies.get(blob)?.values() ?? [])];
+  }
+
   has(blob: BlobId): boolean {
     return [...(this.copies.get(blob)?.keys() ?? [])].some((file) => !this.changed.has(file));
   }
@@ -202,7 +221,7 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
   }
 
   async manifest(blob: BlobId): Promise<BlobManifest> {
-    const hashes = await this.deps.store.get(NODE_DATABASE_NAMESPACES.bundleHashes, `${this.copyOf(blob).id}/${blob}`);
+    const hashes = await this.deps.store.get(this.place.hashes, `${this.copyOf(blob).id}/${blob}`);
     if (hashes === undefined) throw blobErrors('not-found', { blob });
     return parseManifest(hashes, blob);
   }
@@ -242,7 +261,7 @@ export class ToolAndDataBundleStore implements ServableExternalBlobs, LifecycleS
   }
 
   private manifestPath(id: string): string {
-    return join(this.options.dataFolder, MANIFESTS_FOLDER, `${id}.json`);
+    return join(this.options.dataFolder, this.place.manifestsFolder, `${id}.json`);
   }
 
   private index(bundle: StoredToolOrDataBundle): void {

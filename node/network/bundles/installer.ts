@@ -40,7 +40,12 @@ import type {
   ToolAndDataBundleStore,
 } from './held.js';
 import type { NodeToolboxAndDataTables } from './local-tools.js';
-import { type DataBundleManifest, parseBundleManifest, type ToolCodeBundleManifest } from './manifest.js';
+import {
+  type DataBundleManifest,
+  parseBundleManifest,
+  type ToolCodeBundleManifest,
+  type ToolOrDataBundleManifest,
+} from './manifest.js';
 import { bundleCliNameFormatters, shortenToolOrDataBundleId } from './names.js';
 
 /** An unfinished download that nobody resumes is deleted after this time. */
@@ -64,6 +69,11 @@ export interface ToolOrDataBundleInstallRequest {
   programs: boolean;
   /** The institution whose subscription triggered the installation. */
   subscription?: string;
+  /**
+   * Set on a volunteer, which mirrors its sponsor: a tool may override a local one, and brings no sample rows.
+   * `clearWay` is called before any file is fetched, to remove what the bundle replaces.
+   */
+  mirror?: { clearWay(manifest: ToolOrDataBundleManifest): Promise<void> };
   onProgress: BundleInstallProgressListener;
   signal: AbortSignal;
 }
@@ -182,6 +192,7 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     });
     const json = await download.manifest();
     const manifest = parseBundleManifest(json, bundle);
+    await request.mirror?.clearWay(manifest);
     const staged = join(folder, 'staged');
     await rm(staged, { recursive: true, force: true });
     const progress = { name: bundle.name, doneBytes: 0, totalBytes: bundle.bytes };
@@ -228,7 +239,8 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     const { bundle, staged, signal } = fetched;
     const files = await fetched.fetchFiles();
     const code = await this.toolboxMutex.run(async () => {
-      const code = await stageToolCodeBundle(local, bundle, manifest, { staged, now: clock.now() });
+      const terms = { staged, now: clock.now(), isMirror: fetched.mirror !== undefined };
+      const code = await stageToolCodeBundle(local, bundle, manifest, terms);
       if (code.isPresent) return undefined;
       for (const tool of code.shadowed) {
         if (!fetched.allowShadowing && !this.isUpdateOf(tool, code.tools, bundle.institution)) {
@@ -241,9 +253,12 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
           ? manifest.repository
           : { owner: 'bundle', name: shortenToolOrDataBundleId(bundle.id) };
       const paths = files.map(({ path }) => path);
-      code.notes.push(
-        ...installShedDataTables(origin, getShedRevisionFilesFolder(staged), paths, local.tablesPlace).notes,
-      );
+      // A sample row may name any path, which a job could then read. A mirror takes rows only from data bundles.
+      if (fetched.mirror === undefined) {
+        code.notes.push(
+          ...installShedDataTables(origin, getShedRevisionFilesFolder(staged), paths, local.tablesPlace).notes,
+        );
+      }
       await this.commit(fetched, files, code);
       await local.toolbox.reload();
       return code;
@@ -356,7 +371,8 @@ export class ToolOrDataBundleInstaller implements LifecycleService {
     return rm(this.getStagingFolder(bundle), { recursive: true, force: true });
   }
 
-  private folderOf({ folder }: { folder: string }): string {
+  /** Returns the absolute path of an installed bundle's folder. */
+  folderOf({ folder }: { folder: string }): string {
     return join(this.options.dataFolder, folder);
   }
 

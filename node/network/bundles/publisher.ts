@@ -48,13 +48,17 @@ export async function publishBundle(
     await held.update(countersigned);
     return countersigned;
   }
-  const { summary, json, hashed } = await buildManifest(source, onProgress, signal);
+  const { summary, json, hashed } = await buildBundleManifest(source, onProgress, signal);
   const bundle = await held.add({ ...summary, state: 'ready', signatures: [sign(summary)] }, json, hashed);
   for (const replaced of earlier) if (replaced.id !== bundle.id) await held.delete(replaced);
   return bundle;
 }
 
-async function buildManifest(
+/**
+ * Hashes a source's files, and returns its bundle's summary and manifest.
+ * @throws `bundle/unpublishable`
+ */
+export async function buildBundleManifest(
   { name, draft: makeDraft }: PublishableToolOrDataSource,
   onProgress: BundleInstallProgressListener,
   signal: AbortSignal,

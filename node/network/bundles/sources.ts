@@ -72,6 +72,29 @@ export async function listBundleSources(local: NodeToolboxAndDataTables): Promis
   ];
 }
 
+/**
+ * Returns the source whose bundle contains a tool. Undefined for a built-in tool, and for one without files.
+ * Nobody reviews such a bundle, so it leaves out the files beside a wrapper that the tool does not name.
+ */
+export async function findToolBundleSource(
+  local: NodeToolboxAndDataTables,
+  tool: Tool,
+): Promise<PublishableToolOrDataSource | undefined> {
+  if (!tool.repository) return tool.bundled || !isAbsolute(tool.file) ? undefined : toolSource(local, tool, 'named');
+  const repositories = await new InstalledShedRepositoryStore(local.toolsFolder).all();
+  const installed = repositories.find(({ files }) => tool.file.startsWith(`${files}/`));
+  return installed && repositorySource(installed, [tool]);
+}
+
+export function findDataBundleSource(
+  local: NodeToolboxAndDataTables,
+  { table: name, key }: { table: string; key: string },
+): PublishableToolOrDataSource | undefined {
+  const table = local.tables.table(name);
+  const lines = table && groupRowsByKey(table).get(key);
+  return lines && dataSource(local, table, key, lines);
+}
+
 function repositorySource(installed: InstalledShedRepository, tools: readonly Tool[]): PublishableToolOrDataSource {
   const { shed, owner, name, revision, number, needs, files: folder } = installed;
   const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
@@ -97,14 +120,19 @@ function repositorySource(installed: InstalledShedRepository, tools: readonly To
  * Returns the bundle source for one tool: the files that `tool install` would copy and that its scripts name, without
  * unrelated tools.
  */
-function toolSource(local: NodeToolboxAndDataTables, tool: Tool): PublishableToolOrDataSource {
+function toolSource(
+  local: NodeToolboxAndDataTables,
+  tool: Tool,
+  scope: 'named' | 'adjacent' = 'adjacent',
+): PublishableToolOrDataSource {
   const name = bundleCliNameFormatters.tool(tool);
   const draft = async (): Promise<ToolOrDataBundleDraft> => {
     const folder = dirname(tool.file);
     const plan = await planWrapperInstall(tool.file);
     const managerFiles = tool.dataManager ? [folder, dirname(folder)].flatMap(managerFilesIn) : [];
     const required = new Set([tool.file, ...listToolDigestFiles(tool), ...managerFiles]);
-    const paths = new Set([...required, ...plan.files.filter((file) => !TEST_DATA.test(relative(folder, file)))]);
+    const adjacent = plan.files.filter((file) => !TEST_DATA.test(relative(folder, file)));
+    const paths = new Set([...required, ...(scope === 'named' ? plan.imports : adjacent)]);
     const tools = [tool];
     const wrappers = [...paths].filter((file) => file !== tool.file && isToolWrapperFileName(basename(file)));
     for (const other of (await loadTemporaryToolbox(local, { folders: wrappers })).tools()) {

@@ -30,15 +30,24 @@ export function defineMissingDataTables(
   repository: string,
   adopted?: readonly string[],
 ): string[] {
-  const file = `${repository}_tool_data_table_conf.xml`;
   const known = new Set(createDataTables({ folder, adopted }).names());
   const added = new Map<string, DataTableDefinition>();
   for (const table of tables) if (!known.has(table.name)) added.set(table.name, table);
   if (added.size === 0) return [];
-  // Retain the tables of earlier revisions of the repository: they may contain rows.
-  const before = existing(join(folder, file));
-  writeDurably(folder, file, `<tables>\n${[...before, ...added.values()].map(tableXml).join('')}</tables>\n`);
+  writeDefinitions(added, folder, repository);
   return [...added.keys()];
+}
+
+/** Defines a table in the configuration file named after `repository`, in place of a default or an earlier definition. */
+export function redefineDataTable(table: DataTableDefinition, folder: string, repository: string): void {
+  writeDefinitions(new Map([[table.name, table]]), folder, repository);
+}
+
+function writeDefinitions(added: ReadonlyMap<string, DataTableDefinition>, folder: string, repository: string): void {
+  const file = `${repository}_tool_data_table_conf.xml`;
+  // Retain the tables of earlier revisions of the repository: they may contain rows.
+  const before = existing(join(folder, file)).filter(({ name }) => !added.has(name));
+  writeDurably(folder, file, `<tables>\n${[...before, ...added.values()].map(tableXml).join('')}</tables>\n`);
 }
 
 function existing(file: string): DataTableDefinition[] {

@@ -52,7 +52,17 @@ export interface CondaSettings {
   path: string;
   /** Environment variables passed to conda, for proxies, certificates and its own settings. */
   environment: Readonly<Record<string, string | undefined>>;
+  /** Confines conda and the packages' scripts. Without it, they can do whatever this process can. */
+  confinement?: CondaConfinement;
 }
+
+export interface CondaConfinement {
+  /** Passes `execute` a command that runs `command` so that it can create or change only the environment `prefix`. */
+  run(command: readonly string[], prefix: string, execute: (command: string[]) => Promise<void>): Promise<void>;
+}
+
+/** The files in the conda folder that conda's environment variables name. */
+export const CONDA_SUPPORT_FILES = { recorder: 'record-post-link.sh', authorities: 'authorities.pem' } as const;
 
 export interface CondaEnvironmentResult {
   name: string;
@@ -67,6 +77,11 @@ export interface CondaEnvironmentResult {
 interface Progress {
   signal: AbortSignal;
   say(line: string): void;
+}
+
+interface RunOptions {
+  marker?: string;
+  env?: Record<string, string>;
 }
 
 const PROGRAMS = ['micromamba', 'mamba', 'conda'];
@@ -89,6 +104,11 @@ export function needsCondaEnvironment(
 ): boolean {
   if (tool.confine !== undefined) return false;
   return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
+}
+
+export function findCondaProgram({ folder, path }: Pick<CondaSettings, 'folder' | 'path'>): string | undefined {
+  const folders = [join(folder, 'bin'), ...path.split(delimiter).filter(isAbsolute)];
+  return PROGRAMS.flatMap((name) => folders.map((one) => join(one, name))).find(existsSync);
 }
 
 export class CondaEnvironmentCreator {
@@ -202,7 +222,7 @@ export class CondaEnvironmentCreator {
     for (const { package: name, failure } of listDoubtfulScripts(prefix)) {
       if (failure !== undefined) throw new PostLinkError(name, summariseOutput(failure));
       const { args, env } = buildPostLinkCommand(prefix, name);
-      await this.run('bash', args, { env }, progress).catch((error: unknown) => {
+      await this.runPackageCode(['bash', ...args], prefix, { env }, progress).catch((error: unknown) => {
         throw progress.signal.aborted ? error : new PostLinkError(name, getErrorMessage(error));
       });
       await this.run('sync', ['-f', prefix], {}, progress);
@@ -211,8 +231,7 @@ export class CondaEnvironmentCreator {
   }
 
   private program(): string {
-    const folders = [join(this.settings.folder, 'bin'), ...this.settings.path.split(delimiter).filter(isAbsolute)];
-    const found = PROGRAMS.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
+    const found = findCondaProgram(this.settings);
     if (found === undefined)
       throw new Error(
         'Could not find micromamba, mamba or conda on PATH. Install one of them, or set tools.container.',
@@ -253,13 +272,18 @@ export class CondaEnvironmentCreator {
     const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
     const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
     const previous = prefix + PREVIOUS_SUFFIX;
-    const recorder = join(this.settings.folder, 'record-post-link.sh');
+    const recorder = join(this.settings.folder, CONDA_SUPPORT_FILES.recorder);
     const attempt = async (...more: string[]) => {
       await remove();
       const channels = this.settings.channels.flatMap((channel) => ['--channel', channel]);
       // With --quiet, micromamba does not say why it fails.
       const args = ['create', '--yes', ...more, '--override-channels', ...channels, '--prefix', prefix];
-      await this.run(program, [...args, ...packages], { marker, env: { BASH_ENV: recorder } }, progress);
+      await this.runPackageCode(
+        [program, ...args, ...packages],
+        prefix,
+        { marker, env: { BASH_ENV: recorder } },
+        progress,
+      );
     };
     writeFileSync(recorder, POST_LINK_RECORDER_SCRIPT);
     if (existsSync(prefix) && !existsSync(marker)) {
@@ -295,15 +319,24 @@ export class CondaEnvironmentCreator {
   private writeCertificateBundle(): Record<string, string> {
     const bundle = readCertificateBundle(this.settings.environment);
     if (bundle === undefined) return {};
-    const file = join(this.settings.folder, 'authorities.pem');
+    const file = join(this.settings.folder, CONDA_SUPPORT_FILES.authorities);
     writeFileSync(file, bundle);
     return { ...buildCertificateVariables(file), CONDA_SSL_VERIFY: file, MAMBA_SSL_VERIFY: file };
+  }
+
+  private runPackageCode(command: string[], prefix: string, options: RunOptions, progress: Progress): Promise<void> {
+    const { confinement } = this.settings;
+    const execute = ([program = '', ...args]: string[]) => this.run(program, args, options, progress);
+    if (confinement === undefined) return execute(command);
+    // The confinement copies this file before the command starts.
+    this.writeCertificateBundle();
+    return confinement.run(command, prefix, execute);
   }
 
   private run(
     program: string,
     args: string[],
-    { marker, env: own }: { marker?: string; env?: Record<string, string> },
+    { marker, env: own }: RunOptions,
     { signal, say }: Progress,
   ): Promise<void> {
     const { folder, path, environment } = this.settings;

@@ -2,7 +2,17 @@
  * Tracks the post-link scripts of a conda environment, in which packages download their data or finish their set-up.
  * Micromamba and mamba ignore a script's exit code, so it is recorded in the environment.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { buildCondaActivationScript } from './conda.js';
 
@@ -41,13 +51,13 @@ export class PostLinkError extends Error {
 
 /** Lists the scripts that are not known to have succeeded. Conda itself undoes an installation if a script fails. */
 export function listDoubtfulScripts(prefix: string): PostLinkScript[] {
-  const isByMamba = /^# cmd: .*mamba(?:\s|$)/m.test(readIfPresent(join(prefix, 'conda-meta', 'history')) ?? '');
+  const isByMamba = /^# cmd: .*mamba(?:\s|$)/m.test(readOwnFile(prefix, join(prefix, 'conda-meta', 'history')) ?? '');
   return listIfPresent(join(prefix, 'bin')).flatMap((file): PostLinkScript[] => {
     const name = /^\.(.+)-post-link\.sh$/.exec(file)?.[1];
     if (name === undefined) return [];
     const result = join(prefix, RESULTS_FOLDER, name);
-    const code = readIfPresent(`${result}.code`)?.trim();
-    if (code) return code === '0' ? [] : [{ package: name, failure: readIfPresent(`${result}.log`) ?? '' }];
+    const code = readOwnFile(prefix, `${result}.code`)?.trim();
+    if (code) return code === '0' ? [] : [{ package: name, failure: readOwnFile(prefix, `${result}.log`) ?? '' }];
     return isByMamba && !hasBioconductorData(prefix, name) ? [{ package: name, failure: undefined }] : [];
   });
 }
@@ -63,9 +73,9 @@ function hasBioconductorData(prefix: string, name: string): boolean {
 export function buildPostLinkCommand(prefix: string, name: string): { args: string[]; env: Record<string, string> } {
   const records = join(prefix, 'conda-meta');
   const record = listIfPresent(records).find((file) => file.replace(/-[^-]+-[^-]+\.json$/, '') === name);
-  const { version = '', build_number: build = 0 } = record
-    ? JSON.parse(readFileSync(join(records, record), 'utf8'))
-    : {};
+  const { version = '', build_number: build = 0 } = JSON.parse(
+    (record && readOwnFile(prefix, join(records, record))) ?? '{}',
+  );
   const script = `galaxy_activate() {\n${buildCondaActivationScript([prefix])}}\ngalaxy_activate && cd "$PREFIX/bin" && . "$0"`;
   return {
     args: ['--norc', '-c', script, join(prefix, 'bin', `.${name}-post-link.sh`)],
@@ -74,12 +84,19 @@ export function buildPostLinkCommand(prefix: string, name: string): { args: stri
 }
 
 export function recordPostLinkSuccess(prefix: string, name: string): void {
-  mkdirSync(join(prefix, RESULTS_FOLDER), { recursive: true });
-  writeFileSync(join(prefix, RESULTS_FOLDER, `${name}.code`), '0\n');
+  const [folder, file] = [join(prefix, RESULTS_FOLDER), join(prefix, RESULTS_FOLDER, `${name}.code`)];
+  // A confined script must not make this process write through a link.
+  if (!lstatSync(folder, { throwIfNoEntry: false })?.isDirectory()) rmSync(folder, { force: true });
+  mkdirSync(folder, { recursive: true });
+  rmSync(file, { force: true });
+  writeFileSync(file, '0\n');
 }
 
-function readIfPresent(file: string): string | undefined {
-  return existsSync(file) ? readFileSync(file, 'utf8') : undefined;
+/** Reads a regular file of the environment. A link that leaves it would put another file's text into an error message. */
+function readOwnFile(prefix: string, file: string): string | undefined {
+  const isOwn =
+    existsSync(file) && realpathSync(file).startsWith(`${realpathSync(prefix)}/`) && statSync(file).isFile();
+  return isOwn ? readFileSync(file, 'utf8') : undefined;
 }
 
 function listIfPresent(folder: string): string[] {

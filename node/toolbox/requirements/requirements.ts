@@ -137,6 +137,8 @@ const EMPTY_INVENTORY: InstalledImagesAndCondaEnvs = {
 export class ToolDependencyResolver {
   /** Caches whether each program is on PATH. Cleared when a PATH folder changes. */
   private readonly found = new Map<string, boolean>();
+  /** The requirements to use in place of those that a wrapper names, by `getRequirementsKey`. */
+  private readonly substitutes = new Map<string, ToolWithRequirements['requirements']>();
   private readonly folders: readonly string[];
   private readonly inventory: InstalledImagesAndCondaEnvs;
   private checkedAt = Number.NEGATIVE_INFINITY;
@@ -157,7 +159,13 @@ export class ToolDependencyResolver {
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
   }
 
-  resolve(tool: ToolWithRequirements): ToolDependencyResolution {
+  /** Resolves `used` for every tool whose requirements have this key. A volunteer so follows its sponsor's versions. */
+  substitute(key: string, used: ToolWithRequirements['requirements']): void {
+    this.substitutes.set(key, used);
+  }
+
+  resolve(written: ToolWithRequirements): ToolDependencyResolution {
+    const tool = this.withSubstitute(written);
     const { environment, container } = this.options;
     const packages = this.listNeeded(tool);
     const lacking = packages.filter(({ by }) => by === 'nothing');
@@ -233,6 +241,13 @@ export class ToolDependencyResolver {
     const reason = this.notInteractive(tool, resolution);
     if (reason !== undefined) throw toolErrors('interactive', { tool: tool.id, reason });
     return resolution;
+  }
+
+  private withSubstitute(tool: ToolWithRequirements): ToolWithRequirements {
+    const requirements = this.substitutes.size > 0 ? this.substitutes.get(getRequirementsKey(tool)) : undefined;
+    if (requirements === undefined) return tool;
+    const { id, confine, entryPoints } = tool;
+    return { id, requirements, ...(confine && { confine }), ...(entryPoints && { entryPoints }) };
   }
 
   private notInteractive(tool: ToolWithRequirements, { container }: ToolDependencyResolution): string | undefined {
@@ -390,6 +405,10 @@ export function listCondaPrefixes(packages: readonly ResolvedToolRequirement[]):
   return [...new Set(inConda.flatMap(({ prefix }) => prefix ?? []))];
 }
 
+export function getRequirementsKey({ requirements }: Pick<Tool, 'requirements'>): string {
+  return JSON.stringify(requirements.map(({ type, name, version }) => [type, name, version]));
+}
+
 /** Returns a tool's package requirements without duplicates, which macros often introduce. */
 export function getRequiredPackages({ requirements }: Pick<Tool, 'requirements'>): RequiredToolPackage[] {
   const packages = requirements.filter(({ type }) => type === 'package');
@@ -457,7 +476,7 @@ function stampOf(folder: string): string {
   }
 }
 
-function isProgram(path: string): boolean {
+export function isProgram(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
     return statSync(path).isFile();

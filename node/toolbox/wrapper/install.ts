@@ -144,14 +144,15 @@ async function planFolder(path: string): Promise<Plan> {
 /**
  * Lists the files to install for a single wrapper: the wrapper, its imports, and adjacent files other than wrappers.
  */
-export async function planWrapperInstall(path: string): Promise<Plan> {
+export async function planWrapperInstall(path: string): Promise<Plan & { imports: string[] }> {
   const library = new ToolXmlFileReadCache();
   const wrapper = await library.read(path);
   const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
   if (!hasYamlExtension(path))
     await readToolMacroImports(parseXml(wrapper.bytes, path), sources, getMacroImportRootFolder(path, 'file'), library);
   const folder = dirname(path);
-  const files = new Set([path, ...[...sources.imports.values()].map((one) => one.path)]);
+  const imports = [...sources.imports.values()].map((one) => one.path);
+  const files = new Set([path, ...imports]);
   const above = dirname(folder);
   const beside = await readdir(folder, { withFileTypes: true });
   // If several wrappers share a folder, copy every file that could belong to this one.
@@ -165,7 +166,12 @@ export async function planWrapperInstall(path: string): Promise<Plan> {
   if (!existsSync(join(folder, 'test-data')) && existsSync(join(above, 'test-data'))) {
     for (const file of await listToolFilesToInstall(join(above, 'test-data'))) files.add(file);
   }
-  return { name: safeName(basename(path, extname(path))), base: findCommonParentFolder([...files]), files: [...files] };
+  return {
+    name: safeName(basename(path, extname(path))),
+    base: findCommonParentFolder([...files]),
+    files: [...files],
+    imports,
+  };
 }
 
 async function hasWrapper(folder: string): Promise<boolean> {

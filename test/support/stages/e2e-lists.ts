@@ -50,6 +50,7 @@ export const NODE_E2E_FILES = [
   'users-text',
   'visualize',
   'volunteers',
+  'volunteer-proxy',
   'workflow-editor',
   'workflow-install',
   'workflow-run',

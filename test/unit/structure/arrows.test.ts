@@ -358,6 +358,7 @@ const FOREGROUND_LOOPS = [
   'node/toolbox/requirements/conda-create.ts',
   'node/toolbox/requirements/conda-create.ts',
   'node/toolbox/shed/mercurial.ts',
+  'node/volunteer/supply/environments.ts',
   // The exception: this download catches every error, and shows it on the page that replaces the web client.
   'node/web/client-installer.ts',
   'protocol/blobs/active-fetch.ts',

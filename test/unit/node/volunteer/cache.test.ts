@@ -10,11 +10,20 @@ async function createCache({ diskBytes = 100, freeBytes = 1e9 } = {}) {
   const added = new Listeners<BlobRef>();
   const runs = { files: new Map<string, number>(), isStoring: false, workBytes: 0 };
   const store = { compactions: 0, compact: async () => void store.compactions++ };
+  const installed = {
+    bytes: 0,
+    usedBytes: () => installed.bytes,
+    evictableBytes: () => installed.bytes,
+    async evict(size: number) {
+      installed.bytes -= Math.min(installed.bytes, size);
+    },
+  };
   const bytes = () => [...stored.values()].reduce((sum, size) => sum + size, 0);
   const cache = new VolunteerFileCache(
     {
       clock,
       store,
+      installed,
       needs: { files: () => runs.files, isStoring: () => runs.isStoring, workBytes: () => runs.workBytes },
       blobs: {
         has: (blob) => stored.has(blob),
@@ -38,7 +47,7 @@ async function createCache({ diskBytes = 100, freeBytes = 1e9 } = {}) {
     await cache.sweep();
     return cache.list();
   };
-  return { cache, clock, runs, store, afterSweep };
+  return { cache, clock, runs, store, installed, afterSweep };
 }
 
 describe("a volunteer's files", () => {
@@ -66,6 +75,14 @@ describe("a volunteer's files", () => {
     runs.workBytes = 80;
     expect(await afterSweep()).toEqual(['a']);
     expect(cache.roomBytes).toBe(-10);
+  });
+
+  it('share the limit with installed programs, which go only for what runs need', async () => {
+    const { cache, runs, installed, afterSweep } = await createCache();
+    installed.bytes = 60;
+    expect([await afterSweep(), installed.bytes, cache.roomBytes]).toEqual([['c'], 60, 100]);
+    runs.files.set('awaited', 70);
+    expect([await afterSweep(), installed.bytes, cache.installableBytes]).toEqual([[], 30, 30]);
   });
 
   it('stay while a run stores outputs, which may be any of them', async () => {
