@@ -44,7 +44,8 @@ const WEEKDAY = '(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]{0,6},? )?';
 const MONTH = '(?<month>Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]{0,6}';
 const ZONE = String.raw`(?:Z| ?[+-]\d\d(?::?\d\d)?| (?:UTC|GMT|[A-Z]{1,3}T)\b)?`;
 const TIME = String.raw`\d\d?:\d\d(?::\d\d(?:[.,]\d{1,9})?)?(?: [AP]M)?${ZONE}`;
-const AT_TIME = `(?:(?:T|_|,? |, at | at )${TIME})?`;
+// Programs such as fastp pad the gap between the date and the time.
+const AT_TIME = `(?:(?:T|_|,? {1,8}|, at | at )${TIME})?`;
 const DATE_FORMATS = [
   // ISO 8601, also with slashes
   String.raw`(?<!\d)(?<year>\d{4})[-/](?<month>\d\d)[-/](?<day>\d\d)${AT_TIME}`,

@@ -64,6 +64,7 @@ describe('traces of a run', () => {
     ['CL:"/usr/bin/bowtie2-align-s -x"', `CL:"${VOLUNTEER}/conda/envs/x/bin/bowtie2-align-s -x"`],
     [`##reference=file://${NODE}/blobs/1f/b1f\n`, `##reference=file://${VOLUNTEER}/cache/b1f\n`],
     ['2026-03-09T12:00:01Z ok', '2026-03-10T01:00:44.120+13:00 ok'],
+    ['report at 2026-03-09      12:00:01 <', 'report at 2026-03-09      12:00:44 <'],
     ['Date=Mon Mar  9 12:00:01 2026\n', 'Date=Tue Mar 10 01:00:59 2026\n'],
     ['Mon Mar  9 12:00:01 UTC 2026', 'Mon Mar  9 13:00:09 CET 2026'],
     ['<div>Mon 9 Mar 2026<br/>', '<div>Tue 10 Mar 2026<br/>'],
