@@ -328,6 +328,8 @@ export class VolunteerAssigner implements LifecycleService {
     const lack = answers.confirmed.has(key) ? undefined : await client.probe(peer, kind, signal).catch(unanswered);
     if (lack !== undefined) {
       if (lack.of === 'job') this.exclude(item, lack.reason);
+      // Probes that were lost together, as on the connection from before a restart, lengthen the back-off only once.
+      if (lack.of === 'node' && answers.refusals.whyNot(peer, job) !== undefined) return;
       return answers.refusals.remember(peer, job, lack);
     }
     answers.confirmed.add(key);
