@@ -7,25 +7,30 @@
 import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { ensureReleaseBundled } from './bundled-release.js';
 import { type BenchResultRow, BenchResults } from './rows.js';
+import { measureAcceptance } from './thousand/acceptance.js';
 import { LOAD_TEST_NODE_NAMES, LoadTestCluster, type LoadTestNodeName } from './thousand/cluster.js';
-import { createLoadTestUsers, SETUP_REQUESTS_MAX } from './thousand/crowd.js';
+import { createLoadTestUsers, SETUP_REQUESTS_MAX, untilPollTurn } from './thousand/crowd.js';
 import { measureJobCpu } from './thousand/job-cpu.js';
 import { measurePageLatency } from './thousand/page-latency.js';
 import { sum, summarizeLoadTest } from './thousand/summary.js';
 import type { LoadTestUser } from './thousand/user.js';
 
 const LOAD_CASES = ['calm', 'killed'] as const;
-export const THOUSAND_USERS_CASES = [...LOAD_CASES, 'cpu', 'page'] as const;
+export const THOUSAND_USERS_CASES = [...LOAD_CASES, 'cpu', 'page', 'accept'] as const;
+export const THOUSAND_USERS_RELEASES = ['0.2.0', '0.3.0'] as const;
 type Case = (typeof LOAD_CASES)[number];
 
 export interface ThousandUsersOptions {
   runs: number;
-  /** Number of runs of the cases `cpu` and `page`. */
+  /** Number of runs of the cases `cpu`, `page` and `accept`. */
   ratioRuns: number;
   users: number;
   jobs: number;
   only?: readonly string[] | undefined;
+  /** The release that also runs the cases `page` and `accept`. */
+  against?: (typeof THOUSAND_USERS_RELEASES)[number] | undefined;
   say: (line: string) => void;
   signal: AbortSignal;
 }
@@ -37,8 +42,6 @@ interface LoadTestResult {
   notes: string[];
 }
 
-/** Total rate at which users poll their job lists. Kept low to leave the CPU to the nodes. */
-const POLLS_PER_SECOND = 25;
 const CHECK_MS = 500;
 const PROGRESS_MS = 5000;
 /** Time without a finished job after which the benchmark stops waiting. A dead node's jobs restart much sooner. */
@@ -69,22 +72,32 @@ export async function benchThousandUsers(options: ThousandUsersOptions): Promise
       notes.push(...one.notes.map((line) => `${name}, run ${run + 1}: ${line}`));
     }
   }
-  const addRatio = async (name: string, measure: typeof measureJobCpu) => {
-    if (!isSelected(name)) return;
+  // Every request in progress listens to the signal.
+  setMaxListeners(0, options.signal);
+  const runCase = async (name: string, measure: typeof measureJobCpu, packageFolder?: string) => {
     const say = (line: string) => options.say(`${name}: ${line}`);
-    // Every request in progress listens to the signal.
-    setMaxListeners(0, options.signal);
     say('starting a coordinator and three nodes');
-    const rows = await LoadTestCluster.run(options.signal, (cluster) =>
-      measure(cluster, { ...options, runs: options.ratioRuns, say }),
-    );
-    for (const row of rows) figures.add(row);
+    const work = (cluster: LoadTestCluster) => measure(cluster, { ...options, runs: options.ratioRuns, say });
+    const rows = await LoadTestCluster.run(options.signal, work, packageFolder);
+    for (const row of rows) figures.add({ ...row, case: name });
+    return rows;
   };
-  await addRatio('cpu', measureJobCpu);
-  // Each run of `page` needs a new network, because it leaves thousands of jobs in the queues.
-  for (let run = 0; run < options.ratioRuns; run++) await addRatio('page', measurePageLatency);
-  if (options.ratioRuns !== options.runs && ['cpu', 'page'].some(isSelected))
-    notes.push(`The cases cpu and page are medians of ${options.ratioRuns} runs.`);
+  if (isSelected('cpu')) await runCase('cpu', measureJobCpu);
+  const { against } = options;
+  for (const [name, measure] of Object.entries({ page: measurePageLatency, accept: measureAcceptance })) {
+    // Each run needs a new network, because it leaves thousands of jobs in the queues.
+    for (let run = 0; isSelected(name) && run < options.ratioRuns; run++) {
+      const ours = await runCase(name, measure);
+      if (against === undefined) continue;
+      const theirs = await runCase(`${name} in ${against}`, measure, ensureReleaseBundled(against));
+      for (const [index, { metric, value }] of ours.entries()) {
+        const ratio = value / (theirs[index] as BenchResultRow).value;
+        figures.add({ case: `${name} against ${against}`, metric: `${metric}_ratio`, value: ratio, unit: '×' });
+      }
+    }
+  }
+  if (options.ratioRuns !== options.runs && ['cpu', 'page', 'accept'].some(isSelected))
+    notes.push(`The cases cpu, page and accept are medians of ${options.ratioRuns} runs.`);
   return { rows: figures.medians(), faults, notes };
 }
 
@@ -190,11 +203,8 @@ class LoadTest {
 
   /** Polls a user's job list, even after those jobs have finished, to detect a final state that changes. */
   private async watch(user: LoadTestUser, number: number, from: number): Promise<void> {
-    const roundMs = Math.max(1, this.users.length / POLLS_PER_SECOND) * 1000;
-    let turn = from + (roundMs * number) / this.users.length;
     while (this.isWatching) {
-      while (turn <= now()) turn += roundMs;
-      await sleep(systemClock, turn - now(), this.cancellation.signal);
+      await untilPollTurn(number, this.users.length, from, this.cancellation.signal);
       if (this.isWatching) await user.look();
     }
   }

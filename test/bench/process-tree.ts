@@ -16,6 +16,13 @@ export function getProcessTreeCpuMs(roots: readonly number[]): number | undefine
   return TICK_MS * tree.reduce((sum, { ticks }) => sum + ticks, 0);
 }
 
+/** Returns a function that gives the CPU time that the processes and their descendants have used since this call. */
+export function startCpuCounter(pids: readonly number[]): () => number {
+  const before = getProcessTreeCpuMs(pids);
+  if (before === undefined) throw new Error('This case reads CPU times from /proc. Run it on Linux.');
+  return () => (getProcessTreeCpuMs(pids) as number) - before;
+}
+
 /** Returns the CPU time of the given process trees plus that of the current process. */
 export function getCpuMsIncludingSelf(roots: readonly number[]): number | undefined {
   const { user, system } = process.cpuUsage();

@@ -3,7 +3,12 @@
 import { type Command, Option } from 'commander';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
 import { benchPool } from '../bench-pool.js';
-import { benchThousandUsers, THOUSAND_USERS_CASES } from '../bench-thousand.js';
+import {
+  benchThousandUsers,
+  THOUSAND_USERS_CASES,
+  THOUSAND_USERS_RELEASES,
+  type ThousandUsersOptions,
+} from '../bench-thousand.js';
 import { benchTools } from '../bench-tools.js';
 import { benchWorkflows, type WorkflowsBenchOptions } from '../bench-workflows.js';
 import { getBenchMachineInfo } from '../machine.js';
@@ -48,10 +53,15 @@ export function addJobBenchmarks(program: Command): void {
     )
     .option('--jobs <count>', 'jobs per user', parseCountUpTo(JOBS_PER_TEST_USER_MAX), 10)
     .addOption(new Option('--only <cases...>', 'run only these cases').choices(THOUSAND_USERS_CASES))
+    .addOption(
+      new Option('--against <release>', 'compare the cases page and accept with a release').choices(
+        THOUSAND_USERS_RELEASES,
+      ),
+    )
     .addHelpText('after', '\nExample:\n  npm run bench -- thousand --users 30 --jobs 3')
     .action(
       async (
-        options: CommonOptions & { users: number; jobs: number; only?: string[] },
+        options: CommonOptions & Pick<ThousandUsersOptions, 'users' | 'jobs' | 'only' | 'against'>,
         command: Command,
       ): Promise<void> => {
         const machine = getBenchMachineInfo();

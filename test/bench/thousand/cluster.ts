@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DemoNetwork } from '../../../bin/demo/network.js';
 import { killAllPrograms } from '../../../bin/demo/processes.js';
-import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
+import { createTimeoutSignal, sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { listChildPidsByParent, readPeakMemoryBytes } from '../transfer/programs.js';
 
 export const LOAD_TEST_NODE_NAMES = ['First', 'Second', 'Third'] as const;
@@ -25,6 +25,7 @@ const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 /** Period after its start in which the coordinator reassigns no home nodes (`liveness.startGraceMs`). */
 const START_GRACE_MS = 15_000;
 const POLL_MS = 1000;
+const LOCK_MS_MAX = 60_000;
 /** Configuration file shared by all nodes. The master API key cannot be passed on the command line. */
 const CONFIG = 'nodes.yml';
 
@@ -45,13 +46,22 @@ export class LoadTestCluster {
   private constructor(
     folder: string,
     private readonly signal: AbortSignal,
+    packageFolder: string | undefined,
   ) {
     const nodeArguments = ['--config', join(folder, CONFIG)];
-    this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false, nodeArguments });
+    const packageOf = () => packageFolder;
+    this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false, nodeArguments, packageOf });
   }
 
-  /** Runs `work` on a new cluster, then removes all processes and files, even after a failure. */
-  static async run<T>(signal: AbortSignal, work: (cluster: LoadTestCluster) => Promise<T>): Promise<T> {
+  /**
+   * Runs `work` on a new cluster of this build, or of the one in `packageFolder`. Then removes all processes and files,
+   * even after a failure.
+   */
+  static async run<T>(
+    signal: AbortSignal,
+    work: (cluster: LoadTestCluster) => Promise<T>,
+    packageFolder?: string,
+  ): Promise<T> {
     signal.throwIfAborted();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-thousand-'));
     const interrupt = () => void killAllPrograms();
@@ -59,7 +69,7 @@ export class LoadTestCluster {
     try {
       await mkdir(join(folder, 'tools'));
       await writeFile(join(folder, 'tools', `${LOAD_TEST_TOOL_ID}.xml`), WRAPPER);
-      const cluster = new LoadTestCluster(folder, signal);
+      const cluster = new LoadTestCluster(folder, signal, packageFolder);
       const tools = { folders: [join(folder, 'tools')] };
       const config = { masterApiKey: cluster.masterKey, passwordHashing: CHEAP_HASHING, tools };
       await writeFile(join(folder, CONFIG), JSON.stringify(config), { mode: 0o600 });
@@ -133,6 +143,19 @@ export class LoadTestCluster {
     const handler = listChildPidsByParent().get(this.network.node(name).ready.pid)?.find(isHandler);
     if (handler === undefined) throw new Error(`no handler of ${name} was found in /proc, which this case needs`);
     process.kill(handler, 'SIGKILL');
+  }
+
+  /** Sets the administrator's job lock on every node, and waits until no job runs. */
+  async lockJobs(): Promise<void> {
+    const headers = { 'x-api-key': this.masterKey, 'content-type': 'application/json' };
+    const signal = createTimeoutSignal(LOCK_MS_MAX, this.signal);
+    for (const url of this.site.homeUrls) {
+      const response = await fetch(`${url}/api/job_lock`, { method: 'PUT', headers, body: '{"active":true}', signal });
+      if (!response.ok) throw new Error(`the job lock was rejected: ${await response.text()}`);
+    }
+    for (const name of LOAD_TEST_NODE_NAMES) {
+      while ((await this.network.node(name).status()).jobs.running > 0) await sleep(systemClock, POLL_MS, signal);
+    }
   }
 
   untilHomesMayMove(): Promise<void> {

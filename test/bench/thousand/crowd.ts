@@ -9,6 +9,8 @@ import { LoadTestUser } from './user.js';
 /** Maximum number of concurrent requests during setup and final verification. */
 export const SETUP_REQUESTS_MAX = 12;
 const POLL_MS = 500;
+/** Total rate at which users poll their job lists. Kept low to leave the CPU to the nodes. */
+const POLLS_PER_SECOND = 25;
 const FINISH_MS_MAX = 600_000;
 
 /** Creates `count` users, numbered from `first`. */
@@ -32,6 +34,14 @@ export async function submitJobs(users: readonly LoadTestUser[], jobs: number): 
   await Promise.all(users.map((user) => user.submit(jobs, () => {})));
   const [reason] = users.flatMap(({ givenUp }) => givenUp);
   if (reason !== undefined) throw new Error(`a job was not accepted: ${reason}`);
+}
+
+/** Waits for a user's next turn to poll. Users take turns from the time `from`, so the load is the same for any count. */
+export function untilPollTurn(number: number, count: number, from: number, signal: AbortSignal): Promise<void> {
+  const roundMs = Math.max(1, count / POLLS_PER_SECOND) * 1000;
+  const first = from + (roundMs * number) / count;
+  const now = systemClock.monotonic();
+  return sleep(systemClock, first + roundMs * (Math.floor((now - first) / roundMs) + 1) - now, signal);
 }
 
 /** Submits the jobs and waits for their end. Only one user polls at a time. */

@@ -1,5 +1,5 @@
 /** Compares the CPU time that a job costs a whole network with what it costs a standalone node. */
-import { getProcessTreeCpuMs } from '../process-tree.js';
+import { startCpuCounter } from '../process-tree.js';
 import type { BenchResultRow } from '../rows.js';
 import type { LoadTestCluster } from './cluster.js';
 import { createLoadTestUsers, runJobs, verifyJobs } from './crowd.js';
@@ -45,11 +45,4 @@ export async function measureJobCpu(
   } finally {
     for (const user of [...members, ...loners]) user.leave();
   }
-}
-
-/** Returns a function that gives the CPU time that the processes and their descendants have used since this call. */
-function startCpuCounter(pids: readonly number[]): () => number {
-  const before = getProcessTreeCpuMs(pids);
-  if (before === undefined) throw new Error('This case reads CPU times from /proc. Run it on Linux.');
-  return () => (getProcessTreeCpuMs(pids) as number) - before;
 }
