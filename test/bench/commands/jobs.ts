@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
-import { benchPool } from '../bench-pool.js';
+import { benchPool, POOL_BENCH_PARTS, type PoolBenchOptions } from '../bench-pool.js';
 import {
   benchThousandUsers,
   THOUSAND_USERS_CASES,
@@ -35,11 +35,14 @@ export function addJobBenchmarks(program: Command): void {
     });
 
   addBenchmark(program, 'pool', { runs: 1 })
-    .description('Measure pooled computing and relays. Needs root.')
+    .description("Measure a workflow's speed-up with volunteers, and the rate through a relay. The relay needs root.")
+    .option('--samples <count>', "number of the workflow's samples", parseCountUpTo(1000), 96)
+    .option('--seconds <count>', 'how long each job sleeps', parseCount, 3)
+    .addOption(new Option('--only <parts...>', 'run only these parts').choices(POOL_BENCH_PARTS))
     .addHelpText('after', '\nExample:\n  npm run bench -- pool --json')
-    .action(async (options: CommonOptions) => {
+    .action(async (options: CommonOptions & PoolBenchOptions) => {
       const machine = getBenchMachineInfo();
-      const rows = await benchPool({ runs: options.runs, signal: interrupted.signal });
+      const rows = await benchPool(options, { say, signal: interrupted.signal });
       printReport({ bench: 'pool', machine, rows }, options);
     });
 

@@ -90,4 +90,5 @@ export const NETWORK_E2E_FILES = [
   'url-secrets-moves',
   'url-secrets',
   'usage',
+  'volunteer-rights',
 ];

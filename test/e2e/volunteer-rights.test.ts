@@ -1,0 +1,211 @@
+/** What a volunteer's key can do at a member of a network, and what happens to a volunteer whose results are wrong. */
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect } from 'vitest';
+import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import type { PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
+import { encodeBlobRequest, readBlobGetReply, readBlobHaveReply } from '../../protocol/blobs/frames.js';
+import { isBlobId } from '../../protocol/blobs/manifest.js';
+import { enrolVolunteerCall, VOLUNTEER_SOCKET_PATH } from '../../protocol/calls/volunteer.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
+import { toWebSocketAddress } from '../../protocol/runtime/p2p/web-socket-address.js';
+import { NodeKey } from '../../protocol/trust/identity.js';
+import { parseVolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
+import { FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
+import { LIBP2P_PROTOCOLS } from '../../protocol/wire/limits.js';
+import { callPeer } from '../../protocol/wire/rpc.js';
+import { loadProtocolDefinitions } from '../fixtures/fuzz/calls.js';
+import { sampleHints } from '../fixtures/fuzz/decoders.js';
+import { SeededRng } from '../fixtures/fuzz/mutation.js';
+import { generateSchemaSample } from '../fixtures/fuzz/samples.js';
+import {
+  type ApiFixtureUser,
+  createApiFixtureUser,
+  fillPathParameters,
+  sendRawApiRequest,
+} from '../support/all-routes-fixture.js';
+import { listServedEndpoints } from '../support/galaxy-endpoints.js';
+import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
+import { itWithPrograms } from '../support/programs.js';
+import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
+
+const scratch = scratchFolder('galaxy-volunteer-rights-');
+const at = (path: string) => join(scratch.path, path);
+const set = (...options: string[]) => options.flatMap((option) => ['--set', option]);
+const network = new DemoNetwork({
+  folder: scratch.path,
+  logLevel: 'warn',
+  port: 0,
+  nodeArguments: set(CHEAP_HASHING_SETTING),
+});
+const test = itWithPrograms('bwrap');
+const limit = () => AbortSignal.timeout(30_000);
+const WRAPPER = `<tool id="copy" name="copy" version="1" profile="23.0">
+  <requirements><requirement type="package">copier</requirement></requirements>
+  <command>sleep $seconds; copier '$input' > '$out'</command>
+  <inputs><param name="seconds" type="integer" value="0"/><param name="input" type="data" format="txt"/></inputs>
+  <outputs><data name="out" format="txt"/></outputs>
+</tool>`;
+
+let node: Awaited<ReturnType<DemoNetwork['startNode']>>;
+let coordinator: Awaited<ReturnType<DemoNetwork['startCoordinator']>>;
+let ada: ApiFixtureUser;
+let host: P2pHost;
+let invitation: string;
+
+function put(path: string, text: string): void {
+  mkdirSync(dirname(at(path)), { recursive: true });
+  writeFileSync(at(path), text, { mode: 0o755 });
+}
+
+const readStatus = async () => (await sendControlCommand(node.folder, 'pool-status', {})) as PoolStatus;
+
+beforeAll(async () => {
+  put('tools/copy.xml', WRAPPER);
+  put('node-bin/copier', '#!/bin/sh\ncat "$1"\n');
+  put('volunteer-bin/copier', '#!/bin/sh\ncat "$1"\n');
+  const options = set('jobs.slots=1', 'volunteers.checkEvery=1000000', `tools.folders=["${at('tools')}"]`);
+  process.env.PATH = `${at('node-bin')}:${process.env.PATH}`;
+  [node, coordinator] = await Promise.all([
+    network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala, options),
+    network.startCoordinator(),
+  ]);
+  await network.join('uppsala');
+  ada = await createApiFixtureUser({ url: node.ready.url, folder: node.folder }, 'ada');
+  const terms = { machines: 2, validMs: 3_600_000, url: node.ready.url };
+  ({ invitation } = (await sendControlCommand(node.folder, 'pool-invite', terms)) as PoolInvitation);
+  const { url, sponsor, secret } = parseVolunteerInvitation(invitation);
+  host = await createLibp2pHost(
+    { key: await NodeKey.generate(), gate: { admits: () => true }, log: silentLogger, clock: systemClock },
+    { listen: [], announce: [], gossip: false, dht: false },
+  );
+  await host.start();
+  await host.connect(sponsor, [toWebSocketAddress(url + VOLUNTEER_SOCKET_PATH)], limit());
+  await callPeer(host, sponsor, enrolVolunteerCall, { secret, name: 'curious' });
+});
+
+afterAll(async () => {
+  await host?.stop();
+  await killAllPrograms();
+  scratch.remove();
+});
+
+test("a volunteer's key opens no peer call but its own four, and no other protocol", async () => {
+  const { sponsor } = parseVolunteerInvitation(invitation);
+  const rng = new SeededRng(1);
+  const served: string[] = [];
+  for (const call of (await loadProtocolDefinitions()).calls) {
+    const request = generateSchemaSample(call.request, rng, sampleHints);
+    const code = await callPeer(host, sponsor, call, request).then(
+      () => 'ok',
+      (error) => error.code,
+    );
+    if (code !== 'host/not-supported' && code !== 'wire/unknown-method') served.push(`${call.protocol} ${call.name}`);
+  }
+  expect(served.sort()).toEqual(['volunteer enrol', 'volunteer gave-up', 'volunteer report', 'volunteer result']);
+  const open: string[] = [];
+  for (const [name, protocol] of Object.entries(LIBP2P_PROTOCOLS)) {
+    const stream = await host.openStream(sponsor, protocol, limit()).catch(() => undefined);
+    if (stream !== undefined) open.push(name);
+    stream?.abort(new Error('done'));
+  }
+  expect(open).toEqual(['blob', 'volunteer']);
+});
+
+test('the members do not admit it', async () => {
+  for (const { peerId, addresses } of [node.ready, coordinator.ready]) {
+    expect(addresses).not.toEqual([]);
+    await expect(host.connect(peerId, addresses, limit())).rejects.toMatchObject({ code: 'host/refused' });
+  }
+});
+
+test("it can neither read a user's file nor learn that the node has it", async () => {
+  const { sponsor } = parseVolunteerInvitation(invitation);
+  const names = readdirSync(join(node.folder, 'blobs'), { recursive: true, encoding: 'utf8' }).map((path) =>
+    basename(path),
+  );
+  const id = names.find(isBlobId) ?? '';
+  const ask = async (request: Parameters<typeof encodeBlobRequest>[0]) => {
+    const stream = await host.openStream(sponsor, LIBP2P_PROTOCOLS.blob, limit());
+    await writeFrame(stream, encodeBlobRequest(request));
+    return new FrameReader(stream);
+  };
+  const got = await readBlobGetReply(await ask({ kind: 'get', id, manifest: true, start: 0, count: 1 }), 1);
+  expect(JSON.stringify(got)).toContain('not an input of one of your jobs');
+  const { held } = await readBlobHaveReply(await ask({ kind: 'have', ids: [id] }), 1);
+  expect(held.has(0)).toBe(false);
+});
+
+test('on every route, its invitation and its key count for as much as a made-up credential', async () => {
+  const { secret } = parseVolunteerInvitation(invitation);
+  const differences: string[] = [];
+  let tried = 0;
+  for (const endpoint of listServedEndpoints()) {
+    const { method } = endpoint;
+    const { path } = (await fillPathParameters(ada, endpoint)) ?? { path: endpoint.path.replace(/\{.*?\}/g, '1') };
+    const send = async (key: string) => {
+      const headers = { 'x-api-key': key, authorization: `Bearer ${key}` };
+      return (
+        await sendRawApiRequest(node.ready.url, {
+          method,
+          path,
+          headers,
+          ...(method !== 'GET' && method !== 'HEAD' && { body: {} }),
+        })
+      ).status;
+    };
+    const expected = await send('0'.repeat(64));
+    for (const key of [secret, invitation, host.peerId])
+      if ((await send(key)) !== expected) differences.push(`${method} ${path}`);
+    tried += 1;
+  }
+  expect([differences, tried > 300]).toEqual([[], true]);
+});
+
+test('a volunteer that flips a byte is caught and suspended, and the owner of its unchecked result is told', async () => {
+  const { visitor, history } = await signUpTestUser(node.ready.url, 'grace');
+  const input = { src: 'hda', id: (await visitor.paste(history, 'ACGTACGT\n', { ext: 'txt' })).id };
+  const submit = async (seconds = 0) => (await visitor.runTool(history, 'copy', { seconds, input })).jobs[0]?.id ?? '';
+  const read = (job: string) =>
+    visitor.api<{ state: string; place: string; outputs: { out: { id: string } } }>(`/api/jobs/${job}`);
+  const cancel = (job: string) =>
+    visitor.api(`/api/jobs/${job}`, { method: 'DELETE', headers: { origin: node.ready.url } });
+  const flags = ['--data', at('volunteer'), '--name', 'desk', '--cores', '1', '--no-only-on-mains', '--yes', '--json'];
+  const environment = { PATH: `${at('volunteer-bin')}:${process.env.PATH}` };
+  const volunteer = spawnProgram('galaxy-node', ['volunteer', ...flags], { input: `${invitation}\n`, environment });
+  await volunteer.ready;
+  const findDesk = async () => (await readStatus()).volunteers.find(({ name }) => name === 'desk');
+  /** Runs a job on the volunteer while the node's slot is taken, then frees that slot for a check. */
+  const runThere = async () => {
+    const before = (await findDesk())?.jobs ?? 0;
+    await sendControlCommand(at('volunteer'), 'pause', {});
+    const blocker = await submit(600);
+    await eventually('the slot is taken', async () => (await read(blocker)).state === 'running');
+    await sendControlCommand(at('volunteer'), 'resume', {});
+    const job = await submit();
+    await eventually('the volunteer has run the job', async () => ((await findDesk())?.jobs ?? 0) > before);
+    await cancel(blocker);
+    await eventually('the job has finished', async () => (await read(job)).state === 'ok');
+    const { outputs, place } = await read(job);
+    return { job, place, text: (await visitor.fetch(`/api/datasets/${outputs.out.id}/display`)).body.toString() };
+  };
+
+  await runThere();
+  const unchecked = await runThere();
+  expect(await findDesk()).toMatchObject({ standing: 'active', checks: 1 });
+  writeFileSync(at('volunteer-bin/copier'), '#!/bin/sh\nsed s/G/F/ "$1"\n');
+  await sendControlCommand(node.folder, 'option', { name: 'volunteers.checkEvery', value: 1, how: 'take' });
+  const caught = await runThere();
+  expect([caught.text, caught.place]).toEqual(['ACGTACGT\n', expect.stringContaining('failed its check')]);
+  expect(await findDesk()).toMatchObject({ standing: 'suspended', reason: expect.stringContaining(caught.job) });
+  const notices = await eventually('the user is told', async () => {
+    const received = await visitor.api<{ content: { message: string } }[]>('/api/notifications');
+    return received.length > 0 && received;
+  });
+  expect(notices.map(({ content }) => content.message.match(/Job \w+/g))).toEqual([[`Job ${unchecked.job}`]]);
+  await eventually('its owner is told', () => volunteer.errors.some((line) => line.includes('suspended')));
+});
