@@ -81,6 +81,7 @@ function createLender(
       side: domain.jobs.jobSide,
       renew: (attempt, signal) => calls.renew(attempt, signal),
       nameOf: (peer) => network.peers.nameOf(peer),
+      volunteerCores: () => domain.volunteers.assigner.countLendableCores(),
       epochOf: (lease, account, node) => checkLeaseFor(lease, { account, node, coordinator }).epoch,
     },
     live.follow(() => ({
@@ -110,6 +111,7 @@ function createOffloader(deps: JobLendingServicesDeps, calls: JobLendingRpcEndpo
       nodesWith: (needs, signal) => deps.core.neighbours.now.nodesWith(needs, signal),
       holdersOf: (blob, signal) => findFileProviders(deps.network.host, blob, signal),
       bytesPerSecond: deps.bytesPerSecond,
+      volunteerRules: deps.domain.volunteerRules,
       onLent: () => deps.elsewhere.look(),
     },
     live.follow(() => ({

@@ -91,6 +91,9 @@ export type JobResources = z.output<typeof jobResourcesSchema>;
 /** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
 const toolDigest = z.string().max(64).optional();
 
+/** Set if the rules of the job's owners allow the callee's volunteers to run it. Nodes up to 0.3.0 never set it. */
+const mayUseVolunteers = z.boolean().optional();
+
 export const slotRequestSchema = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
@@ -98,6 +101,7 @@ export const slotRequestSchema = z.object({
   toolCode: toolCodeDigestSchema.optional(),
   references: requiredDataTableRowsSchema.optional(),
   resources: jobResourcesSchema.optional(),
+  mayUseVolunteers,
   files: z
     .array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }))
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
@@ -141,6 +145,7 @@ export const jobOfferSchema = z.object({
   isUnchecked: z.boolean().optional(),
   toolDigest,
   resources: jobResourcesSchema.optional(),
+  mayUseVolunteers,
   /** Set if the job never runs at its home. The lender then reports every failure as an outcome, and not as a return. */
   isRemoteOnly: z.boolean().optional(),
 });

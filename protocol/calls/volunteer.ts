@@ -98,7 +98,7 @@ export const volunteerGaveUpCall = defineCall({
   response: z.object({}),
 });
 
-const jobKind = slotRequestSchema.omit({ files: true });
+const jobKind = slotRequestSchema.omit({ files: true, mayUseVolunteers: true });
 export type VolunteerJobKind = z.output<typeof jobKind>;
 
 /**
@@ -112,7 +112,9 @@ export const probeVolunteerCall = defineCall({
   response: refusalResponse,
 });
 
-const assignment = jobOfferSchema.omit({ lease: true, isUnchecked: true }).required({ resources: true });
+const assignment = jobOfferSchema
+  .omit({ lease: true, isUnchecked: true, isRemoteOnly: true, mayUseVolunteers: true })
+  .required({ resources: true });
 export type VolunteerAssignment = z.output<typeof assignment>;
 
 /** From the sponsor: a job to run with exactly the given resources. Unless it rejects, the volunteer has fsynced it. */

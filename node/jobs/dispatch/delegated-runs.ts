@@ -21,6 +21,8 @@ import { decideNextDispatchStep, type JobDispatchStep } from './next.js';
 import type { FinishedJobFinalizer } from './run-end.js';
 
 export interface DelegatedRunSupervisor {
+  /** Gives a borrowed job whose inputs have arrived to a volunteer, or else returns it to its home node. */
+  placeLoan(item: TrackedJob): void;
   /** Called when the dispatcher no longer wants the run. */
   recall(item: TrackedJob, run: VolunteerRun): void;
   /** Returns the outcome to record for a run that checks a volunteer, or undefined if the job must run once more. */

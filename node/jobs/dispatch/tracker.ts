@@ -334,6 +334,11 @@ export class JobTracker {
    */
   private startLoan(item: TrackedJob): void {
     const { queue, background } = this.deps;
+    const { supervisor } = this.dispatcher.delegated;
+    if (item.note.loan?.isForVolunteer && supervisor !== undefined) {
+      supervisor.placeLoan(item);
+      return;
+    }
     const isBatch = item.lane === 'batch';
     // The rules may have changed since the job was accepted for a budget of cores.
     const isAgreed = !isBatch || (item.cost ?? 1) <= (item.note.loan?.clusterCores ?? 0);

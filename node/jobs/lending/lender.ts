@@ -22,13 +22,14 @@ import { clipText } from '../../data/datasets/outcome-size.js';
 import type { JobDestination } from '../destination.js';
 import { checkInputReadiness } from '../dispatch/readiness.js';
 import type { JobQueueRecord } from '../queue/queue.js';
-import { createTrackedJob, type TrackedJob } from '../queue/tracked.js';
+import { createTrackedJob, type TrackedJob, usesLocalSlot } from '../queue/tracked.js';
 import { isAttemptObsolete } from '../rules/fence.js';
 import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { type ClusterLendingOptions, isClusterLoan, LentCluster } from './cluster.js';
 import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
 import {
+  checkDestinationOffloadable,
   checkLentCommandReproducible,
   checkOffloadedParameters,
   checkToolOffloadable,
@@ -47,6 +48,8 @@ export interface JobSlotLenderDeps {
    * @throws `trust/…`
    */
   epochOf(lease: string, account: string, peer: string): number;
+  /** The cores of this node's volunteers that could run other nodes' jobs, and how many of them are free. */
+  volunteerCores?(): { all: number; free: number };
 }
 
 export interface JobSlotLenderOptions {
@@ -109,14 +112,12 @@ export class JobSlotLender implements LifecycleService {
 
   /** Returns how many cores this node could lend besides its own slots. Members learn it as a hint for whom to ask. */
   spareCores(): number {
-    return this.options.slots === 0 ? 0 : this.cluster.spareCores();
+    return this.options.slots === 0 ? 0 : this.cluster.spareCores() + (this.deps.volunteerCores?.().all ?? 0);
   }
 
   /** Handles a job offer. Returns a rejection, or undefined once the job is stored on disk. */
-  async offer(
-    peer: string,
-    { account, lease, attempt, records, toolDigest, isUnchecked, resources, isRemoteOnly }: JobOfferToLender,
-  ): Promise<LendingRejection | undefined> {
+  async offer(peer: string, offer: JobOfferToLender): Promise<LendingRejection | undefined> {
+    const { account, lease, attempt, records, toolDigest, isUnchecked, resources, isRemoteOnly } = offer;
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
     const { id: job, tool, toolVersion, toolCode, references } = records.job;
@@ -142,9 +143,11 @@ export class JobSlotLender implements LifecycleService {
     const refusal =
       this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
-      this.checkJob(incoming, loan) ??
-      this.checkRoom(peer, incoming.destination);
+      this.checkJob(incoming, loan);
     if (refusal !== undefined) return refusal;
+    const noRoom = this.checkRoom(peer, incoming.destination);
+    if (noRoom !== undefined && !this.hasFreeVolunteer(offer, incoming.destination)) return noRoom;
+    if (noRoom !== undefined) loan.isForVolunteer = true;
     this.accepting.add(incoming);
     try {
       // Mark inputs that are already stored as recently used, so that garbage collection spares them during the run
@@ -187,7 +190,7 @@ export class JobSlotLender implements LifecycleService {
     const { attempt, acceptedAt, records } = note.loan;
     const fetchMs =
       LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLentJobInputFiles(records)) / FETCH_BYTES_PER_MS;
-    if (side.clock.now() - acceptedAt > fetchMs)
+    if (side.clock.now() - acceptedAt > fetchMs && note.check === undefined)
       returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
     if (isClusterLoan(item)) this.cluster.returnIfWaiting(item);
     try {
@@ -286,11 +289,13 @@ export class JobSlotLender implements LifecycleService {
     let refusal = route.is === 'placed' ? this.checkRoom(peer, route.destination) : refuseRoute(route.reason);
     if (refusal === undefined && route.is === 'placed' && route.destination.runner !== 'local')
       return { waitMs: this.cluster.waitMs(route.destination.environment) };
+    if (route.is === 'placed' && this.hasFreeVolunteer(query, route.destination)) return {};
     // Only the offer can tell whether the rules accept the job with its owner and parameters.
     if (refusal && refusal.of !== 'busy' && !isCertain) refusal = checkAnywhere(Math.ceil(query.resources?.cores ?? 1));
     if (refusal === undefined) return {};
     // `busy` would keep the peer from asking about a job that is smaller, or that goes elsewhere.
-    return { refusal: refusal.of === 'busy' && !checkAnywhere(1) ? { ...refusal, of: 'job' } : refusal };
+    const hasOtherRoom = !checkAnywhere(1) || (this.deps.volunteerCores?.().free ?? 0) > 0;
+    return { refusal: refusal.of === 'busy' && hasOtherRoom ? { ...refusal, of: 'job' } : refusal };
   }
 
   private checkRoom(peer: string, destination: JobDestination | undefined): LendingRejection | undefined {
@@ -306,14 +311,29 @@ export class JobSlotLender implements LifecycleService {
     return why === undefined ? undefined : refuse('busy', why);
   }
 
+  private hasFreeVolunteer(
+    { mayUseVolunteers }: Pick<JobOfferToLender, 'mayUseVolunteers'>,
+    destination: JobDestination | undefined,
+  ): boolean {
+    const { keeper, queue } = this.deps.side;
+    if (!mayUseVolunteers || checkDestinationOffloadable(destination) !== undefined) return false;
+    if (!keeper.dispatcher.isTaking || queue.peek(['local']) !== undefined) return false;
+    const unplaced = [...keeper.loans, ...this.accepting].filter(
+      ({ job, note }) => note.loan?.isForVolunteer && !keeper.dispatcher.holds(job),
+    );
+    return (this.deps.volunteerCores?.().free ?? 0) - costOf(unplaced) >= Math.ceil(destination?.cores ?? 1);
+  }
+
   private checkCapacity(cost: number): LendingRejection | undefined {
     const { keeper, queue, executor } = this.deps.side;
     if (!keeper.dispatcher.isTaking) return refuse('busy', 'it is not starting jobs at the moment');
     if (queue.peek(['local', 'upload']) !== undefined) return refuse('busy', 'its own users have jobs waiting');
-    const loans = [...keeper.loans, ...this.accepting].filter((item) => !isClusterLoan(item));
+    const loans = [...keeper.loans, ...this.accepting].filter(
+      (item) => !isClusterLoan(item) && !item.note.loan?.isForVolunteer,
+    );
     if (costOf(loans) + cost > this.options.slots)
       return refuse('busy', 'it has reached its limit of lent slots (jobs.lendSlots)');
-    const own = keeper.dispatcher.running().filter((one) => one.lane !== 'batch' && !keeper.loans.has(one));
+    const own = keeper.dispatcher.running().filter((one) => usesLocalSlot(one) && !loans.includes(one));
     const free = Math.min(executor.free(), executor.slots() - costOf(own) - costOf(loans));
     return free < cost ? refuse('busy', 'it has no free slot') : undefined;
   }

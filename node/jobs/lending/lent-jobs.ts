@@ -18,7 +18,9 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
+import { listPastLenders } from '../rules/failed-runs.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
+import type { VolunteerConsent } from '../rules/volunteer-consent.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 import { getLocalToolDigest, getRequestedResources } from './lendable.js';
 import type { JobLendingRejectionCache } from './refusals.js';
@@ -35,6 +37,8 @@ export interface OffloadedJobDispatcherDeps {
   line: JobSlotLenderClient;
   refusals: Pick<JobLendingRejectionCache, 'remember'>;
   background: BackgroundTasks;
+  /** Without these rules, no lender may pass a job to its volunteers. */
+  volunteerRules?: Pick<VolunteerConsent, 'whyNot'> | undefined;
   /** Called after each job offer to a lender. */
   onLent(): void;
 }
@@ -56,6 +60,16 @@ export class OffloadedJobDispatcher {
     for (const [job, item] of this.lent) if (this.deps.side.keeper.get(job) !== item) this.uncount(job);
   }
 
+  /** Returns the field that lets a lender's volunteers run the job. A job that has come back once runs only on nodes. */
+  async getVolunteerConsent({ account, job: id }: TrackedJob, peer: string): Promise<{ mayUseVolunteers?: true }> {
+    const { side, volunteerRules } = this.deps;
+    if (volunteerRules === undefined) return {};
+    const view = await side.log.view(account);
+    const job = view.get('job', id);
+    if (job === undefined || listPastLenders(job).length > 0) return {};
+    return (await volunteerRules.whyNot(view, job, peer)) === undefined ? { mayUseVolunteers: true } : {};
+  }
+
   /** Offers the job to a lender. Returns false, without offering, if the job is no longer waiting on this node. */
   async send(
     item: TrackedJob,
@@ -66,6 +80,7 @@ export class OffloadedJobDispatcher {
   ): Promise<boolean> {
     const { side, line } = this.deps;
     const { account, job } = item;
+    const consent = await this.getVolunteerConsent(item, to.peer);
     const resources = getRequestedResources(item.destination, side.keeper.needs.waiting.has(item));
     item.isOffered = true;
     try {
@@ -83,6 +98,7 @@ export class OffloadedJobDispatcher {
             toolDigest: getLocalToolDigest(side, records.job),
             ...(isUnchecked && { isUnchecked }),
             ...(resources && { resources }),
+            ...consent,
             ...(item.lane === 'remote' && { isRemoteOnly: true }),
           },
           signal,

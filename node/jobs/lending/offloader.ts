@@ -44,7 +44,12 @@ import {
   getRequestedResources,
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
-import { canOffloadJob, type JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
+import {
+  canOffloadJob,
+  type JobSlotLenderClient,
+  OffloadedJobDispatcher,
+  type OffloadedJobDispatcherDeps,
+} from './lent-jobs.js';
 import { findLastingObstacle, listInstitutionNodes } from './named-institution.js';
 import { buildToolAndReferenceNeedsKey, JobLendingRejectionCache } from './refusals.js';
 
@@ -60,6 +65,7 @@ export interface JobOffloaderDeps {
   /** Returns the members that are known to have the file. They are queried first for a job that reads it. */
   holdersOf?(blob: string, signal: AbortSignal): Promise<string[]>;
   bytesPerSecond(peer?: string): number | undefined;
+  volunteerRules?: OffloadedJobDispatcherDeps['volunteerRules'];
   /** Called after a job has been offered to a lender. */
   onLent(): void;
 }
@@ -249,7 +255,9 @@ export class JobOffloader implements LifecycleService {
       listLentJobInputFiles(packed.records),
       getRequestedResources(destination, true),
     );
-    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal, nodes !== undefined)));
+    const responses = await Promise.all(
+      open.map((peer) => this.querySlot(item, peer, query, signal, nodes !== undefined)),
+    );
     const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
     if (to === undefined) return 'no lender';
@@ -311,7 +319,7 @@ export class JobOffloader implements LifecycleService {
     const { open, closed } = this.sortPeers(item.account, job, had, [...holders, ...listInputMakers(view, job)]);
     const files = listLentJobInputFiles(packed.records);
     const query = this.buildSlotQuery(job, files, getRequestedResources(route.destination));
-    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, limit)));
+    const responses = await Promise.all(open.map((peer) => this.querySlot(item, peer, query, limit)));
     if (item.phase !== 'waiting' || side.queue.findReachedLimit(route.destination.claim)) return;
     router.place(item, route.destination);
     const { to, reasons } = chooseFastestLender({
@@ -371,7 +379,7 @@ export class JobOffloader implements LifecycleService {
     }
     const files = records === undefined ? [] : listLentJobInputFiles(records);
     const query = this.buildSlotQuery(job, files, getRequestedResources(item.destination));
-    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
+    const responses = await Promise.all(open.map((peer) => this.querySlot(item, peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.estimates.waitOf(item);
     if (now === undefined) return false;
@@ -427,13 +435,15 @@ export class JobOffloader implements LifecycleService {
   }
 
   private async querySlot(
-    { peerId: peer, name }: JobSlotLenderCandidate,
+    item: TrackedJob,
+    { peerId: peer, name, spareCores }: JobSlotLenderCandidate,
     query: JobSlotAvailabilityRequest,
     signal: AbortSignal,
     isRemoteOnly = false,
   ) {
+    const consent = spareCores ? await this.lent.getVolunteerConsent(item, peer) : {};
     let response = await this.deps.line
-      .slot(peer, query, signal)
+      .slot(peer, { ...query, ...consent }, signal)
       .catch((error: unknown): JobSlotAvailabilityResponse => {
         signal.throwIfAborted();
         this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');

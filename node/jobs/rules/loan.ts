@@ -17,8 +17,8 @@ export interface AcceptedLentJob {
   acceptedAt: number;
   records: LentJobAccountData;
   resources?: JobResources | undefined;
-  /** Whether the home node allows this node's volunteers to run the job. */
-  mayUseVolunteers?: boolean | undefined;
+  /** Whether the job was accepted for one of this node's volunteers, with the consent of its home node. */
+  isForVolunteer?: boolean | undefined;
   /** The cores for which the job was accepted, if it runs on the lender's cluster. */
   clusterCores?: number | undefined;
   /** Whether the job never runs at its home node, which therefore needs every failure as an outcome. */

@@ -14,7 +14,7 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { chooseFastestLender } from '../lending/choice.js';
 import { listInputFiles, OffloadEstimates } from '../lending/estimates.js';
-import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import { type JobManagerPartsForLending, returnJobToBorrower } from '../lending/job-side.js';
 import { checkDestinationOffloadable, checkToolOffloadable, getLocalToolDigest } from '../lending/lendable.js';
 import { canOffloadJob } from '../lending/lent-jobs.js';
 import { buildToolAndReferenceNeedsKey } from '../lending/refusals.js';
@@ -111,14 +111,24 @@ export class VolunteerAssigner implements LifecycleService {
     return this.background.stop();
   }
 
-  /** Returns the cores that volunteers could give to another node's jobs now. */
-  spareCores(): number {
-    const open = this.listCandidates().filter((one) => one.group === undefined && this.isFree(one));
-    return open.reduce((sum, { volunteer, load }) => sum + volunteer.report.slots - load.cores, 0);
+  /** Counts the cores that could run other nodes' jobs. */
+  countLendableCores(): { all: number; free: number } {
+    const cores = { all: 0, free: 0 };
+    for (const one of this.listCandidates()) {
+      const { slots, pause } = one.volunteer.report;
+      if (one.group !== undefined || pause !== undefined) continue;
+      cores.all += slots;
+      if (this.isFree(one)) cores.free += slots - one.load.cores;
+    }
+    return cores;
   }
 
-  /** Starts to send a borrowed job to a volunteer. `onStay` is called if it does not get there. */
-  placeLoan(item: TrackedJob, onStay: () => void): void {
+  /** Sends a borrowed job to a volunteer, or returns it to its home node. */
+  placeLoan(item: TrackedJob): void {
+    const onStay = () => {
+      if (this.deps.side.keeper.loans.has(item))
+        returnJobToBorrower(this.deps.side, item, 'no volunteer of that node can run it');
+    };
     const view = getLentJobAccountView(item.note);
     const job = view?.get('job', item.job);
     if (view === undefined || job === undefined || this.sending.has(item)) return;

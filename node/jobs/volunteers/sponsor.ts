@@ -90,6 +90,7 @@ export class VolunteerSponsor implements LifecycleService {
     this.parts = new ServiceLifecycleManager({ log: logger });
     // Set before the job manager starts, because a check from before a restart may end at once.
     deps.side.keeper.dispatcher.delegated.supervisor = {
+      placeLoan: (item) => this.assigner.placeLoan(item),
       recall: (item, run) => this.runs.recall(item, run),
       review: (item, outcome) => this.checks.review(item, outcome),
       readConsole: async ({ job, note }, log, range) =>
@@ -217,7 +218,7 @@ export class VolunteerSponsor implements LifecycleService {
   /** Only a job's home knows its owners' rules, so a borrowed job needs the consent that came with its offer. */
   private async whyForbidden({ account, job: id, note }: TrackedJob): Promise<string | undefined> {
     const { side, rules } = this.deps;
-    if (note.loan !== undefined) return note.loan.mayUseVolunteers ? undefined : 'its home node has not allowed that';
+    if (note.loan !== undefined) return note.loan.isForVolunteer ? undefined : 'its home node has not allowed that';
     const view = await side.log.view(account);
     const job = view.get('job', id);
     return job === undefined ? 'the job no longer exists' : rules.whyNot(view, job, side.self);

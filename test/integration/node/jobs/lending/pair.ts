@@ -57,6 +57,9 @@ export class LendingNodePair {
     running: 0,
   };
   isCut = false;
+  /** Why the lender's volunteers may not run the home's jobs. */
+  whyNoVolunteers: string | undefined;
+  volunteerCores = () => ({ all: 0, free: 0 });
   /** Test hooks, called before an offer is sent, after the lender has responded, and before a blob is copied. */
   beforeOffer = async () => {};
   afterOffer = async () => {};
@@ -120,6 +123,7 @@ export class LendingNodePair {
         },
         peers: { list: () => [this.status], onChange },
         bytesPerSecond: () => undefined,
+        volunteerRules: { whyNot: async () => this.whyNoVolunteers },
         onLent: () => monitor.look(),
       },
       { maySendTo: this.maySendTo },
@@ -150,6 +154,7 @@ export class LendingNodePair {
       {
         ...names,
         side: peer.jobs.jobSide,
+        volunteerCores: () => this.volunteerCores(),
         renew: (attempt) => this.callPeer(() => createHomeLender().isOver(attempt)),
       },
       this.lenderOptions,

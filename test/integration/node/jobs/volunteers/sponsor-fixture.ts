@@ -17,9 +17,9 @@ import {
   JOB_HISTORY_ID,
   JobManagerFixture,
   nextId,
-  removeJobFixtures,
 } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
+import { LendingNodePair } from '../lending/pair.js';
 
 const DETAILS = { extension: 'txt', peek: '', blurb: '', info: '', metadata: {} };
 const fixtures: SponsorFixture[] = [];
@@ -32,7 +32,6 @@ export interface PlayedVolunteer {
 }
 
 export class SponsorFixture {
-  readonly clock = new ManualClock();
   readonly warnings: ResultWarning[] = [];
   readonly recalled: string[] = [];
   /** The jobs that this node has left to their account's new home. */
@@ -49,6 +48,7 @@ export class SponsorFixture {
   private constructor(
     readonly node: JobManagerFixture,
     private readonly files: JobManagerFixture,
+    readonly clock = new ManualClock(),
   ) {}
 
   /** Starts a sponsor whose only slot is taken, so that further jobs wait. */
@@ -64,13 +64,25 @@ export class SponsorFixture {
     return fixture;
   }
 
+  /** Makes a node that is already running a sponsor. */
+  static async attach(node: JobManagerFixture, clock: ManualClock): Promise<SponsorFixture> {
+    const fixture = new SponsorFixture(node, await (await JobManagerFixture.create()).open(), clock);
+    fixtures.push(fixture);
+    await fixture.startSponsor();
+    return fixture;
+  }
+
   async start(): Promise<void> {
     const { node, clock } = this;
     node.executor = new FakeExecutor(1);
-    node.toolbox.tool = (id) => ({ id, version: '1', requirements: [] }) as never;
     const gaveUp = async (_account: string, job: string) => void this.givenUp.push(job);
     node.deps = { clock, home: { deliver: () => Promise.reject(new Error('no home')), gaveUp } };
     await node.open();
+    await this.startSponsor();
+  }
+
+  private async startSponsor(): Promise<void> {
+    const { node } = this;
     const client: VolunteerClient = {
       probe: async () => undefined,
       assign: async (peer, assignment) => {
@@ -216,7 +228,7 @@ export class SponsorFixture {
 
   static async removeAll(): Promise<void> {
     for (const fixture of fixtures.splice(0)) await fixture.sponsor.stop();
-    await removeJobFixtures();
+    await LendingNodePair.removeAll();
   }
 }
 

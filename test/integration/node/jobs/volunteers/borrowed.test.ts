@@ -1,0 +1,52 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import { LendingNodePair } from '../lending/pair.js';
+import { SponsorFixture } from './sponsor-fixture.js';
+
+afterEach(() => SponsorFixture.removeAll());
+
+/** Starts a lender whose own slots are taken, and which sponsors volunteers. */
+async function startBusyLender() {
+  const pair = await LendingNodePair.create();
+  const at = await SponsorFixture.attach(pair.peer, pair.clock);
+  pair.peer.fake.slotCount = 1;
+  await pair.peer.submit('long', { account: BERT_ACCOUNT_ID });
+  await pair.peer.fake.until(1);
+  pair.volunteerCores = () => at.sponsor.assigner.countLendableCores();
+  pair.setLenderStatus({ slots: 1, running: 1, spareCores: 1 });
+  return { pair, at };
+}
+
+describe("another institution's job", () => {
+  it("runs on the lender's volunteer, is checked there, and returns as the lender's outcome", async () => {
+    const { pair, at } = await startBusyLender();
+    const pc = await at.addVolunteer('pc');
+    const { job, output } = await pair.waiting();
+    await at.until(() => pc.runs.has(job));
+    await at.finishThere(pc, job, 'wrong');
+    await at.finishHere(job, 'right');
+    await at.finishHere(job, 'right');
+    const metrics = { node: 'Lyon', volunteer: 'pc', volunteer_check: 'failed' };
+    expect(await pair.outcome(job)).toMatchObject({ state: 'ok', executor: 'node-b', attempt: 1, metrics });
+    expect([String(await pair.home.bytes(output)), at.report(pc).standing]).toEqual(['right', 'suspended']);
+  });
+
+  it('returns to its home if the volunteer vanishes', async () => {
+    const { pair, at } = await startBusyLender();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job } = await pair.waiting();
+    await at.until(() => pc.runs.has(job));
+    pc.isSilent = true;
+    await at.until(() => pair.home.jobs.local(job)?.state === 'queued', 1000);
+    expect(pair.givenBack).toEqual(['the volunteer pc has stopped responding']);
+  });
+
+  it("is not offered without its institution's consent", async () => {
+    const { pair, at } = await startBusyLender();
+    pair.whyNoVolunteers = 'its institution has not opted in';
+    await at.addProvenVolunteer('pc');
+    const { job } = await pair.waiting();
+    await at.until(() => pair.home.jobs.lendingOf(job).join(' ').includes('Cannot use Lyon: it has no free slot'));
+    expect(pair.offers).toEqual([]);
+  });
+});
