@@ -22,7 +22,13 @@ import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import { buildVolunteerJobRecords, toJobResources } from './assignment.js';
-import { checkVolunteerFits, checkVolunteerFree, scoreLocality, type VolunteerLoad } from './matching.js';
+import {
+  checkVolunteerFits,
+  checkVolunteerFree,
+  getReservedMemoryMb,
+  scoreLocality,
+  type VolunteerLoad,
+} from './matching.js';
 import type { PresentVolunteer, VolunteerClient, VolunteerPresence } from './presence.js';
 import { getCheckedToolKey, type VolunteerRegistry } from './registry.js';
 import type { VolunteerRuns } from './runs.js';
@@ -235,19 +241,19 @@ export class VolunteerAssigner implements LifecycleService {
 
   private listCandidates(): Candidate[] {
     const { presence, registry, runs } = this.deps;
-    const loads = new Map(presence.list().map(({ peer }) => [peer, { cores: 0, memoryMb: 0, results: 0 }]));
-    for (const { item, run, hasEnded } of runs.list()) {
-      const load = loads.get(run.peer);
-      if (load !== undefined && hasEnded) load.results += 1;
-      else if (!this.sending.has(item)) addLoad(load, run.resources);
+    const candidates = new Map<string, Candidate>();
+    for (const volunteer of presence.list()) {
+      const { standing, name = '', group } = registry.get(volunteer.peer) ?? {};
+      const load = { cores: 0, memoryMb: 0, results: 0 };
+      if (standing === 'active') candidates.set(volunteer.peer, { volunteer, name, group, load });
     }
-    for (const { peer, resources } of this.sending.values()) addLoad(loads.get(peer), resources);
-    return [...loads].flatMap(([peer, load]) => {
-      const [volunteer, record] = [presence.get(peer), registry.get(peer)];
-      return volunteer && record?.standing === 'active'
-        ? { volunteer, name: record.name, group: record.group, load }
-        : [];
-    });
+    for (const { item, run, hasEnded } of runs.list()) {
+      const candidate = candidates.get(run.peer);
+      if (candidate !== undefined && hasEnded) candidate.load.results += 1;
+      else if (!this.sending.has(item)) addLoad(candidate, run.resources);
+    }
+    for (const { peer, resources } of this.sending.values()) addLoad(candidates.get(peer), resources);
+    return [...candidates.values()];
   }
 
   private isFree({ volunteer, load }: Candidate): boolean {
@@ -294,7 +300,7 @@ export class VolunteerAssigner implements LifecycleService {
   private send(waiting: WaitingJob, candidate: Candidate, onStay?: () => void): void {
     const { item, resources } = waiting;
     this.sending.set(item, { peer: candidate.volunteer.peer, resources });
-    addLoad(candidate.load, resources);
+    addLoad(candidate, resources);
     this.background.run('sending a job to a volunteer', async (signal) => {
       try {
         await this.deliver(waiting, candidate, signal);
@@ -377,10 +383,10 @@ export class VolunteerAssigner implements LifecycleService {
   }
 }
 
-function addLoad(load: VolunteerLoad | undefined, { cores, memoryMb }: JobResources): void {
-  if (load === undefined) return;
-  load.cores += Math.ceil(cores);
-  load.memoryMb += memoryMb ?? 0;
+function addLoad(candidate: Candidate | undefined, resources: JobResources): void {
+  if (candidate === undefined) return;
+  candidate.load.cores += Math.ceil(resources.cores);
+  candidate.load.memoryMb += getReservedMemoryMb(candidate.volunteer.report, resources);
 }
 
 /** Removes a job that has been placed, and gives its account the last turn. */

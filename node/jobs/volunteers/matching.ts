@@ -15,6 +15,11 @@ export interface VolunteerLoad {
 
 type Offer = Pick<VolunteerReport, 'slots' | 'memoryMb' | 'roomBytes' | 'pause'>;
 
+/** A volunteer gives a job without a memory limit its cores' share of the memory. */
+export function getReservedMemoryMb(offer: Offer, { cores, memoryMb }: JobResources): number {
+  return memoryMb ?? Math.floor((offer.memoryMb * Math.ceil(cores)) / offer.slots);
+}
+
 /** Returns why a volunteer can take no job at all now, if so. */
 export function checkVolunteerFree(offer: Offer, load: VolunteerLoad): string | undefined {
   if (offer.pause !== undefined) return offer.pause;
@@ -29,7 +34,8 @@ export function checkVolunteerFits(
   job: { resources: JobResources; lackingBytes: number },
 ): string | undefined {
   if (load.cores + Math.ceil(job.resources.cores) > offer.slots) return 'it has too few free cores';
-  if (load.memoryMb + (job.resources.memoryMb ?? 0) > offer.memoryMb) return 'it has too little free memory';
+  if (load.memoryMb + getReservedMemoryMb(offer, job.resources) > offer.memoryMb)
+    return 'it has too little free memory';
   return job.lackingBytes > offer.roomBytes ? 'it has no space for the inputs' : undefined;
 }
 
