@@ -117,7 +117,7 @@ test("a volunteer's key opens no peer call but its own four, and no other protoc
 });
 
 test('the members do not admit it', async () => {
-  for (const { peerId, addresses } of [node.ready, coordinator.ready]) {
+  for (const { peerId, addresses } of [node.ready, coordinator]) {
     expect(addresses).not.toEqual([]);
     await expect(host.connect(peerId, addresses, limit())).rejects.toMatchObject({ code: 'host/refused' });
   }

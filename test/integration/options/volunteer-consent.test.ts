@@ -195,3 +195,29 @@ it('users change only their own choice about volunteers, and nothing else of the
       expect((await asAnna('GET', path)).body).toMatchObject({ volunteers: false });
     },
   }));
+
+it('volunteers.checkEvery applies to the next results', () =>
+  runSimScenario({
+    nodes: 2,
+    setups: {
+      Uppsala: { tools: [{ id: 'caller' }], options: { 'jobs.slots': 1, 'volunteers.checkEvery': 1_000_000 } },
+    },
+    async play(scene) {
+      const uppsala = scene.node('Uppsala');
+      const anna = await scene.user('anna', uppsala);
+      const reads = await scene.dataset(anna, 'reads\n');
+      uppsala.runMs = 5000;
+      (await scene.volunteer(uppsala)).runMs = 4000;
+      /** Runs eight jobs, and returns the verdicts on those that the volunteer ran. */
+      const listVerdicts = async () => {
+        const jobs = [];
+        for (let left = 8; left > 0; left--) jobs.push(await scene.run(anna, 'caller', reads, {}));
+        for (const { output } of jobs) await scene.result(anna, output);
+        const view = await scene.world.until(uppsala.parts.log.view(anna.account ?? ''));
+        return new Set(jobs.flatMap(({ job }) => view.get('job', job)?.outcome?.metrics?.volunteer_check ?? []));
+      };
+      expect(await listVerdicts()).toEqual(new Set(['passed', 'unchecked']));
+      await createControls(scene).set('volunteers.checkEvery', 1, uppsala);
+      expect(await listVerdicts()).toEqual(new Set(['passed']));
+    },
+  }));
