@@ -2,11 +2,13 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
+import { z } from 'zod';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import type { PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
 import { encodeBlobRequest, readBlobGetReply, readBlobHaveReply } from '../../protocol/blobs/frames.js';
 import { isBlobId } from '../../protocol/blobs/manifest.js';
 import { enrolVolunteerCall, VOLUNTEER_SOCKET_PATH } from '../../protocol/calls/volunteer.js';
+import { describeSponsorProgramsCall, requestVolunteerBundleCall } from '../../protocol/calls/volunteer-supply.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
@@ -94,19 +96,25 @@ afterAll(async () => {
   scratch.remove();
 });
 
-test("a volunteer's key opens no peer call but its own four, and no other protocol", async () => {
+test("a volunteer's key opens no peer call but its own six, and no other protocol", async () => {
   const { sponsor } = parseVolunteerInvitation(invitation);
   const rng = new SeededRng(1);
   const served: string[] = [];
   for (const call of (await loadProtocolDefinitions()).calls) {
     const request = generateSchemaSample(call.request, rng, sampleHints);
-    const code = await callPeer(host, sponsor, call, request).then(
+    // Without the schema, a sample that breaks a refinement is sent too.
+    const code = await callPeer(host, sponsor, { ...call, request: z.unknown() }, request).then(
       () => 'ok',
       (error) => error.code,
     );
     if (code !== 'host/not-supported' && code !== 'wire/unknown-method') served.push(`${call.protocol} ${call.name}`);
   }
-  expect(served.sort()).toEqual(['volunteer enrol', 'volunteer gave-up', 'volunteer report', 'volunteer result']);
+  const own = ['bundle', 'enrol', 'gave-up', 'programs', 'report', 'result'];
+  expect(served.sort()).toEqual(own.map((name) => `volunteer ${name}`));
+  // A tool is supplied only after the sponsor has named it in a probe.
+  const tool = { kind: 'tool', id: 'copy', version: '1', digest: 'a'.repeat(64) } as const;
+  for (const call of [requestVolunteerBundleCall, describeSponsorProgramsCall])
+    await expect(callPeer(host, sponsor, call, tool)).rejects.toMatchObject({ code: 'bundle/not-probed' });
   const open: string[] = [];
   for (const [name, protocol] of Object.entries(LIBP2P_PROTOCOLS)) {
     const stream = await host.openStream(sponsor, protocol, limit()).catch(() => undefined);
@@ -117,7 +125,7 @@ test("a volunteer's key opens no peer call but its own four, and no other protoc
 });
 
 test('the members do not admit it', async () => {
-  for (const { peerId, addresses } of [node.ready, coordinator]) {
+  for (const { peerId, addresses } of [{ ...node.ready, addresses: (await node.status()).addresses }, coordinator]) {
     expect(addresses).not.toEqual([]);
     await expect(host.connect(peerId, addresses, limit())).rejects.toMatchObject({ code: 'host/refused' });
   }
@@ -158,9 +166,9 @@ test('on every route, its invitation and its key count for as much as a made-up 
         })
       ).status;
     };
-    const expected = await send('0'.repeat(64));
+    // The made-up credential has the same shape, because a token with dots gets another error than a key.
     for (const key of [secret, invitation, host.peerId])
-      if ((await send(key)) !== expected) differences.push(`${method} ${path}`);
+      if ((await send(key)) !== (await send(key.replace(/[1-9a-f]/g, '0')))) differences.push(`${method} ${path}`);
     tried += 1;
   }
   expect([differences, tried > 300]).toEqual([[], true]);
@@ -207,5 +215,7 @@ test('a volunteer that flips a byte is caught and suspended, and the owner of it
     return received.length > 0 && received;
   });
   expect(notices.map(({ content }) => content.message.match(/Job \w+/g))).toEqual([[`Job ${unchecked.job}`]]);
-  await eventually('its owner is told', () => volunteer.errors.some((line) => line.includes('suspended')));
+  await eventually('its owner is told', () =>
+    volunteer.errors.some((line) => line.includes('Suspended by the sponsor')),
+  );
 });
