@@ -120,5 +120,5 @@ export class SimExecutor implements JobExecutor {
 /** Computes the blob id of a text that fits in one chunk. */
 export function computeTextBlobId(text: string): string {
   const bytes = Buffer.from(text);
-  return computeBlobId(encodeBlobManifest(bytes.length, blake3(bytes)));
+  return computeBlobId(encodeBlobManifest(bytes.length, bytes.length > 0 ? blake3(bytes) : bytes));
 }

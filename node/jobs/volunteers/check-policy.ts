@@ -16,6 +16,11 @@ export interface CheckedToolRecord {
 export interface ResultHandlingInput {
   volunteer: { hasPassed: boolean; isCheckOwed: boolean; checks: number };
   tool: CheckedToolRecord['state'];
+  /**
+   * Whether an output is empty, and no check has compared this volunteer's results of this tool yet. A pipeline that
+   * calls a program which the wrapper does not declare, and the machine lacks, succeeds with such an output.
+   */
+  isDoubtful: boolean;
   /** False if an input has been deleted since the run, so that a check would pause or fail the job. */
   hasInputs: boolean;
   /** The checks in progress: of this volunteer, of this tool, and of this volunteer after a difference. */
@@ -27,16 +32,22 @@ export interface ResultHandlingInput {
 
 /** `hold` means that the decision is repeated when a check has ended. */
 export function decideResultHandling(input: ResultHandlingInput): 'accept' | 'check' | 'hold' {
-  const { volunteer, tool, hasInputs, running, checkEvery, draw } = input;
+  const { volunteer, tool, isDoubtful, hasInputs, running, checkEvery, draw } = input;
   if (running.afterDifference) return 'hold';
   if (tool === 'unfit') return 'check';
   // A tool that varies proves nothing, so an unproven volunteer's check stays owed until it runs another.
   const canProve = tool !== 'varies';
   if (!volunteer.hasPassed && (canProve || volunteer.checks === 0)) return running.ofVolunteer ? 'hold' : 'check';
   if (tool === undefined) return running.ofTool ? 'hold' : 'check';
+  if (isDoubtful) return running.ofVolunteer ? 'hold' : 'check';
   if (!hasInputs) return 'accept';
   if (canProve && volunteer.isCheckOwed && !running.ofVolunteer) return 'check';
   return draw * checkEvery < 1 ? 'check' : 'accept';
+}
+
+/** Whether bash or dash has reported a missing program. That need not change a pipeline's exit status. */
+export function reportsMissingProgram(stderr: string): boolean {
+  return /: command not found$|: \d+: [^\s:]+: not found$/m.test(stderr);
 }
 
 export type CheckVerdict =

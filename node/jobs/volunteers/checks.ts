@@ -38,6 +38,8 @@ export class VolunteerChecks {
   /** The jobs that this node is checking, by volunteer and by tool. */
   private readonly byVolunteer = new GroupedSet<TrackedJob>();
   private readonly byTool = new GroupedSet<TrackedJob>();
+  /** The pairs of a volunteer and a tool whose results have been compared without a fault since the start. */
+  private readonly compared = new Set<string>();
   private readonly resumed = createDeferred();
 
   constructor(
@@ -69,9 +71,11 @@ export class VolunteerChecks {
     const isLive = ({ phase }: TrackedJob) => phase !== 'paused' && phase !== 'waiting';
     const own = [...this.byVolunteer.of(peer)].filter(isLive);
     const { state } = registry.tool(tool);
+    const isEmpty = Object.values(result.outcome.outputs).some(({ state, size }) => state === 'empty' || size === 0);
     const handling = decideResultHandling({
       volunteer,
       tool: state,
+      isDoubtful: isEmpty && !this.compared.has(`${peer} ${tool}`),
       hasInputs: delegated.hasInputs(item, view),
       running: {
         ofVolunteer: own.length > 0,
@@ -166,6 +170,8 @@ export class VolunteerChecks {
       if (isExcused) side.logger.warn(details, 'a tool gives other results on volunteers, and stays at nodes');
       return tool;
     });
+    if (verdict.is === 'failed') this.compared.delete(`${peer} ${key}`);
+    else this.compared.add(`${peer} ${key}`);
     this.end(item);
   }
 

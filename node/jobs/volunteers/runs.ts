@@ -18,6 +18,7 @@ import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView, sumFileSizes } from '../rules/loan.js';
 import { UNKNOWN_OWNER_REASON } from '../rules/volunteer-consent.js';
+import { reportsMissingProgram } from './check-policy.js';
 import type { VolunteerChecks } from './checks.js';
 import { VOLUNTEER_SILENCE_MS, type VolunteerClient, type VolunteerPresence } from './presence.js';
 import type { VolunteerRegistry } from './registry.js';
@@ -151,7 +152,7 @@ export class VolunteerRuns implements LifecycleService {
   async receive(peer: string, outcome: JobOutcome, folders: string[]): Promise<boolean> {
     const { item, run } = this.find(peer, outcome.id) ?? {};
     if (item === undefined || run === undefined || item.attempt !== outcome.attempt) return true;
-    if (outcome.state !== 'ok') {
+    if (outcome.state !== 'ok' || reportsMissingProgram(outcome.stderr)) {
       this.fail(item, run, `the job failed on the volunteer ${run.name}, and runs again at a node`);
       return true;
     }

@@ -134,6 +134,21 @@ it('a tool whose output varies, or that fails only on the volunteer, suspends no
     expect(pc.record?.standing).toBe('active');
   }));
 
+it("a volunteer's first empty result of a tool is checked, although both have passed other checks", () =>
+  runWithSponsor(async ({ scene, world, uppsala, submit, finish, isRight }) => {
+    const complete = await scene.volunteer(uppsala);
+    complete.runMs = 1000;
+    await finish(await submit(4));
+    await world.until(complete.stop());
+    const lacking = await scene.volunteer(uppsala);
+    lacking.runMs = 1000;
+    await finish(await submit(4, { tool: 'mapper' }));
+    expect(lacking.record).toMatchObject({ hasPassed: true });
+    [lacking.lies, lacking.isMute] = [true, true];
+    expect((await finish(await submit(4))).filter((one) => !isRight(one))).toEqual([]);
+    expect(lacking.record?.standing).toBe('suspended');
+  }));
+
 it('a volunteer gets only the jobs whose owners allow it', () =>
   runWithSponsor(
     async ({ scene, world, uppsala, anna, submit, finish }) => {

@@ -45,6 +45,8 @@ export interface WrongOutput {
 export class VolunteerMachine extends SimMachine {
   /** Can be set at any time. `setup.lies` tells whether the machine has lied from the start. */
   lies: boolean;
+  /** Whether its lies are empty outputs, such as a missing program may cause. */
+  isMute = false;
   readonly wrongOutputs: WrongOutput[] = [];
   /** Fixed duration for jobs that start on this machine. Random if undefined. */
   runMs: number | undefined;
@@ -128,7 +130,7 @@ export class VolunteerMachine extends SimMachine {
               runMs: () => this.runMs,
               failingTools: new Set(failingTools),
               brokenExitCode: BROKEN_PROGRAM_EXIT_CODE,
-              distort: (job, text) => (this.lies ? this.flipByte(job, text) : text),
+              distort: (job, text) => (this.lies ? this.falsify(job, text) : text),
             },
           ),
       },
@@ -179,11 +181,11 @@ export class VolunteerMachine extends SimMachine {
     this.volunteer = undefined;
   }
 
-  private flipByte(job: string, rightText: string): string {
+  private falsify(job: string, rightText: string): string {
     const bytes = Buffer.from(rightText);
     const at = this.chance.int(0, bytes.length);
     bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
-    const text = bytes.toString();
+    const text = this.isMute ? '' : bytes.toString();
     this.wrongOutputs.push({ job, blob: computeTextBlobId(text), rightText, at: this.world.time.now });
     return text;
   }

@@ -3,6 +3,7 @@ import {
   decideResultHandling,
   judgeDifference,
   type ResultHandlingInput,
+  reportsMissingProgram,
   updateToolRecord,
 } from '../../../../../node/jobs/volunteers/check-policy.js';
 
@@ -12,6 +13,7 @@ const NONE = { ofVolunteer: false, ofTool: false, afterDifference: false };
 const usual: ResultHandlingInput = {
   volunteer: PROVEN,
   tool: 'passed',
+  isDoubtful: false,
   hasInputs: true,
   running: NONE,
   checkEvery: 20,
@@ -32,6 +34,8 @@ describe("a volunteer's result", () => {
     ['hold', 'during the first check', { volunteer: NEW, running: { ...NONE, ofVolunteer: true } }],
     ['check', "if it is the tool's first", { tool: undefined }],
     ['hold', "during the tool's first check", { tool: undefined, running: { ...NONE, ofTool: true } }],
+    ['check', "if it is the machine's first empty one of that tool", { isDoubtful: true }],
+    ['hold', 'during that check', { isDoubtful: true, running: { ...NONE, ofVolunteer: true } }],
     ['check', 'if a check ended without a verdict', { volunteer: { ...PROVEN, isCheckOwed: true } }],
     [
       'accept',
@@ -42,6 +46,14 @@ describe("a volunteer's result", () => {
   ])('gets "%s" %s', (handling, _case, changed) => {
     expect(decideResultHandling({ ...usual, ...changed })).toBe(handling);
   });
+});
+
+it.each([
+  ['/job/tool_script.sh: line 9: bc: command not found\n', true],
+  ['warning\n/bin/sh: 1: bc: not found\n', true],
+  ['chrM: not found\nindex: 3 contigs not found in the header\n', false],
+])('a missing program is recognised in %j: %s', (stderr, isMissing) => {
+  expect(reportsMissingProgram(stderr)).toBe(isMissing);
 });
 
 describe('a difference', () => {
