@@ -27,6 +27,11 @@ export const toolOrDataBundleErrors = defineErrors('bundle', {
     say: '{name} cannot be published: {reason}.',
     mend: 'Fix the problem, then run `galaxy-node bundle publish` again.',
   },
+  'doubtful-file': {
+    kind: 'forbidden',
+    say: 'The tool {tool} is not sent to volunteers, because its bundle would contain {file}, which may not belong to it.',
+    mend: 'Give the wrapper a folder of its own, and refer to its files as $__tool_directory__/NAME.',
+  },
   invalid: {
     kind: 'untrusted',
     say: '{name} is not a valid bundle: {reason}.',

@@ -21,6 +21,7 @@ import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
 import { findCommonParentFolder, listToolFilesToInstall, planWrapperInstall } from '../../toolbox/wrapper/install.js';
 import { getMacroImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { isToolWrapperFileName } from '../../toolbox/wrapper/tool-folder.js';
+import { findNodeDataFile, findUnreferencedFile } from './doubtful-files.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { loadTemporaryToolbox, type NodeToolboxAndDataTables } from './local-tools.js';
 import type { DataBundleManifest, ToolOrDataBundleManifest } from './manifest.js';
@@ -75,12 +76,21 @@ export async function listBundleSources(local: NodeToolboxAndDataTables): Promis
 /**
  * Returns the source whose bundle contains a tool. Undefined for a built-in tool, and for one without files.
  * Nobody reviews such a bundle, so it leaves out the files beside a wrapper that the tool does not name.
+ * @throws `bundle/doubtful-file`
  */
 export async function findToolBundleSource(
   local: NodeToolboxAndDataTables,
   tool: Tool,
+  dataFolder: string,
 ): Promise<PublishableToolOrDataSource | undefined> {
-  if (!tool.repository) return tool.bundled || !isAbsolute(tool.file) ? undefined : toolSource(local, tool, 'named');
+  if (!tool.repository) {
+    if (tool.bundled || !isAbsolute(tool.file)) return undefined;
+    // The file cannot just be left out, because the copy would then have another digest.
+    const file =
+      (await findUnreferencedFile(tool)) ?? (await findNodeDataFile(local, dataFolder, listToolDigestFiles(tool)));
+    if (file !== undefined) throw toolOrDataBundleErrors('doubtful-file', { tool: tool.id, file });
+    return toolSource(local, tool, 'named');
+  }
   const repositories = await new InstalledShedRepositoryStore(local.toolsFolder).all();
   const installed = repositories.find(({ files }) => tool.file.startsWith(`${files}/`));
   return installed && repositorySource(installed, [tool]);

@@ -14,6 +14,7 @@ import {
   type VolunteerBundleResponse,
 } from '../../../protocol/calls/volunteer-supply.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
@@ -160,7 +161,10 @@ export class VolunteerSupplier implements LifecycleService {
         .catch((err: unknown): VolunteerBundleResponse => {
           if (!signal.aborted) this.deps.log.warn({ item, err }, 'failed to prepare a bundle for volunteers');
           // The error names this node's paths, which a volunteer need not know.
-          return { state: 'unavailable', reason: 'the sponsor cannot bundle it (its log says why)' };
+          const reason = isDomainError(err, 'bundle/doubtful-file')
+            ? "a file beside its wrapper may not belong to the tool (the sponsor's log names it)"
+            : 'the sponsor cannot bundle it (its log says why)';
+          return { state: 'unavailable', reason };
         })
         .then((response) => {
           preparation.response = response;
@@ -176,7 +180,9 @@ export class VolunteerSupplier implements LifecycleService {
     if (item.kind === 'tool' && tool === undefined) return CHANGED;
     if (tool?.bundled) return { state: 'built-in' };
     const source =
-      item.kind === 'tool' ? tool && (await findToolBundleSource(local, tool)) : findDataBundleSource(local, item);
+      item.kind === 'tool'
+        ? tool && (await findToolBundleSource(local, tool, this.options.dataFolder))
+        : findDataBundleSource(local, item);
     if (source === undefined) return { state: 'unavailable', reason: 'the sponsor has no bundle for it' };
     const bundle = await this.building.take(source.name, () => this.findOrBuild(source, item, signal));
     return bundle === undefined ? CHANGED : { state: 'ready', bundle: toolOrDataBundleSummarySchema.parse(bundle) };
