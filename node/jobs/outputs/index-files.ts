@@ -42,6 +42,11 @@ function findTabixIndex(extension: string) {
   return { name: 'tabix_index', program: 'tabix', line: commands.join(' && ') };
 }
 
+/** Returns the index that a run creates for an output of this datatype, if any. */
+export function findOutputIndex(extension: string) {
+  return Object.hasOwn(INDEXES, extension) ? INDEXES[extension] : findTabixIndex(extension);
+}
+
 /** Total time allowed for indexing one run's outputs. There may be thousands, and the run's slot stays occupied. */
 const INDEXES_MS_MAX = 60 * 60 * 1000;
 
@@ -84,7 +89,7 @@ export class JobOutputFileIndexer {
 
   /** Returns the output with its index file added, or unchanged if no index was created. */
   async indexed<T extends IndexableJobOutputFile>(result: T): Promise<T> {
-    const index = INDEXES[result.extension] ?? findTabixIndex(result.extension);
+    const index = findOutputIndex(result.extension);
     if (index === undefined || result.file === undefined || result.state !== 'ok') return result;
     if (this.options.run.signal.aborted) return result;
     const target = `${result.file}.${index.name}`;

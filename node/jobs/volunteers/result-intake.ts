@@ -18,6 +18,7 @@ import {
   listDiscoveredFiles,
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
+import { findOutputIndex } from '../outputs/index-files.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import { sumFileSizes } from '../rules/loan.js';
 import { isSafeRelativePath } from '../run-folder/work-files.js';
@@ -98,9 +99,11 @@ export async function receiveResultFiles(
   const list = await readDiscoveredOutputList(deps.blobs, outcome);
   for (const { content, extension } of list?.datasets ?? []) {
     assertPlainContent(content);
+    assertIndexed(content);
     if (!SAFE_EXTENSION.test(extension)) throw reject('a datatype has an invalid name');
   }
   for (const files of Object.values(list?.files ?? {})) assertSafePaths(files);
+  for (const content of Object.values(outcome.outputs)) assertIndexed(content);
   const files = [...Object.values(outcome.outputs).flatMap((one) => one.files), ...listDiscoveredFiles(list)];
   const distinct = [...new Map(files.map((file) => [file.blob, file])).values()];
   if (files.some(({ size }) => size > (outputBytesMax ?? size))) throw reject('an output exceeds the size limit');
@@ -147,6 +150,13 @@ function assertPlainContent(content: DatasetContent): void {
   if (primary.length !== 1 || content.size !== sumFileSizes(primary))
     throw reject("an output's size is not its file's");
   assertSafePaths(content.files);
+}
+
+/** Rejects an output without the index that a run at a node may give it, because nothing adds that later. */
+function assertIndexed({ state, extension, files }: DatasetContent): void {
+  const index = state === 'ok' ? findOutputIndex(extension) : undefined;
+  if (index && !files.some(({ role, path }) => role === 'metadata' && path === index.name))
+    throw reject(`a ${extension} output has no index, for which the volunteer needs ${index.program}`);
 }
 
 function assertSafePaths(files: readonly DatasetContentFile[]): void {

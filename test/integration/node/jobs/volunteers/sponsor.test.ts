@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { JobOutcome } from '../../../../../protocol/account/entries.js';
+import type { DatasetContent, JobOutcome } from '../../../../../protocol/account/entries.js';
 import { ANNA_ACCOUNT_ID, buildShellSubmission } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { SponsorFixture, toContent } from './sponsor-fixture.js';
 
@@ -95,6 +95,31 @@ describe('a job on a volunteer', () => {
     await at.crashAndRestart();
     await at.finishHere(job, 'at last');
     expect(await at.outcome(job)).toMatchObject({ state: 'ok', attempt: 5 });
+  });
+
+  it.each(['bam', 'bed_tabix.gz'])('runs at the node if its %s has no index', async (extension) => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job, output } = await at.assigned(pc);
+    await at.finishThere(pc, job, 'bare', ({ outputs: { out }, ...outcome }) => ({
+      ...outcome,
+      outputs: { out: { ...(out as DatasetContent), extension } },
+    }));
+    await at.finishHere(job, 'indexed');
+    await at.outcome(job);
+    expect(String(await at.node.bytes(output))).toBe('indexed');
+  });
+
+  it('is accepted if its BAM output has an index', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job } = await at.assigned(pc);
+    await at.finishThere(pc, job, 'made', (outcome) => {
+      const out = outcome.outputs.out as DatasetContent;
+      const index = out.files.map((file) => ({ ...file, role: 'metadata' as const, path: 'bam_index' }));
+      return { ...outcome, outputs: { out: { ...out, extension: 'bam', files: [...out.files, ...index] } } };
+    });
+    expect((await at.outcome(job)).metrics).toMatchObject({ volunteer_check: 'unchecked' });
   });
 
   it('runs again if the volunteer no longer reports it', async () => {
