@@ -7,6 +7,8 @@ import { basename, dirname, join } from 'node:path';
 
 /** The folders beside `bin` from which its programs load their libraries and data. */
 const INSTALLATION_PARTS = ['bin', 'lib', 'lib64', 'libexec', 'share'];
+/** Matches `/` and folders such as `/data`, in which `share` is more likely to hold people's files. */
+const TOP_FOLDER = /^\/[^/]*$/;
 /** Files that mark a conda or Python environment, which holds nothing but programs. */
 const ENVIRONMENT_MARKS = ['conda-meta', 'pyvenv.cfg'];
 
@@ -32,7 +34,9 @@ export function findRealPath(path: string): string | undefined {
 
 /** Lists the folders on the PATH that are outside home folders, with their libraries. */
 export function listSharedProgramFolders(locations: ProgramLocations): string[] {
-  return locations.searchFolders.flatMap(listInstallation).filter((path) => !isPersonal(path, locations));
+  return locations.searchFolders
+    .flatMap((folder) => listInstallation(folder, locations))
+    .filter((path) => !isPersonal(path, locations));
 }
 
 /** Lists what must be visible for a program to run. `program` is a name on the PATH, or an absolute path. */
@@ -43,15 +47,26 @@ export function listProgramFiles(program: string, locations: ProgramLocations): 
   if (file === undefined || real === undefined) return [];
   return [file, real].flatMap((path) => {
     const folder = dirname(path);
-    const marks = ENVIRONMENT_MARKS.map((name) => join(folder, '..', name)).filter((mark) => existsSync(mark));
-    const isEnvironment = basename(folder) === 'bin' && marks.length > 0;
-    const around = listInstallation(folder).filter((one) => isEnvironment || !isPersonal(one, locations));
+    const marks = listEnvironmentMarks(folder, locations);
+    const around = listInstallation(folder, locations).filter((one) => marks.length > 0 || !isPersonal(one, locations));
     return [...around, ...marks.filter((mark) => mark.endsWith('.cfg')), path];
   });
 }
 
-function listInstallation(folder: string): string[] {
-  return basename(folder) === 'bin' ? INSTALLATION_PARTS.map((name) => join(folder, '..', name)) : [folder];
+function listInstallation(folder: string, locations: ProgramLocations): string[] {
+  if (basename(folder) !== 'bin') return [folder];
+  const prefix = dirname(folder);
+  const isGeneral =
+    TOP_FOLDER.test(findRealPath(prefix) ?? prefix) && listEnvironmentMarks(folder, locations).length === 0;
+  return INSTALLATION_PARTS.filter((name) => !isGeneral || name !== 'share').map((name) => join(prefix, name));
+}
+
+/** Lists the marks of the environment whose `bin` is `folder`. A prefix that holds other files too is no environment. */
+function listEnvironmentMarks(folder: string, { homes }: ProgramLocations): string[] {
+  const prefix = findRealPath(dirname(folder)) ?? dirname(folder);
+  const isHome = dirname(prefix) === '/home' || homes.some((home) => isInside(home, prefix));
+  if (basename(folder) !== 'bin' || isHome || basename(dirname(folder)) === '.local') return [];
+  return ENVIRONMENT_MARKS.map((name) => join(folder, '..', name)).filter((mark) => existsSync(mark));
 }
 
 function isPersonal(path: string, { homes }: ProgramLocations): boolean {

@@ -5,7 +5,7 @@ import type { ConfinedJobNeeds } from '../../../../node/jobs/dispatch/run-sandbo
 import type { DataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
 import type { Tool } from '../../../../node/toolbox/tool.js';
 import { VolunteerSandbox } from '../../../../node/volunteer/sandbox.js';
-import { isInside } from '../../../../node/volunteer/visible-paths.js';
+import { isInside, listSharedProgramFolders } from '../../../../node/volunteer/visible-paths.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
 import { scratchFolder } from '../../../support/processes.js';
 
@@ -16,6 +16,8 @@ const OWN = 'home/.local/share/volunteer';
 const FILES = [
   ...['home/diary', 'home/bin/aligner', 'home/bin/backup', 'home/.local/bin/caller', 'home/.local/share/keyring'],
   ...['home/env/bin/sorter', 'home/env/lib/libz.so', 'home/env/conda-meta/history', 'home/env/.condarc'],
+  // A home folder is no environment, even if one was created in it.
+  ...['home/pyvenv.cfg', 'home/share/photo', 'home/.local/conda-meta/history'],
   ...['opt/bin/mapper', 'opt/lib/libmap.so', 'opt/licence'],
   ...['node.key', 'tools/a/a.xml', 'tools/b/b.xml', 'tool-data/hg.fa', 'tool-data/hg.fa.fai', 'tool-data/mm.fa'].map(
     (path) => `${OWN}/${path}`,
@@ -60,6 +62,12 @@ describe('a job on a volunteer', () => {
   it('sees only the required programs of the home folder', async () => {
     const programs = ['aligner', 'caller', '../diary', at('home/diary')];
     expect(await listVisible({ programs })).toEqual(['home/bin/aligner', 'home/.local/bin/caller']);
+  });
+
+  it('sees no `share` at the top of the file system because of a `bin` beside it', () => {
+    const searchFolders = ['/bin', '/bin/', '/projects/bin', '/opt/aligner/bin'];
+    const folders = listSharedProgramFolders({ searchFolders, homes: ['/home'] });
+    expect(folders.filter((folder) => folder.endsWith('/share'))).toEqual(['/opt/aligner/share']);
   });
 
   it("sees the libraries of a required program's conda environment", async () => {
