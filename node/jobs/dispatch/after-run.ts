@@ -55,11 +55,13 @@ export interface JobRunCompletionHandlerOptions {
   retryMaxMs: number;
 }
 
-/** The part of the dispatcher that starts queued jobs. */
+/** The part of the dispatcher that starts queued jobs and kills runs. */
 export interface QueuedJobStarter {
   readonly isStopped: boolean;
   /** Starts queued jobs if there are free slots. */
   pump(): void;
+  /** Kills the job's run, which then ends without an outcome. */
+  abandon(item: TrackedJob): void;
 }
 
 /** Callbacks that notify the job tracker about a job that the dispatcher holds. */
@@ -78,6 +80,13 @@ export interface DispatchedJobCallbacks {
 const SPACE_BACKOFF_DOUBLINGS_MAX = 3;
 /** Cap on the count of start failures. The retry delay reaches its maximum well before this count. */
 const START_FAILURES_COUNTED_MAX = 30;
+
+/** Marks a borrowed job for return instead of letting it wait for disk space, unless its home node cannot run it. */
+function markReturnedForSpace(item: TrackedJob): boolean {
+  if (item.note.loan === undefined || item.note.loan.isRemoteOnly) return false;
+  item.returnReason ??= 'there was no disk space for the outputs of the job';
+  return true;
+}
 
 export class JobRunCompletionHandler {
   private readonly reservations: DiskSpaceReservations<TrackedJob>;
@@ -109,7 +118,9 @@ export class JobRunCompletionHandler {
         if (isCurrent()) this.events.moved(item, 'running', 'running');
       },
       waiting: () => {
-        if (isCurrent()) this.events.moved(item, 'running', WAITING_FOR_SPACE_MESSAGE, true);
+        if (!isCurrent()) return;
+        if (markReturnedForSpace(item)) this.starter.abandon(item);
+        else this.events.moved(item, 'running', WAITING_FOR_SPACE_MESSAGE, true);
       },
       progress: (text) => {
         if (isCurrent()) this.events.moved(item, 'running', text, true);
@@ -263,6 +274,7 @@ export class JobRunCompletionHandler {
           });
           return;
         }
+        if (markReturnedForSpace(item)) continue;
         this.events.moved(item, 'ending', WAITING_FOR_SPACE_MESSAGE, true);
         const delayMs = this.getDelayMs(Math.min(tries, SPACE_BACKOFF_DOUBLINGS_MAX));
         await sleep(this.deps.clock, delayMs, this.deps.background.signal).catch(() => {});

@@ -4,6 +4,7 @@ import {
   LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN,
   LENT_JOB_RENEW_INTERVAL_MS,
 } from '../../../../../node/jobs/lending/lender.js';
+import { blobErrors } from '../../../../../protocol/blobs/errors.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import { ANNA_ACCOUNT_ID, BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { loadJobConfText } from '../../../../fixtures/node/jobs/routing/support.js';
@@ -312,4 +313,17 @@ describe('a drain', () => {
     expect(await pair.outcome(job, peer)).toMatchObject({ state: 'ok', attempt: 1 });
     expect(peer.fake.given).toHaveLength(1);
   });
+});
+
+it.each(['collecting', 'storing'])('a lender returns a job if its disk is full while %s the outputs', async (step) => {
+  const pair = await LendingNodePair.create();
+  const { job } = await pair.lent();
+  if (step === 'collecting') pair.peer.fake.runs[0]?.events.waiting();
+  else {
+    pair.peer.blobs.adopt = () => Promise.reject(blobErrors('no-space', { needed: 1 }));
+    pair.finish(pair.peer, job, 'made');
+  }
+  await pair.until(() => pair.givenBack.length > 0);
+  expect(pair.givenBack[0]).toContain('no disk space for the outputs');
+  expect((await pair.home.view()).get('job', job)?.outcome).toBeUndefined();
 });
