@@ -10,6 +10,7 @@ import { basename } from 'node:path';
 import type { SponsorPrograms } from '../../../protocol/calls/volunteer-supply.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
 import type { RequiredToolPackage } from '../../toolbox/requirements/image-names.js';
 import {
@@ -37,6 +38,8 @@ interface ProgramChoice {
   basis: string;
   /** On the monotonic clock. */
   checkedAt: number;
+  /** Set if a better source failed: how often in a row, and when it is tried again, on the monotonic clock. */
+  retry: { failures: number; at: number } | undefined;
 }
 
 export interface ProgramSupplyDeps {
@@ -50,7 +53,8 @@ export interface ProgramSupplyDeps {
 }
 
 /** After this time, the sponsor's versions and those on PATH are compared again. */
-const RECHECK_MS = 10 * 60_000;
+export const PROGRAM_RECHECK_MS = 10 * 60_000;
+const RETRY_BACKOFF = { firstMs: PROGRAM_RECHECK_MS, mostMs: 24 * 3_600_000 };
 
 export class ProgramSupply {
   private readonly choices = new Map<string, ProgramChoice>();
@@ -68,7 +72,7 @@ export class ProgramSupply {
     // Without its environment, the tool would fall back to the other version on PATH.
     const present = this.listEnvironments(tool);
     if (!choice.environments.every((name) => present.includes(name))) return 'missing';
-    return this.deps.clock.monotonic() - choice.checkedAt > RECHECK_MS ? 'stale' : 'ready';
+    return this.deps.clock.monotonic() - choice.checkedAt > PROGRAM_RECHECK_MS ? 'stale' : 'ready';
   }
 
   listEnvironments(tool: ToolWithRequirements): string[] {
@@ -82,11 +86,14 @@ export class ProgramSupply {
     const onPath = await Promise.all(getRequiredPackages(tool).map((one) => findPackageOnPath(one, this.options.path)));
     const basis = digestOfJson([sponsor.packages, sponsor.container, onPath]);
     const known = this.choices.get(key);
-    if (known?.basis === basis && this.stateOf(tool) !== 'missing') {
-      known.checkedAt = clock.monotonic();
-      return;
+    const usable = known?.basis === basis && this.stateOf(tool) !== 'missing' ? known : undefined;
+    // A substitute stays in use while the better sources are tried again.
+    if (usable === undefined) this.choices.delete(key);
+    else {
+      usable.checkedAt = clock.monotonic();
+      if (usable.retry === undefined || usable.checkedAt < usable.retry.at) return;
     }
-    this.choices.delete(key);
+    const earlier = usable?.retry?.failures ?? 0;
     const failures = new Set<string>();
     for (const provide of this.listSources(tool, sponsor, onPath, signal)) {
       try {
@@ -94,7 +101,10 @@ export class ProgramSupply {
         programs.substitute(key, requirements);
         const lack = programs.lacks(tool);
         if (lack !== undefined) throw new Error(`${lack}.`);
-        this.choices.set(key, { environments: this.listEnvironments(tool), basis, checkedAt: clock.monotonic() });
+        const checkedAt = clock.monotonic();
+        const at = checkedAt + getExponentialDelayMs(earlier, RETRY_BACKOFF);
+        const retry = failures.size > 0 ? { failures: earlier + 1, at } : undefined;
+        this.choices.set(key, { environments: this.listEnvironments(tool), basis, checkedAt, retry });
         if (failures.size > 0) {
           const used = requirements.map(({ name, version }) => `${name} ${version ?? ''}`.trim()).join(', ');
           this.deps.say(`Using ${used}, whose results may differ from the sponsor's. ${[...failures].join(' ')}`);
@@ -105,6 +115,7 @@ export class ProgramSupply {
         failures.add(getErrorMessage(error));
       }
     }
+    this.choices.delete(key);
     throw new Error(
       [...failures].join(' ') ||
         (this.deps.pullImage

@@ -15,6 +15,7 @@ import { createRequirementResolver } from '../../../../node/toolbox/requirements
 import type { Tool } from '../../../../node/toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../../../node/toolbox/tool-digest.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
+import { PROGRAM_RECHECK_MS } from '../../../../node/volunteer/supply/programs.js';
 import { SUPPLY_RECENT_USE_MS } from '../../../../node/volunteer/supply/shelf.js';
 import { SUPPLY_BACKOFF, VolunteerSupply } from '../../../../node/volunteer/supply/supply.js';
 import { serveBlobs } from '../../../../protocol/blobs/serve.js';
@@ -77,8 +78,8 @@ async function startMachine(name: string, folders: string[] = []) {
   return { dataFolder, path, local, programs, stock, clock, log };
 }
 
-async function startSponsor(store = new MemoryStore()) {
-  const machine = await startMachine('sponsor', [at('lab')]);
+async function startSponsor(store = new MemoryStore(), folder = 'lab') {
+  const machine = await startMachine('sponsor', [at(folder)]);
   const options = { ...machine, channels: ['conda-forge'] };
   const supplier = new VolunteerSupplier({ ...machine, store }, options);
   await supplier.start();
@@ -219,6 +220,35 @@ describe('tools and reference data', () => {
     expect([published.all(), blobs.filter((blob) => published.has(blob))]).toEqual([[], []]);
   });
 
+  it.each([
+    { file: 'data/patients.csv', script: 'echo' },
+    { file: 'out', script: 'echo' },
+    { file: 'keys/id', script: 'ls /etc/keys/' },
+    { file: 'keys/id', script: 'import keys' },
+    { file: 'token.json', script: 'echo > token.json' },
+    { file: 'p.sh', script: 'echo' },
+  ])('are refused if $file would be sent, which "$script" does not plainly use', async ({ file, script }) => {
+    write(`lab/${file}`, 'private\n');
+    write('lab/map.sh', script);
+    const volunteer = await startVolunteer();
+    expect(await volunteer.probe(await sponsor.kindOf('mapper'))).toContain('may not belong to the tool');
+    expect(volunteer.held.all()).toEqual([]);
+  });
+
+  it("are refused if a file of the node's data folder would be sent", async () => {
+    write('beside.xml', MAPPER.replace('"mapper"', '"beside"').replace('map.sh', 'sponsor/node.key'));
+    write('sponsor/node.key', 'private\n');
+    sponsor = await startSponsor(undefined, '.');
+    expect(await (await startVolunteer()).probe(await sponsor.kindOf('beside'))).toContain('may not belong');
+  });
+
+  it('include the folders and modules that their scripts plainly use', async () => {
+    write('lab/map.sh', 'python "$(dirname "$0")/run.py" "$(dirname "$0")/data/table"\n');
+    write('lab/run.py', "import os, helper\nfrom pkg.a import b\nos.path.join(os.path.dirname(__file__), 'm.bin')\n");
+    for (const file of ['data/table', 'helper.py', 'pkg/a.py', 'm.bin']) write(`lab/${file}`, `# ${file.length}`);
+    expect(await (await startVolunteer()).probe(await sponsor.kindOf('mapper'))).toBeUndefined();
+  });
+
   it('are hashed once for all volunteers, also across a restart of the sponsor', async () => {
     const add = vi.spyOn(ToolAndDataBundleStore.prototype, 'add');
     const kind = await sponsor.kindOf('other', 'g1');
@@ -329,6 +359,21 @@ describe('programs', () => {
     await volunteer.supply.shelf.evict(Infinity);
     expect([readdirSync(at('volunteer/conda/envs')), volunteer.supply.shelf.usedBytes()]).toEqual([[], 0]);
     expect(await volunteer.probe(kind)).toBeUndefined();
+    expect(volunteer.run('align', 'aligner')).toBe('1 from conda');
+  });
+
+  withConda("a substitute for the sponsor's version is used only until conda can install that", async () => {
+    putOnPath('volunteer', '2');
+    addAligner('4');
+    const [volunteer, kind] = [await startVolunteer(), await kindOfAligner()];
+    expect(await volunteer.probe(kind)).toBeUndefined();
+    expect(volunteer.run('align', 'aligner')).toBe('2 from PATH');
+    await expect.poll(() => volunteer.supply.revision).toBe(2);
+    addAligner('1');
+    clock.advance(PROGRAM_RECHECK_MS + 1);
+    const changed = volunteer.supply.changes.next();
+    expect(volunteer.supply.check(kind)).toBeUndefined();
+    await changed;
     expect(volunteer.run('align', 'aligner')).toBe('1 from conda');
   });
 
