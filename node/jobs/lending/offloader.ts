@@ -1,48 +1,30 @@
 /**
- * The borrower's side of lending: selects jobs for peers with free slots. Candidates are jobs whose tool, reference
- * data or inputs this node lacks, jobs that are routed to another institution, and jobs at the back of the queue.
- * lent-jobs.ts sends them.
+ * The borrower's side of lending: selects jobs for peers with free slots. Each round first places the jobs that can
+ * run only elsewhere (required-offloads.ts). This file adds those that would finish sooner there: jobs whose inputs this
+ * node lacks, and jobs at the back of the queue. lent-jobs.ts sends them.
  *
  * The loop sleeps while no job is waiting. Otherwise it also polls with backoff, because the local wait grows without
  * any event when a run takes longer than expected.
  */
 
-import { getJobRunRequirements, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type {
-  JobResources,
-  JobSlotAvailabilityRequest,
-  JobSlotAvailabilityResponse,
-  LentJobAccountData,
-} from '../../../protocol/calls/lending.js';
+import type { JobSlotAvailabilityRequest, LentJobAccountData } from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { formatUnlendableJobMessage } from '../destination.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
-import {
-  checkLenderEligibility,
-  chooseFastestLender,
-  chooseLenderForUnrunnableJob,
-  JOB_OFFLOAD_OVERHEAD_MS,
-  type JobOffloadDecisionInput,
-  type JobSlotLenderCandidate,
-} from './choice.js';
+import { chooseFastestLender, JOB_OFFLOAD_OVERHEAD_MS, type JobSlotLenderCandidate } from './choice.js';
 import { listInputMakers, OffloadEstimates } from './estimates.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 import {
   buildLentJobRecords,
   buildUncheckedLentJobRecords,
   checkDestinationOffloadable,
-  getLocalToolDigest,
   getRequestedResources,
-  LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
 import {
   canOffloadJob,
@@ -50,18 +32,15 @@ import {
   OffloadedJobDispatcher,
   type OffloadedJobDispatcherDeps,
 } from './lent-jobs.js';
-import { findLastingObstacle, listInstitutionNodes } from './named-institution.js';
-import { buildToolAndReferenceNeedsKey, JobLendingRejectionCache } from './refusals.js';
+import { JobLendingRejectionCache } from './refusals.js';
+import { RequiredOffloads, type RequiredOffloadsDeps } from './required-offloads.js';
+import { LenderSlotQueries, QUERIED_PEERS_MAX } from './slot-queries.js';
 
 /** Programs written against 0.2.0 omit `whyNotPlaced`. */
-export interface JobOffloaderDeps {
-  /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
-  whyNotPlaced(account: string, peer: string): string | undefined;
+export interface JobOffloaderDeps extends Pick<RequiredOffloadsDeps, 'whyNotPlaced' | 'nodesWith'> {
   side: JobManagerPartsForLending;
   line: JobSlotLenderClient;
   peers: { list(): JobSlotLenderCandidate[]; onChange(listener: () => void): () => void };
-  /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
-  nodesWith?(needs: ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
   /** Returns the members that are known to have the file. They are queried first for a job that reads it. */
   holdersOf?(blob: string, signal: AbortSignal): Promise<string[]>;
   bytesPerSecond(peer?: string): number | undefined;
@@ -72,10 +51,6 @@ export interface JobOffloaderDeps {
 
 /** Maximum number of times a job is offloaded before it must run on its home node. */
 export const OFFLOADS_PER_JOB_MAX = 3;
-/** Maximum number of peers queried for a free slot for one job. */
-const QUERIED_PEERS_MAX = 4;
-/** Maximum number of ineligible peers listed when explaining why a job was not offloaded. */
-const LISTED_PEERS_MAX = 8;
 /** An offloading round stops once it has evaluated this many jobs and left them on this node. */
 const STAYING_MAX = 8;
 /** Maximum number of queued jobs scanned to find one that can be offloaded. */
@@ -86,11 +61,6 @@ const FAR_INPUT_BYTES_MIN = 8 * 2 ** 20;
 /** How long the fetch of a job's inputs may wait for a lender that has them. */
 const FAR_INPUT_DECISION_MS = 5000;
 const POLL_BACKOFF = { firstMs: 1000, mostMs: 30_000 };
-/**
- * Backoff before a job that a lender returned is offered to lenders again. A job that only other nodes can run is
- * retried indefinitely.
- */
-const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
 
 export class JobOffloader implements LifecycleService {
   private readonly background: BackgroundTasks;
@@ -100,9 +70,8 @@ export class JobOffloader implements LifecycleService {
   private readonly pinned = new WeakSet<TrackedJob>();
   private readonly packed = new WeakMap<TrackedJob, LentJobAccountData>();
   private readonly lent: OffloadedJobDispatcher;
-  private readonly refusals: JobLendingRejectionCache;
-  /** Monotonic time after which a job that this node cannot run may be offered again. */
-  private readonly pausedUntil = new WeakMap<TrackedJob, number>();
+  private readonly queries: LenderSlotQueries;
+  private readonly required: RequiredOffloads;
   /** Places one job with missing inputs at a time, so that each query sees the slots that earlier jobs have taken. */
   private readonly farJobs = new Semaphore(1);
   private readonly estimates: OffloadEstimates;
@@ -113,9 +82,11 @@ export class JobOffloader implements LifecycleService {
     private readonly options: { maySendTo: readonly string[] | null; isOff?: boolean },
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
-    this.refusals = new JobLendingRejectionCache(deps.side);
+    const refusals = new JobLendingRejectionCache(deps.side);
     this.estimates = new OffloadEstimates(deps.side);
-    this.lent = new OffloadedJobDispatcher({ ...deps, refusals: this.refusals, background: this.background });
+    this.lent = new OffloadedJobDispatcher({ ...deps, refusals, background: this.background });
+    this.queries = new LenderSlotQueries({ ...deps, refusals, lent: this.lent }, options);
+    this.required = new RequiredOffloads({ ...deps, queries: this.queries, lent: this.lent });
     this.wakeup = new WakeupSignal(deps.side.clock);
   }
 
@@ -168,7 +139,7 @@ export class JobOffloader implements LifecycleService {
     this.lent.uncountMoved();
     const staying = new Set<TrackedJob>();
     const fits = (item: TrackedJob) => !this.pinned.has(item) && !staying.has(item);
-    let wasOffered = await this.offerLacking(signal);
+    let wasOffered = await this.required.offerAll(signal);
     while (staying.size < STAYING_MAX && keeper.dispatcher.isTaking && !signal.aborted) {
       const item = queue.last(['local'], fits, SCANNED_JOBS_MAX);
       if (item === undefined) break;
@@ -176,96 +147,6 @@ export class JobOffloader implements LifecycleService {
       else staying.add(item);
     }
     return wasOffered;
-  }
-
-  /**
-   * Offers lenders the jobs that this node cannot or must not run. Once a job finds no lender, further jobs of the same kind are
-   * not offered.
-   */
-  private async offerLacking(signal: AbortSignal): Promise<boolean> {
-    const { keeper, queue, log, clock } = this.deps.side;
-    const stuck = new Map<string, string[]>();
-    const slices = new EventLoopYielder('finding nodes with the tools and data that jobs need');
-    let wasOffered = false;
-    for (const item of [...keeper.needs.waiting.keys(), ...queue.upcoming(['remote'])]) {
-      if (slices.isDue()) await slices.pause();
-      if (!keeper.dispatcher.isTaking || signal.aborted) break;
-      if (!canOffloadJob(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
-      const view = await log.view(item.account);
-      const job = view.get('job', item.job);
-      if (job === undefined || queue.heldBy(item.job) !== undefined) continue;
-      const place = item.lane === 'remote' ? JSON.stringify({ ...item.destination, claim: undefined }) : '';
-      const kind = `${item.account} ${buildToolAndReferenceNeedsKey(job)} ${place}`;
-      const reasons = stuck.get(kind);
-      if (reasons) item.lending = reasons;
-      else {
-        const result = await this.offerUnchecked(item, view, job, signal);
-        if (result === 'no lender') stuck.set(kind, item.lending ?? []);
-        else
-          this.pausedUntil.set(
-            item,
-            clock.monotonic() +
-              (result === 'offered'
-                ? getExponentialDelayMs(listPastLenders(job).length, RETURN_PAUSE)
-                : POLL_BACKOFF.mostMs),
-          );
-        wasOffered ||= result === 'offered';
-      }
-    }
-    return wasOffered;
-  }
-
-  private async offerUnchecked(
-    item: TrackedJob,
-    view: AccountView,
-    job: JobRecord,
-    signal: AbortSignal,
-  ): Promise<'offered' | 'no lender' | 'stays'> {
-    const { side, nodesWith } = this.deps;
-    const { router } = side.keeper.dispatcher;
-    const route = router.route(view, job, item.note);
-    const packed = route.is === 'placed' ? buildUncheckedLentJobRecords(side, view, job) : { why: route.reason };
-    const destination = route.is === 'placed' ? route.destination : undefined;
-    const institution = destination?.institution;
-    const isWaiting = () => side.keeper.needs.waiting.has(item) || (item.lane === 'remote' && side.queue.has(item.job));
-    const nodes = institution === undefined ? undefined : listInstitutionNodes(this.deps.peers.list(), institution);
-    if (institution !== undefined && nodes !== undefined) {
-      const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced?.(item.account, peer);
-      const why = 'why' in packed ? packed.why : findLastingObstacle(side, job, nodes, whyNotPlaced);
-      if (why !== undefined && isWaiting()) {
-        side.queue.remove(item.job);
-        side.keeper.needs.leave(item);
-        await side.keeper.dispatcher.endWithout(item, 'error', formatUnlendableJobMessage(institution, why));
-        return 'stays';
-      }
-      if (nodes.length === 0) {
-        item.lending = [`No other node of the network is named ${institution}.`];
-        return 'no lender';
-      }
-    }
-    if ('why' in packed) {
-      item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
-      return 'stays';
-    }
-    // The tools and data that members advertise are only a hint for whom to query. Each member's response decides.
-    const advertising = await nodesWith?.(getJobRunRequirements(job), signal).catch(() => []);
-    const { open, closed } = this.sortPeers(item.account, job, [], advertising, nodes);
-    const query = this.buildSlotQuery(
-      job,
-      listLentJobInputFiles(packed.records),
-      getRequestedResources(destination, true),
-    );
-    const responses = await Promise.all(
-      open.map((peer) => this.querySlot(item, peer, query, signal, nodes !== undefined)),
-    );
-    const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
-    item.lending = reasons;
-    if (to === undefined) return 'no lender';
-    if (destination === undefined || !isWaiting()) return 'stays';
-    // A queued job has been placed, and the rules may have changed since the query.
-    if (!side.queue.has(item.job)) router.place(item, destination);
-    else if (item.destination?.institution !== institution) return 'stays';
-    return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
   /** Starts to look for a lender that has the job's missing inputs. Returns false if they should be fetched now. */
@@ -304,7 +185,7 @@ export class JobOffloader implements LifecycleService {
     const route = job && router.route(view, job, item.note);
     if (job === undefined || route?.is !== 'placed' || item.phase !== 'waiting') return;
     const had = listPastLenders(job);
-    const lenders = this.sortPeers(item.account, job, had).open.length;
+    const lenders = this.queries.sortPeers(item.account, job, had).open.length;
     if (had.length >= OFFLOADS_PER_JOB_MAX || lenders === 0) return;
     // This node cannot render the command without the inputs, so the lender checks it.
     const why = checkDestinationOffloadable(route.destination, true);
@@ -316,10 +197,13 @@ export class JobOffloader implements LifecycleService {
     const largest = missing.reduce((a, b) => (b.size > a.size ? b : a));
     // The lookup matters only if there may be more lenders than are queried.
     const holders = (lenders < QUERIED_PEERS_MAX ? undefined : await holdersOf?.(largest.blob, limit)) ?? [];
-    const { open, closed } = this.sortPeers(item.account, job, had, [...holders, ...listInputMakers(view, job)]);
+    const { open, closed } = this.queries.sortPeers(item.account, job, had, [
+      ...holders,
+      ...listInputMakers(view, job),
+    ]);
     const files = listLentJobInputFiles(packed.records);
-    const query = this.buildSlotQuery(job, files, getRequestedResources(route.destination));
-    const responses = await Promise.all(open.map((peer) => this.querySlot(item, peer, query, limit)));
+    const query = this.queries.build(job, files, getRequestedResources(route.destination));
+    const responses = await Promise.all(open.map((peer) => this.queries.ask(item, peer, query, limit)));
     if (item.phase !== 'waiting' || side.queue.findReachedLimit(route.destination.claim)) return;
     router.place(item, route.destination);
     const { to, reasons } = chooseFastestLender({
@@ -331,23 +215,6 @@ export class JobOffloader implements LifecycleService {
     });
     item.lending = reasons;
     if (to !== undefined) await this.lent.send(item, to, packed.records, signal, true);
-  }
-
-  private buildSlotQuery(
-    job: JobRecord,
-    files: JobSlotAvailabilityRequest['files'],
-    resources: JobResources | undefined,
-  ): JobSlotAvailabilityRequest {
-    const { tool, toolVersion, toolCode, references } = job;
-    return {
-      tool,
-      toolVersion,
-      toolDigest: getLocalToolDigest(this.deps.side, job),
-      toolCode,
-      references,
-      resources,
-      files,
-    };
   }
 
   private async tryOffload(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
@@ -369,7 +236,7 @@ export class JobOffloader implements LifecycleService {
         ? 'other nodes have returned it too often'
         : checkDestinationOffloadable(item.destination, true);
     if (why !== undefined) return this.pin(item, why);
-    const { open, closed } = this.sortPeers(item.account, job, had, listInputMakers(view, job));
+    const { open, closed } = this.queries.sortPeers(item.account, job, had, listInputMakers(view, job));
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
       const built = await buildLentJobRecords(side, view, job, side.keeper.dispatcher.router.provision(item));
@@ -378,8 +245,8 @@ export class JobOffloader implements LifecycleService {
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : listLentJobInputFiles(records);
-    const query = this.buildSlotQuery(job, files, getRequestedResources(item.destination));
-    const responses = await Promise.all(open.map((peer) => this.querySlot(item, peer, query, signal)));
+    const query = this.queries.build(job, files, getRequestedResources(item.destination));
+    const responses = await Promise.all(open.map((peer) => this.queries.ask(item, peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.estimates.waitOf(item);
     if (now === undefined) return false;
@@ -407,72 +274,5 @@ export class JobOffloader implements LifecycleService {
     this.pinned.add(item);
     item.lending = [`The job stays on this node: ${why.replace(/\.$/, '')}.`];
     return false;
-  }
-
-  /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
-  private sortPeers(
-    account: string,
-    job: JobRecord,
-    had: readonly string[],
-    preferred: readonly string[] = [],
-    peers = this.deps.peers.list(),
-  ) {
-    const open: JobSlotLenderCandidate[] = [];
-    const closed: JobOffloadDecisionInput['peers'][number][] = [];
-    for (const peer of peers) {
-      const { peerId, name } = peer;
-      const whyNot =
-        checkLenderEligibility(peer, this.options.maySendTo, had.includes(peerId)) ??
-        this.deps.whyNotPlaced?.(account, peerId) ??
-        this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
-        this.refusals.whyNot(peerId, job);
-      if (whyNot === undefined) open.push(peer);
-      else if (closed.length < LISTED_PEERS_MAX) closed.push({ peer: peerId, name, whyNot });
-    }
-    const rank = ({ peerId }: JobSlotLenderCandidate) => Number(preferred.includes(peerId));
-    open.sort((a, b) => rank(b) - rank(a) || b.slots - b.running - (a.slots - a.running));
-    return { open: open.slice(0, QUERIED_PEERS_MAX), closed };
-  }
-
-  private async querySlot(
-    item: TrackedJob,
-    { peerId: peer, name, spareCores }: JobSlotLenderCandidate,
-    query: JobSlotAvailabilityRequest,
-    signal: AbortSignal,
-    isRemoteOnly = false,
-  ) {
-    const consent = spareCores ? await this.lent.getVolunteerConsent(item, peer) : {};
-    let response = await this.deps.line
-      .slot(peer, { ...query, ...consent }, signal)
-      .catch((error: unknown): JobSlotAvailabilityResponse => {
-        signal.throwIfAborted();
-        this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
-        return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
-      });
-    // Reject a lender without a matching tool digest (earlier releases send none). If this node lacks the tool, any
-    // digest passes.
-    if (
-      !('refusal' in response) &&
-      (response.toolDigest === undefined || response.toolDigest !== (query.toolDigest ?? response.toolDigest))
-    ) {
-      response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
-    }
-    const { cores = 1, gpus = 0 } = query.resources ?? {};
-    if (!('refusal' in response) && !response.hasResources && (cores > 1 || gpus > 0 || isRemoteOnly))
-      response = {
-        refusal: { of: 'job', reason: "it runs an earlier version, which cannot confirm the job's resources" },
-      };
-    if (!('refusal' in response)) {
-      this.refusals.forget(peer);
-      return {
-        peer,
-        name,
-        lackingBytes: response.lackingBytes,
-        waitMs: response.waitMs,
-        bytesPerSecond: this.deps.bytesPerSecond(peer),
-      };
-    }
-    this.refusals.remember(peer, query, response.refusal);
-    return { peer, name, whyNot: response.refusal.reason };
   }
 }

@@ -1,0 +1,129 @@
+/**
+ * Finds lenders for the jobs that can run only on another node: those whose tool or reference data this node lacks, and
+ * those that are routed to another institution.
+ */
+
+import { getJobRunRequirements, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
+import { formatUnlendableJobMessage } from '../destination.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { listPastLenders } from '../rules/failed-runs.js';
+import { listLentJobInputFiles } from '../rules/loan.js';
+import { chooseLenderForUnrunnableJob } from './choice.js';
+import { buildUncheckedLentJobRecords, getRequestedResources } from './lendable.js';
+import { canOffloadJob, type OffloadedJobDispatcher } from './lent-jobs.js';
+import { findLastingObstacle, listInstitutionNodes } from './named-institution.js';
+import { buildToolAndReferenceNeedsKey } from './refusals.js';
+import type { LenderSlotQueries, LenderSlotQueriesDeps } from './slot-queries.js';
+
+export interface RequiredOffloadsDeps extends Pick<LenderSlotQueriesDeps, 'side' | 'peers' | 'whyNotPlaced'> {
+  /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
+  nodesWith?(needs: ToolOrDataRequirement[], signal: AbortSignal): Promise<string[]>;
+  queries: LenderSlotQueries;
+  lent: Pick<OffloadedJobDispatcher, 'send'>;
+}
+
+/** The pause before a job that could not be sent is examined again. */
+const STAY_PAUSE_MS = 30_000;
+/**
+ * Backoff before a job that a lender returned is offered to lenders again. A job that only other nodes can run is
+ * retried indefinitely.
+ */
+const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
+
+export class RequiredOffloads {
+  /** Monotonic time after which a job that this node cannot run may be offered again. */
+  private readonly pausedUntil = new WeakMap<TrackedJob, number>();
+
+  constructor(private readonly deps: RequiredOffloadsDeps) {}
+
+  /**
+   * Offers lenders the jobs that this node cannot or must not run. Once a job finds no lender, further jobs of the same kind are
+   * not offered.
+   */
+  async offerAll(signal: AbortSignal): Promise<boolean> {
+    const { keeper, queue, log, clock } = this.deps.side;
+    const stuck = new Map<string, string[]>();
+    const slices = new EventLoopYielder('finding nodes with the tools and data that jobs need');
+    let wasOffered = false;
+    for (const item of [...keeper.needs.waiting.keys(), ...queue.upcoming(['remote'])]) {
+      if (slices.isDue()) await slices.pause();
+      if (!keeper.dispatcher.isTaking || signal.aborted) break;
+      if (!canOffloadJob(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
+      const view = await log.view(item.account);
+      const job = view.get('job', item.job);
+      if (job === undefined || queue.heldBy(item.job) !== undefined) continue;
+      const place = item.lane === 'remote' ? JSON.stringify({ ...item.destination, claim: undefined }) : '';
+      const kind = `${item.account} ${buildToolAndReferenceNeedsKey(job)} ${place}`;
+      const reasons = stuck.get(kind);
+      if (reasons) item.lending = reasons;
+      else {
+        const result = await this.offer(item, view, job, signal);
+        if (result === 'no lender') stuck.set(kind, item.lending ?? []);
+        else
+          this.pausedUntil.set(
+            item,
+            clock.monotonic() +
+              (result === 'offered' ? getExponentialDelayMs(listPastLenders(job).length, RETURN_PAUSE) : STAY_PAUSE_MS),
+          );
+        wasOffered ||= result === 'offered';
+      }
+    }
+    return wasOffered;
+  }
+
+  private async offer(
+    item: TrackedJob,
+    view: AccountView,
+    job: JobRecord,
+    signal: AbortSignal,
+  ): Promise<'offered' | 'no lender' | 'stays'> {
+    const { side, nodesWith } = this.deps;
+    const { router } = side.keeper.dispatcher;
+    const route = router.route(view, job, item.note);
+    const packed = route.is === 'placed' ? buildUncheckedLentJobRecords(side, view, job) : { why: route.reason };
+    const destination = route.is === 'placed' ? route.destination : undefined;
+    const institution = destination?.institution;
+    const isWaiting = () => side.keeper.needs.waiting.has(item) || (item.lane === 'remote' && side.queue.has(item.job));
+    const nodes = institution === undefined ? undefined : listInstitutionNodes(this.deps.peers.list(), institution);
+    if (institution !== undefined && nodes !== undefined) {
+      const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced?.(item.account, peer);
+      const why = 'why' in packed ? packed.why : findLastingObstacle(side, job, nodes, whyNotPlaced);
+      if (why !== undefined && isWaiting()) {
+        side.queue.remove(item.job);
+        side.keeper.needs.leave(item);
+        await side.keeper.dispatcher.endWithout(item, 'error', formatUnlendableJobMessage(institution, why));
+        return 'stays';
+      }
+      if (nodes.length === 0) {
+        item.lending = [`No other node of the network is named ${institution}.`];
+        return 'no lender';
+      }
+    }
+    if ('why' in packed) {
+      item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
+      return 'stays';
+    }
+    // The tools and data that members advertise are only a hint for whom to query. Each member's response decides.
+    const advertising = await nodesWith?.(getJobRunRequirements(job), signal).catch(() => []);
+    const { open, closed } = this.deps.queries.sortPeers(item.account, job, [], advertising, nodes);
+    const query = this.deps.queries.build(
+      job,
+      listLentJobInputFiles(packed.records),
+      getRequestedResources(destination, true),
+    );
+    const responses = await Promise.all(
+      open.map((peer) => this.deps.queries.ask(item, peer, query, signal, nodes !== undefined)),
+    );
+    const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
+    item.lending = reasons;
+    if (to === undefined) return 'no lender';
+    if (destination === undefined || !isWaiting()) return 'stays';
+    // A queued job has been placed, and the rules may have changed since the query.
+    if (!side.queue.has(item.job)) router.place(item, destination);
+    else if (item.destination?.institution !== institution) return 'stays';
+    return (await this.deps.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
+  }
+}

@@ -1,0 +1,121 @@
+/** Selects the peers that may take a job, and asks them for a free slot. */
+
+import type { JobRecord } from '../../../protocol/account/records.js';
+import type {
+  JobResources,
+  JobSlotAvailabilityRequest,
+  JobSlotAvailabilityResponse,
+} from '../../../protocol/calls/lending.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { checkLenderEligibility, type JobOffloadDecisionInput, type JobSlotLenderCandidate } from './choice.js';
+import type { JobManagerPartsForLending } from './job-side.js';
+import { getLocalToolDigest, LENDER_TOOL_MISMATCH_MESSAGE } from './lendable.js';
+import type { JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
+import type { JobLendingRejectionCache } from './refusals.js';
+
+export interface LenderSlotQueriesDeps {
+  /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
+  whyNotPlaced(account: string, peer: string): string | undefined;
+  side: JobManagerPartsForLending;
+  line: Pick<JobSlotLenderClient, 'slot'>;
+  peers: { list(): JobSlotLenderCandidate[] };
+  bytesPerSecond(peer?: string): number | undefined;
+  refusals: JobLendingRejectionCache;
+  lent: Pick<OffloadedJobDispatcher, 'getVolunteerConsent'>;
+}
+
+/** Maximum number of peers queried for a free slot for one job. */
+export const QUERIED_PEERS_MAX = 4;
+/** Maximum number of ineligible peers listed when explaining why a job was not offloaded. */
+const LISTED_PEERS_MAX = 8;
+
+export class LenderSlotQueries {
+  constructor(
+    private readonly deps: LenderSlotQueriesDeps,
+    private readonly options: { maySendTo: readonly string[] | null },
+  ) {}
+
+  build(
+    job: JobRecord,
+    files: JobSlotAvailabilityRequest['files'],
+    resources: JobResources | undefined,
+  ): JobSlotAvailabilityRequest {
+    const { tool, toolVersion, toolCode, references } = job;
+    return {
+      tool,
+      toolVersion,
+      toolDigest: getLocalToolDigest(this.deps.side, job),
+      toolCode,
+      references,
+      resources,
+      files,
+    };
+  }
+
+  /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
+  sortPeers(
+    account: string,
+    job: JobRecord,
+    had: readonly string[],
+    preferred: readonly string[] = [],
+    peers = this.deps.peers.list(),
+  ) {
+    const open: JobSlotLenderCandidate[] = [];
+    const closed: JobOffloadDecisionInput['peers'][number][] = [];
+    for (const peer of peers) {
+      const { peerId, name } = peer;
+      const whyNot =
+        checkLenderEligibility(peer, this.options.maySendTo, had.includes(peerId)) ??
+        this.deps.whyNotPlaced?.(account, peerId) ??
+        this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
+        this.deps.refusals.whyNot(peerId, job);
+      if (whyNot === undefined) open.push(peer);
+      else if (closed.length < LISTED_PEERS_MAX) closed.push({ peer: peerId, name, whyNot });
+    }
+    const rank = ({ peerId }: JobSlotLenderCandidate) => Number(preferred.includes(peerId));
+    open.sort((a, b) => rank(b) - rank(a) || b.slots - b.running - (a.slots - a.running));
+    return { open: open.slice(0, QUERIED_PEERS_MAX), closed };
+  }
+
+  async ask(
+    item: TrackedJob,
+    { peerId: peer, name, spareCores }: JobSlotLenderCandidate,
+    query: JobSlotAvailabilityRequest,
+    signal: AbortSignal,
+    isRemoteOnly = false,
+  ) {
+    const consent = spareCores ? await this.deps.lent.getVolunteerConsent(item, peer) : {};
+    let response = await this.deps.line
+      .slot(peer, { ...query, ...consent }, signal)
+      .catch((error: unknown): JobSlotAvailabilityResponse => {
+        signal.throwIfAborted();
+        this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
+        return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
+      });
+    // Reject a lender without a matching tool digest (earlier releases send none). If this node lacks the tool, any
+    // digest passes.
+    if (
+      !('refusal' in response) &&
+      (response.toolDigest === undefined || response.toolDigest !== (query.toolDigest ?? response.toolDigest))
+    ) {
+      response = { refusal: { of: 'tool', reason: LENDER_TOOL_MISMATCH_MESSAGE } };
+    }
+    const { cores = 1, gpus = 0 } = query.resources ?? {};
+    if (!('refusal' in response) && !response.hasResources && (cores > 1 || gpus > 0 || isRemoteOnly))
+      response = {
+        refusal: { of: 'job', reason: "it runs an earlier version, which cannot confirm the job's resources" },
+      };
+    if (!('refusal' in response)) {
+      this.deps.refusals.forget(peer);
+      return {
+        peer,
+        name,
+        lackingBytes: response.lackingBytes,
+        waitMs: response.waitMs,
+        bytesPerSecond: this.deps.bytesPerSecond(peer),
+      };
+    }
+    this.deps.refusals.remember(peer, query, response.refusal);
+    return { peer, name, whyNot: response.refusal.reason };
+  }
+}
