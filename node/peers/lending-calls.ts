@@ -82,6 +82,6 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
 }
 
 /** Removes control characters from a peer's rejection reason, which is shown to users and in terminals. */
-function printable({ of, reason }: LendingRejection): LendingRejection {
-  return { of, reason: withoutControlCharacters(reason) };
+function printable(rejection: LendingRejection): LendingRejection {
+  return { ...rejection, reason: withoutControlCharacters(rejection.reason) };
 }

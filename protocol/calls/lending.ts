@@ -75,6 +75,8 @@ export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
 export const lendingRejectionSchema = z.object({
   of: z.enum(['busy', 'tool', 'job', 'node']),
   reason: shortTextSchema,
+  /** Set if the job's own records are the cause, so that every lender would reject it. Nodes up to 0.3.0 omit it. */
+  isFinal: z.boolean().optional(),
 });
 export type LendingRejection = z.output<typeof lendingRejectionSchema>;
 

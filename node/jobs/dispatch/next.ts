@@ -60,6 +60,8 @@ export function decideNextDispatchStep(job: DispatchedJobState, event: JobDispat
   if (job.returnReason !== undefined) return { do: 'give up', why: job.returnReason };
   // Use the attempt number that the job's home node assigned.
   if (step.do === 'prepare') return { ...step, attempt: job.note.loan.attempt };
+  // A returned job would be offered again and fail in the same way, without its owner ever seeing the error.
+  if (job.note.loan.isRemoteOnly && step.do === 'end' && step.as === 'error') return step;
   // A lent slot covers a single run. Retries are left to the job's home node, whose resource limits may be higher.
   if (event.is === 'not taken') return { do: 'give up', why: 'the slot was no longer free' };
   const failure = event.is === 'finished' && !job.note.loan.isRemoteOnly ? event.result.failure : undefined;

@@ -23,6 +23,7 @@ import type { OutputBlobWriter } from '../outputs/output-blob-writer.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
+import { getLentJobAccountView } from '../rules/loan.js';
 import { removeJobRunFolders } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
 import { listUploadSourcePaths } from '../submit/spool.js';
@@ -128,7 +129,7 @@ export class FinishedJobFinalizer {
     message: string,
     ran?: FinishedJobRun,
   ): Promise<void> {
-    const view = await this.deps.log.view(item.account);
+    const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
     const job = view.get('job', item.job);
     if (job === undefined) return this.clean(item);
     const base = this.baseOf(item, Math.max(1, item.attempt), this.epochOf(item));

@@ -313,7 +313,8 @@ export class JobTracker {
         return;
       }
       if (route?.is === 'fails') {
-        background.run('finishing a job', () => this.dispatcher.endWithout(item, 'error', route.reason));
+        const end = item.note.loan === undefined ? 'error' : 'unable';
+        background.run('finishing a job', () => this.dispatcher.endWithout(item, end, route.reason));
         return;
       }
       item.tool = record.tool;

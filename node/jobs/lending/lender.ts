@@ -266,7 +266,7 @@ export class JobSlotLender implements LifecycleService {
         ready.is === 'ready'
           ? checkOffloadedParameters(side, view, job)
           : `the job's inputs are not ready: ${ready.reason}`;
-      if (why !== undefined) return refuse('job', why);
+      if (why !== undefined) return { ...refuse('job', why), isFinal: true };
     } catch (error) {
       return refuse('job', describeError(error));
     }

@@ -103,17 +103,21 @@ export class OffloadedJobDispatcher {
           },
           signal,
         )
-        .catch((error: unknown) => {
+        .catch((error: unknown): LendingRejection => {
           // On shutdown, leave the job assigned: the peer may have accepted it, and is queried after the restart.
           signal.throwIfAborted();
           this.recall(to.peer, { account, job, attempt });
-          return { of: 'node', reason: `it did not respond to the offer (${describeError(error)})` } as const;
+          return { of: 'node', reason: `it did not respond to the offer (${describeError(error)})` };
         });
       if (refusal === undefined) side.logger.info({ job, peer: to.peer, attempt }, 'offloaded job to another node');
       else {
         this.deps.refusals.remember(to.peer, records.job, refusal);
-        await side.across.reclaim(account, [job], `${to.name} rejected the job`);
-        item.lending = [`${to.name} did not take the job: ${refusal.reason.replace(/\.$/, '')}.`];
+        const message = `${to.name} did not take the job: ${refusal.reason.replace(/\.$/, '')}.`;
+        const isAwaited = side.keeper.get(job) === item && item.phase === 'elsewhere';
+        if (refusal.isFinal && item.lane === 'remote' && isAwaited)
+          await side.keeper.dispatcher.endWithout(item, 'error', message);
+        else await side.across.reclaim(account, [job], `${to.name} rejected the job`);
+        item.lending = [message];
       }
       return true;
     } finally {

@@ -164,6 +164,31 @@ describe('a job that is routed to an institution', () => {
     expect(pair.home.fake.given).toEqual([]);
   });
 
+  it('fails with the cause if it cannot be prepared there', async () => {
+    const pair = await createPair();
+    pair.peer.toolbox.prepare = () => {
+      throw new Error('The template is broken.');
+    };
+    const outcome = await pair.outcome((await pair.home.submit('x')).job);
+    expect(outcome).toMatchObject({
+      state: 'error',
+      message: 'The template is broken.',
+      executor: 'node-b',
+      attempt: 1,
+    });
+  });
+
+  it('fails with the cause if the lender finds its parameters invalid', async () => {
+    const pair = await createPair();
+    Object.assign(pair.peer.toolbox, { expand: () => ({ errors: { n: 'It is too large.' }, jobs: [] }) });
+    const outcome = await pair.outcome((await pair.home.submit('x')).job);
+    expect(outcome).toMatchObject({
+      state: 'error',
+      message: expect.stringMatching(/^Lyon .* n .*It is too large\.$/),
+    });
+    expect(pair.offers).toHaveLength(1);
+  });
+
   it('is resubmitted by the rules of its home, after their delay', async () => {
     const pair = await createPair('resubmit: {condition: memory_limit_reached, environment: here, delay: 20}');
     const { job } = await pair.home.submit('x');
