@@ -164,13 +164,14 @@ function containsState(rendered: JsonValue | undefined, checked: JsonValue): boo
 
 /**
  * Builds the records to send with an offloaded job, or returns why it must stay. `run` has the job's local resources.
+ * `error` is set if the command cannot be built on this node either.
  */
 export async function buildLentJobRecords(
   deps: JobOffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
   run: Pick<JobRunSpec, 'cores' | 'memoryMb' | 'limits'>,
-): Promise<{ records: LentJobAccountData } | { why: string }> {
+): Promise<{ records: LentJobAccountData } | { why: string; error?: unknown }> {
   const why = checkToolOffloadable(deps, job.tool, job.toolVersion);
   const packed = why === undefined ? packRecords(deps, view, job) : { why };
   if ('why' in packed) return packed;
@@ -185,7 +186,7 @@ export async function buildLentJobRecords(
     const problem = checkOffloadedParameters(deps, recordsView, job);
     return problem === undefined ? { records } : { why: problem };
   } catch (error) {
-    return { why: `the job's command could not be built: ${describeError(error)}` };
+    return { why: `the job's command could not be built: ${describeError(error)}`, error };
   }
 }
 

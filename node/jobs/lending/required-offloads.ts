@@ -5,14 +5,16 @@
 
 import { getJobRunRequirements, type ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { formatUnlendableJobMessage } from '../destination.js';
+import { isUnrunnableOnThisNodeError } from '../dispatch/prepared-run.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { listLentJobInputFiles } from '../rules/loan.js';
 import { chooseLenderForUnrunnableJob } from './choice.js';
-import { buildUncheckedLentJobRecords, getRequestedResources } from './lendable.js';
+import { buildLentJobRecords, buildUncheckedLentJobRecords, getRequestedResources } from './lendable.js';
 import { canOffloadJob, type OffloadedJobDispatcher } from './lent-jobs.js';
 import { findLastingObstacle, listInstitutionNodes } from './named-institution.js';
 import { buildToolAndReferenceNeedsKey } from './refusals.js';
@@ -91,12 +93,7 @@ export class RequiredOffloads {
     if (institution !== undefined && nodes !== undefined) {
       const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced?.(item.account, peer);
       const why = 'why' in packed ? packed.why : findLastingObstacle(side, job, nodes, whyNotPlaced);
-      if (why !== undefined && isWaiting()) {
-        side.queue.remove(item.job);
-        side.keeper.needs.leave(item);
-        await side.keeper.dispatcher.endWithout(item, 'error', formatUnlendableJobMessage(institution, why));
-        return 'stays';
-      }
+      if (why !== undefined && isWaiting()) return this.fail(item, formatUnlendableJobMessage(institution, why));
       if (nodes.length === 0) {
         item.lending = [`No other node of the network is named ${institution}.`];
         return 'no lender';
@@ -120,10 +117,38 @@ export class RequiredOffloads {
     const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
     if (to === undefined) return 'no lender';
+    const problem = institution === undefined ? undefined : await this.compareCommands(item, view, job, institution);
     if (destination === undefined || !isWaiting()) return 'stays';
     // A queued job has been placed, and the rules may have changed since the query.
     if (!side.queue.has(item.job)) router.place(item, destination);
     else if (item.destination?.institution !== institution) return 'stays';
+    if (problem !== undefined) return this.fail(item, problem);
     return (await this.deps.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
+  }
+
+  /**
+   * Returns the error for a job whose command cannot be built, or would differ at the lender. If this node lacks what
+   * rendering needs, only the lender's own checks apply.
+   */
+  private async compareCommands(
+    item: TrackedJob,
+    view: AccountView,
+    job: JobRecord,
+    institution: string,
+  ): Promise<string | undefined> {
+    const { side } = this.deps;
+    const { needs, dispatcher } = side.keeper;
+    if (needs.waiting.has(item) || needs.lackOf(view, job) !== undefined) return undefined;
+    const built = await buildLentJobRecords(side, view, job, dispatcher.router.provision(item));
+    if ('records' in built || isUnrunnableOnThisNodeError(built.error)) return undefined;
+    return built.error === undefined ? formatUnlendableJobMessage(institution, built.why) : describeError(built.error);
+  }
+
+  private async fail(item: TrackedJob, message: string): Promise<'stays'> {
+    const { queue, keeper } = this.deps.side;
+    queue.remove(item.job);
+    keeper.needs.leave(item);
+    await keeper.dispatcher.endWithout(item, 'error', message);
+    return 'stays';
   }
 }

@@ -189,6 +189,28 @@ describe('a job that is routed to an institution', () => {
     expect(pair.offers).toHaveLength(1);
   });
 
+  it('fails with the cause, and is not sent, if its home cannot build the command', async () => {
+    const pair = await createPair();
+    pair.home.toolbox.prepare = () => {
+      throw new Error('The template is broken.');
+    };
+    const outcome = await pair.outcome((await pair.home.submit('x')).job);
+    expect([outcome.message, pair.offers]).toEqual(['The template is broken.', []]);
+  });
+
+  it('is not sent if its records render another command than its account does', async () => {
+    const pair = await createPair();
+    const { toolbox } = pair.home;
+    const other = await pair.dataset('not an input');
+    const prepare = toolbox.prepare.bind(toolbox);
+    toolbox.prepare = (tool, job, context, files) => ({
+      ...prepare(tool, job, context, files),
+      script: `echo ${context.dataset(other) === undefined}`,
+    });
+    const { message } = await pair.outcome((await pair.home.submit('x')).job);
+    expect([message, pair.offers]).toEqual([expect.stringContaining('Lyon, but it cannot be sent'), []]);
+  });
+
   it('is resubmitted by the rules of its home, after their delay', async () => {
     const pair = await createPair('resubmit: {condition: memory_limit_reached, environment: here, delay: 20}');
     const { job } = await pair.home.submit('x');
