@@ -27,6 +27,8 @@ export interface RequiredOffloadsDeps extends Pick<LenderSlotQueriesDeps, 'side'
   lent: Pick<OffloadedJobDispatcher, 'send'>;
 }
 
+/** Maximum number of rejections in a round for jobs that wait behind a rejected job of their kind. */
+const TURNS_PER_ROUND_MAX = 16;
 /** The pause before a job that could not be sent is examined again. */
 const STAY_PAUSE_MS = 30_000;
 /**
@@ -38,16 +40,20 @@ const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
 export class RequiredOffloads {
   /** Monotonic time after which a job that this node cannot run may be offered again. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
+  /** Jobs that were rejected for reasons of their own since all waiting jobs last had a turn. */
+  private hadTurn = new WeakSet<TrackedJob>();
 
   constructor(private readonly deps: RequiredOffloadsDeps) {}
 
   /**
-   * Offers lenders the jobs that this node cannot or must not run. Once a job finds no lender, further jobs of the same kind are
-   * not offered.
+   * Offers the jobs to lenders, and returns whether any was offered. Once a job finds no lender, further jobs of the
+   * same kind are not offered. If the cause may lie in that job alone, they take turns over the rounds.
    */
   async offerAll(signal: AbortSignal): Promise<boolean> {
     const { keeper, queue, log, clock } = this.deps.side;
     const stuck = new Map<string, string[]>();
+    const rejectedKinds = new Set<string>();
+    let turnsLeft = TURNS_PER_ROUND_MAX;
     const slices = new EventLoopYielder('finding nodes with the tools and data that jobs need');
     let wasOffered = false;
     for (const item of [...keeper.needs.waiting.keys(), ...queue.upcoming(['remote'])]) {
@@ -61,18 +67,22 @@ export class RequiredOffloads {
       const kind = `${item.account} ${buildToolAndReferenceNeedsKey(job)} ${place}`;
       const reasons = stuck.get(kind);
       if (reasons) item.lending = reasons;
-      else {
-        const result = await this.offer(item, view, job, signal);
-        if (result === 'no lender') stuck.set(kind, item.lending ?? []);
-        else
-          this.pausedUntil.set(
-            item,
-            clock.monotonic() +
-              (result === 'offered' ? getExponentialDelayMs(listPastLenders(job).length, RETURN_PAUSE) : STAY_PAUSE_MS),
-          );
+      const isBehindRejected = rejectedKinds.has(kind);
+      if (reasons || (isBehindRejected && (turnsLeft === 0 || this.hadTurn.has(item)))) continue;
+      const result = await this.offer(item, view, job, signal);
+      if (result === 'no lender') stuck.set(kind, item.lending ?? []);
+      else if (result === 'rejected') {
+        rejectedKinds.add(kind);
+        this.hadTurn.add(item);
+        if (isBehindRejected) turnsLeft -= 1;
+      } else {
+        const pauseMs =
+          result === 'offered' ? getExponentialDelayMs(listPastLenders(job).length, RETURN_PAUSE) : STAY_PAUSE_MS;
+        this.pausedUntil.set(item, clock.monotonic() + pauseMs);
         wasOffered ||= result === 'offered';
       }
     }
+    if (turnsLeft > 0) this.hadTurn = new WeakSet();
     return wasOffered;
   }
 
@@ -81,7 +91,7 @@ export class RequiredOffloads {
     view: AccountView,
     job: JobRecord,
     signal: AbortSignal,
-  ): Promise<'offered' | 'no lender' | 'stays'> {
+  ): Promise<'offered' | 'no lender' | 'rejected' | 'stays'> {
     const { side, nodesWith } = this.deps;
     const { router } = side.keeper.dispatcher;
     const route = router.route(view, job, item.note);
@@ -116,7 +126,7 @@ export class RequiredOffloads {
     );
     const { to, reasons } = chooseLenderForUnrunnableJob([...responses, ...closed], listPastLenders(job));
     item.lending = reasons;
-    if (to === undefined) return 'no lender';
+    if (to === undefined) return responses.some((one) => 'of' in one && one.of === 'job') ? 'rejected' : 'no lender';
     const problem = institution === undefined ? undefined : await this.compareCommands(item, view, job, institution);
     if (destination === undefined || !isWaiting()) return 'stays';
     // A queued job has been placed, and the rules may have changed since the query.

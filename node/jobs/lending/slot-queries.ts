@@ -116,6 +116,6 @@ export class LenderSlotQueries {
       };
     }
     this.deps.refusals.remember(peer, query, response.refusal);
-    return { peer, name, whyNot: response.refusal.reason };
+    return { peer, name, whyNot: response.refusal.reason, of: response.refusal.of };
   }
 }

@@ -155,6 +155,18 @@ describe('a job that is routed to an institution', () => {
     expect(pair.home.fake.given).toEqual([]);
   });
 
+  it('is not held up by similar jobs that the lender rejects, however many they are', async () => {
+    const pair = await createPair();
+    const slot = pair.lender.slot.bind(pair.lender);
+    pair.lender.slot = (peer, query) =>
+      query.files.length > 0 ? { refusal: { of: 'job', reason: 'the inputs are too large' } } : slot(peer, query);
+    const input = await pair.dataset('abc');
+    for (let count = 0; count < 20; count++) await pair.home.submit('cat $in', { input });
+    const { job } = await pair.home.submit('x');
+    await pair.until(() => pair.runs(pair.peer, job));
+    expect(pair.offers).toHaveLength(1);
+  });
+
   it('fails as it failed there, without a run at home', async () => {
     const pair = await createPair();
     const { job } = await pair.home.submit('x');
