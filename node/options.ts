@@ -297,7 +297,7 @@ export const NODE_OPTIONS = {
   'jobs.keepFromVolunteers': defineLiveOption(
     z.array(z.string().max(255)).max(1000),
     [],
-    "Ids of tools whose jobs this node's users never run on volunteers, such as tools that need a network or a licence. A Tool Shed id may omit the version.",
+    'Ids of tools whose jobs, own or borrowed, this node never gives to volunteers, such as tools that need a network or a licence. A Tool Shed id may omit the version.',
   ),
   'volunteers.checkEvery': defineLiveOption(
     z.number().int().min(1).max(1_000_000),

@@ -82,6 +82,7 @@ function createLender(
       renew: (attempt, signal) => calls.renew(attempt, signal),
       nameOf: (peer) => network.peers.nameOf(peer),
       volunteerCores: () => domain.volunteers.assigner.countLendableCores(),
+      volunteerRules: domain.volunteerRules,
       epochOf: (lease, account, node) => checkLeaseFor(lease, { account, node, coordinator }).epoch,
     },
     live.follow(() => ({

@@ -4,7 +4,7 @@ import { findLibraryContributor } from '../jobs/rules/data-owners.js';
 import { VolunteerConsent } from '../jobs/rules/volunteer-consent.js';
 import type { NodeCore } from './core.js';
 
-export function createVolunteerRules(core: NodeCore): Pick<VolunteerConsent, 'whyNot'> {
+export function createVolunteerRules(core: NodeCore): Pick<VolunteerConsent, 'whyNot' | 'whyKept'> {
   const { options, live, log, institutions, membership, neighbours, placement } = core;
   const ownName = () => membership.record?.name ?? 'this node';
   const institutionOfNode = (peer: string) =>

@@ -25,6 +25,7 @@ import type { JobQueueRecord } from '../queue/queue.js';
 import { createTrackedJob, type TrackedJob, usesLocalSlot } from '../queue/tracked.js';
 import { isAttemptObsolete } from '../rules/fence.js';
 import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
+import type { VolunteerConsent } from '../rules/volunteer-consent.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { type ClusterLendingOptions, isClusterLoan, LentCluster } from './cluster.js';
 import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
@@ -50,6 +51,7 @@ export interface JobSlotLenderDeps {
   epochOf(lease: string, account: string, peer: string): number;
   /** The cores of this node's volunteers that could run other nodes' jobs, and how many of them are free. */
   volunteerCores?(): { all: number; free: number };
+  volunteerRules?: Pick<VolunteerConsent, 'whyNot' | 'whyKept'>;
 }
 
 export interface JobSlotLenderOptions {
@@ -146,7 +148,7 @@ export class JobSlotLender implements LifecycleService {
       this.checkJob(incoming, loan);
     if (refusal !== undefined) return refusal;
     const noRoom = this.checkRoom(peer, incoming.destination);
-    if (noRoom !== undefined && !this.hasFreeVolunteer(offer, incoming.destination)) return noRoom;
+    if (noRoom !== undefined && !this.hasFreeVolunteer({ ...offer, tool }, incoming.destination)) return noRoom;
     if (noRoom !== undefined) loan.isForVolunteer = true;
     this.accepting.add(incoming);
     try {
@@ -312,11 +314,12 @@ export class JobSlotLender implements LifecycleService {
   }
 
   private hasFreeVolunteer(
-    { mayUseVolunteers }: Pick<JobOfferToLender, 'mayUseVolunteers'>,
+    { tool, mayUseVolunteers }: Pick<JobSlotAvailabilityRequest, 'tool' | 'mayUseVolunteers'>,
     destination: JobDestination | undefined,
   ): boolean {
     const { keeper, queue } = this.deps.side;
     if (!mayUseVolunteers || checkDestinationOffloadable(destination) !== undefined) return false;
+    if (this.deps.volunteerRules?.whyKept(tool) !== undefined) return false;
     if (!keeper.dispatcher.isTaking || queue.peek(['local']) !== undefined) return false;
     const unplaced = [...keeper.loans, ...this.accepting].filter(
       ({ job, note }) => note.loan?.isForVolunteer && !keeper.dispatcher.holds(job),

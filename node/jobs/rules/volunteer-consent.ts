@@ -63,11 +63,15 @@ export class VolunteerConsent {
     });
   }
 
+  /** Returns why this node gives no job of the tool to volunteers, whoever owns it. */
+  whyKept(tool: string): string | undefined {
+    const isKept = this.options.keptTools.some((id) => id === tool || id === stripToolIdVersion(tool));
+    return isKept ? 'the administrator keeps this tool at nodes' : undefined;
+  }
+
   /** Returns why the volunteers of the node `sponsor` must not see the job, as a lower-case clause. */
   async whyNot(view: AccountView, job: JobRecord, sponsor: string): Promise<string | undefined> {
-    if (this.options.keptTools.some((id) => id === job.tool || id === stripToolIdVersion(job.tool)))
-      return 'the administrator keeps this tool at nodes';
-    const own = await this.checkOwner(view, sponsor, "the job's owner");
+    const own = this.whyKept(job.tool) ?? (await this.checkOwner(view, sponsor, "the job's owner"));
     if (own !== undefined) return own;
     if (hasRestrictedOutputs(view, job)) return RESTRICTED;
     const owners = await this.owners.find(view, job);

@@ -30,6 +30,7 @@ export interface VolunteerSponsorDeps {
   rules: {
     /** Returns why the volunteers of the node `sponsor` may not see the job, by the rules of its data's owners. */
     whyNot(view: AccountView, job: JobRecord, sponsor: string): Promise<string | undefined>;
+    whyKept(tool: string): string | undefined;
   };
   /** Subscribes to events that may withdraw consent, such as a new placement rule or an opt-out. */
   onRulesChange(listener: () => void): () => void;
@@ -218,7 +219,10 @@ export class VolunteerSponsor implements LifecycleService {
   /** Only a job's home knows its owners' rules, so a borrowed job needs the consent that came with its offer. */
   private async whyForbidden({ account, job: id, note }: TrackedJob): Promise<string | undefined> {
     const { side, rules } = this.deps;
-    if (note.loan !== undefined) return note.loan.isForVolunteer ? undefined : 'its home node has not allowed that';
+    if (note.loan !== undefined)
+      return note.loan.isForVolunteer
+        ? rules.whyKept(note.loan.records.job.tool)
+        : 'its home node has not allowed that';
     const view = await side.log.view(account);
     const job = view.get('job', id);
     return job === undefined ? 'the job no longer exists' : rules.whyNot(view, job, side.self);

@@ -59,6 +59,8 @@ export class LendingNodePair {
   isCut = false;
   /** Why the lender's volunteers may not run the home's jobs. */
   whyNoVolunteers: string | undefined;
+  /** Why the lender itself keeps the tool from its volunteers. */
+  whyKept: string | undefined;
   volunteerCores = () => ({ all: 0, free: 0 });
   /** Test hooks, called before an offer is sent, after the lender has responded, and before a blob is copied. */
   beforeOffer = async () => {};
@@ -155,6 +157,7 @@ export class LendingNodePair {
         ...names,
         side: peer.jobs.jobSide,
         volunteerCores: () => this.volunteerCores(),
+        volunteerRules: { whyNot: async () => undefined, whyKept: () => this.whyKept },
         renew: (attempt) => this.callPeer(() => createHomeLender().isOver(attempt)),
       },
       this.lenderOptions,

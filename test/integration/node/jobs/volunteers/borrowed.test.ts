@@ -41,6 +41,24 @@ describe("another institution's job", () => {
     expect(pair.givenBack).toEqual(['the volunteer pc has stopped responding']);
   });
 
+  it('is not accepted for volunteers if the lender keeps its tool at nodes', async () => {
+    const { pair, at } = await startBusyLender();
+    pair.whyKept = 'the tool is kept';
+    await at.addProvenVolunteer('pc');
+    const { job } = await pair.waiting();
+    await at.until(() => pair.home.jobs.lendingOf(job).join(' ').includes('Cannot use Lyon: it has no free slot'));
+    expect(pair.offers).toEqual([]);
+  });
+
+  it('returns to its home if the lender has begun to keep its tool at nodes since accepting it', async () => {
+    const { pair, at } = await startBusyLender();
+    at.whyKept = 'the tool is kept';
+    const pc = await at.addProvenVolunteer('pc');
+    await pair.waiting();
+    await at.until(() => pair.givenBack.length + pc.runs.size > 0);
+    expect([pc.runs.size, at.recalled]).toEqual([0, []]);
+  });
+
   it("is not offered without its institution's consent", async () => {
     const { pair, at } = await startBusyLender();
     pair.whyNoVolunteers = 'its institution has not opted in';

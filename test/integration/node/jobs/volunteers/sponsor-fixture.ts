@@ -40,6 +40,7 @@ export class SponsorFixture {
   /** The next random draw, which by default selects no check. */
   draw = 0.5;
   forbidden: string | undefined;
+  whyKept: string | undefined;
   groups: string[] = [];
   sponsor!: VolunteerSponsor;
   private readonly volunteers = new Map<string, PlayedVolunteer>();
@@ -99,7 +100,7 @@ export class SponsorFixture {
     this.sponsor = new VolunteerSponsor(
       {
         ...{ side: node.jobs.jobSide, store: node.store, blobs: node.blobs, client },
-        rules: { whyNot: async () => this.forbidden },
+        rules: { whyNot: async () => this.forbidden, whyKept: () => this.whyKept },
         onRulesChange: () => () => {},
         groupsOf: () => this.groups,
         warn: async (warning) => void this.warnings.push(warning),
