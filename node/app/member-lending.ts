@@ -55,6 +55,7 @@ export function createJobLendingServices(deps: JobLendingServicesDeps): [string,
       // This service needs no `stop`: the host stops handling calls when the network stops.
       parts.add('lending calls', { start: () => calls.serve(created) });
       lender = created;
+      deps.domain.volunteers.lender = created;
       deps.domain.jobs.spareCores = () => created.spareCores();
     }
     if (offloader === undefined && options['jobs.offload']) {
@@ -80,6 +81,7 @@ function createLender(
     {
       side: domain.jobs.jobSide,
       renew: (attempt, signal) => calls.renew(attempt, signal),
+      renewForVolunteer: (attempt, signal) => calls.renewForVolunteer(attempt, signal),
       nameOf: (peer) => network.peers.nameOf(peer),
       volunteerCores: () => domain.volunteers.assigner.countLendableCores(),
       volunteerRules: domain.volunteerRules,

@@ -9,6 +9,7 @@ import {
   type LendingRejection,
   type LentJobAttemptRef,
   type LentJobConsoleRequest,
+  type LentJobRenewal,
   offerJobCall,
   queryJobSlotAvailabilityCall,
   readLentJobConsoleCall,
@@ -34,7 +35,9 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
     },
   ) {}
 
-  async serve(lender: Pick<JobSlotLender, 'slot' | 'offer' | 'recall' | 'isOver'>): Promise<void> {
+  async serve(
+    lender: Pick<JobSlotLender, 'slot' | 'offer' | 'recall' | 'isOver'> & Partial<Pick<JobSlotLender, 'reviewConsent'>>,
+  ): Promise<void> {
     await serveCalls(this.deps, 'lending', [
       defineRpcHandler(queryJobSlotAvailabilityCall, async (request, { peer }) => lender.slot(peer, request)),
       defineRpcHandler(offerJobCall, async (offer, { peer }) => {
@@ -45,7 +48,11 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
         await lender.recall(peer, attempt);
         return {};
       }),
-      defineRpcHandler(askHomeIfJobStillWantedCall, async (attempt) => ({ isOver: await lender.isOver(attempt) })),
+      defineRpcHandler(askHomeIfJobStillWantedCall, async ({ isForVolunteer, ...attempt }, { peer }) =>
+        isForVolunteer && lender.reviewConsent
+          ? lender.reviewConsent(peer, attempt)
+          : { isOver: await lender.isOver(attempt) },
+      ),
       defineRpcHandler(readLentJobConsoleCall, async (request, { peer }) => ({
         text: await this.deps.readConsole?.(peer, request),
       })),
@@ -75,9 +82,19 @@ export class JobLendingRpcEndpoint implements JobSlotLenderClient {
   }
 
   async renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean> {
-    const home = await this.deps.homeOf(attempt.account);
-    if (home === undefined) throw new Error(`the home node of account ${attempt.account} is unknown`);
+    const home = await this.requireHome(attempt.account);
     return (await callPeer(this.deps.host, home, askHomeIfJobStillWantedCall, attempt, signal)).isOver;
+  }
+
+  async renewForVolunteer(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<LentJobRenewal> {
+    const home = await this.requireHome(attempt.account);
+    return callPeer(this.deps.host, home, askHomeIfJobStillWantedCall, { ...attempt, isForVolunteer: true }, signal);
+  }
+
+  private async requireHome(account: string): Promise<string> {
+    const home = await this.deps.homeOf(account);
+    if (home === undefined) throw new Error(`the home node of account ${account} is unknown`);
+    return home;
   }
 }
 

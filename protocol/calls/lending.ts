@@ -190,10 +190,17 @@ export const readLentJobConsoleCall = defineCall({
   response: z.object({ text: z.string().max(LENT_JOB_CONSOLE_CHARS_MAX).optional() }),
 });
 
+const renewalResponse = z.object({
+  isOver: z.boolean(),
+  /** The owners' current consent, if asked for. Absent if the callee does not know it, and from nodes up to 0.3.0. */
+  mayUseVolunteers: z.boolean().optional(),
+});
+export type LentJobRenewal = z.output<typeof renewalResponse>;
+
 /** Sent by the lender to ask the home node whether this attempt's outcome is still wanted. */
 export const askHomeIfJobStillWantedCall = defineCall({
   protocol: 'lending',
   name: 'renew',
-  request: attemptRef,
-  response: z.object({ isOver: z.boolean() }),
+  request: attemptRef.extend({ isForVolunteer: z.boolean().optional() }),
+  response: renewalResponse,
 });

@@ -14,6 +14,7 @@ import type {
   JobSlotAvailabilityResponse,
   LendingRejection,
   LentJobAttemptRef,
+  LentJobRenewal,
 } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -25,7 +26,7 @@ import type { JobQueueRecord } from '../queue/queue.js';
 import { createTrackedJob, type TrackedJob, usesLocalSlot } from '../queue/tracked.js';
 import { isAttemptObsolete } from '../rules/fence.js';
 import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
-import type { VolunteerConsent } from '../rules/volunteer-consent.js';
+import { UNKNOWN_OWNER_REASON, type VolunteerConsent } from '../rules/volunteer-consent.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { type ClusterLendingOptions, isClusterLoan, LentCluster } from './cluster.js';
 import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
@@ -42,6 +43,8 @@ export interface JobSlotLenderDeps {
   side: JobManagerPartsForLending;
   /** Asks the account's home node whether the attempt is obsolete. Rejects if that node does not respond. */
   renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean>;
+  /** Like `renew`, but also asks whether this node's volunteers may still run the job. */
+  renewForVolunteer?(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<LentJobRenewal>;
   /** Returns the name of a member's institution. */
   nameOf(peer: string): string;
   /**
@@ -185,23 +188,58 @@ export class JobSlotLender implements LifecycleService {
     return keeper.isHome(account) && isAttemptObsolete((await log.view(account)).get('job', job), attempt);
   }
 
+  /** Like `isOver`, but also tells the attempt's lender whether its volunteers may still run the job, if that is known. */
+  async reviewConsent(peer: string, request: LentJobAttemptRef): Promise<LentJobRenewal> {
+    const { side, volunteerRules } = this.deps;
+    const isOver = await this.isOver(request);
+    if (isOver || volunteerRules === undefined || !side.keeper.isHome(request.account)) return { isOver };
+    const view = await side.log.view(request.account);
+    const job = view.get('job', request.job);
+    if (job?.attempts[request.attempt]?.executor !== peer) return { isOver };
+    const why = await volunteerRules.whyNot(view, job, peer);
+    // An owner's node that is briefly unreachable has not withdrawn its consent.
+    return why === UNKNOWN_OWNER_REASON ? { isOver } : { isOver, mayUseVolunteers: why === undefined };
+  }
+
+  /** Asks a borrowed job's home node now whether a volunteer may get the job. No response counts as a refusal. */
+  async confirmConsent(item: TrackedJob): Promise<boolean> {
+    return (await this.askHome(item, this.background.signal))?.mayUseVolunteers === true;
+  }
+
   private async renew(item: TrackedJob, signal: AbortSignal): Promise<void> {
     const { side } = this.deps;
-    const { account, job, note } = item;
+    const { note } = item;
     if (note.loan === undefined) return;
-    const { attempt, acceptedAt, records } = note.loan;
+    const { acceptedAt, records } = note.loan;
     const fetchMs =
       LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLentJobInputFiles(records)) / FETCH_BYTES_PER_MS;
     if (side.clock.now() - acceptedAt > fetchMs && note.check === undefined)
       returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
     if (isClusterLoan(item)) this.cluster.returnIfWaiting(item);
+    await this.askHome(item, signal);
+  }
+
+  /** Acts on what the job's home node says, and returns it. Undefined if that node does not respond. */
+  private async askHome(item: TrackedJob, signal: AbortSignal): Promise<LentJobRenewal | undefined> {
+    const { side } = this.deps;
+    const { account, job, note } = item;
+    if (note.loan === undefined) return undefined;
+    const request = { account, job, attempt: note.loan.attempt };
+    const isHome = side.keeper.isHome(account);
     try {
-      const request = { account, job, attempt };
-      if (await (side.keeper.isHome(account) ? this.isOver(request) : this.deps.renew(request, signal)))
-        await this.drop(item);
+      let renewal: LentJobRenewal | undefined;
+      if (note.loan.isForVolunteer)
+        renewal = await (isHome
+          ? this.reviewConsent(side.self, request)
+          : this.deps.renewForVolunteer?.(request, signal));
+      renewal ??= { isOver: await (isHome ? this.isOver(request) : this.deps.renew(request, signal)) };
+      if (renewal.mayUseVolunteers === false) item.isConsentWithdrawn = true;
+      if (renewal.isOver) await this.drop(item);
+      return renewal;
     } catch (error) {
       if (!signal.aborted)
         side.logger.debug({ job, err: error }, "failed to renew a lent slot with the job's home node");
+      return undefined;
     }
   }
 

@@ -39,6 +39,8 @@ export interface TrackedJob extends FairShareQueueEntry {
   isDelayed?: boolean;
   /** Why a borrowed job that is being stopped returns to its home node. */
   returnReason?: string;
+  /** Set once the home node of a borrowed job has said that volunteers may no longer run it. */
+  isConsentWithdrawn?: boolean;
   note: JobQueueRecord;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;

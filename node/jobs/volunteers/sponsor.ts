@@ -13,6 +13,7 @@ import { type LifecycleService, ServiceLifecycleManager } from '../../../protoco
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import type { JobSlotLender } from '../lending/lender.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { VolunteerAssigner } from './assigner.js';
 import { VolunteerChecks } from './checks.js';
@@ -58,9 +59,13 @@ export interface VolunteerStatus
   running: number;
 }
 
+const NO_CONSENT_FROM_HOME = 'its home node does not allow volunteers to run it';
+
 export class VolunteerSponsor implements LifecycleService {
   readonly registry: VolunteerRegistry;
   readonly assigner: VolunteerAssigner;
+  /** Set once this node lends slots. */
+  lender: Pick<JobSlotLender, 'confirmConsent'> | undefined;
   private readonly presence: VolunteerPresence;
   private readonly checks: VolunteerChecks;
   private readonly runs: VolunteerRuns;
@@ -86,7 +91,11 @@ export class VolunteerSponsor implements LifecycleService {
     };
     this.checks = new VolunteerChecks({ ...shared, onChange: () => this.runs.look() }, options);
     this.runs = new VolunteerRuns({ ...shared, checks: this.checks });
-    this.assigner = new VolunteerAssigner({ ...shared, runs: this.runs });
+    this.assigner = new VolunteerAssigner({
+      ...shared,
+      whyForbidden: (item) => this.whyNotDeliver(item),
+      runs: this.runs,
+    });
     this.warnings = new ResultWarnings({ ...shared, send: deps.warn, clock, logger });
     this.parts = new ServiceLifecycleManager({ log: logger });
     // Set before the job manager starts, because a check from before a restart may end at once.
@@ -216,13 +225,19 @@ export class VolunteerSponsor implements LifecycleService {
     return volunteer;
   }
 
-  /** Only a job's home knows its owners' rules, so a borrowed job needs the consent that came with its offer. */
-  private async whyForbidden({ account, job: id, note }: TrackedJob): Promise<string | undefined> {
+  /** A borrowed job may have waited long for its inputs, so its home node is asked again. */
+  private async whyNotDeliver(item: TrackedJob): Promise<string | undefined> {
+    const why = await this.whyForbidden(item);
+    if (why !== undefined || item.note.loan === undefined) return why;
+    return (await this.lender?.confirmConsent(item)) ? undefined : NO_CONSENT_FROM_HOME;
+  }
+
+  /** Only a job's home knows its owners' rules, so a borrowed job needs the consent of its offer and its renewals. */
+  private async whyForbidden({ account, job: id, note, isConsentWithdrawn }: TrackedJob): Promise<string | undefined> {
     const { side, rules } = this.deps;
-    if (note.loan !== undefined)
-      return note.loan.isForVolunteer
-        ? rules.whyKept(note.loan.records.job.tool)
-        : 'its home node has not allowed that';
+    const { loan } = note;
+    if (loan !== undefined)
+      return loan.isForVolunteer && !isConsentWithdrawn ? rules.whyKept(loan.records.job.tool) : NO_CONSENT_FROM_HOME;
     const view = await side.log.view(account);
     const job = view.get('job', id);
     return job === undefined ? 'the job no longer exists' : rules.whyNot(view, job, side.self);

@@ -149,8 +149,12 @@ export class LendingNodePair {
       },
     };
     await peer.open();
+    const volunteerRules = { whyNot: async () => this.whyNoVolunteers, whyKept: () => undefined };
     const createHomeLender = () =>
-      new JobSlotLender({ ...names, side: home.jobs.jobSide, renew: async () => false }, this.lenderOptions);
+      new JobSlotLender(
+        { ...names, side: home.jobs.jobSide, volunteerRules, renew: async () => false },
+        this.lenderOptions,
+      );
     const names = { nameOf: () => 'Uppsala', epochOf: (lease: string) => Number(lease.split(':')[2]) };
     this.lender = new JobSlotLender(
       {
@@ -159,6 +163,7 @@ export class LendingNodePair {
         volunteerCores: () => this.volunteerCores(),
         volunteerRules: { whyNot: async () => undefined, whyKept: () => this.whyKept },
         renew: (attempt) => this.callPeer(() => createHomeLender().isOver(attempt)),
+        renewForVolunteer: (attempt) => this.callPeer(() => createHomeLender().reviewConsent(peer.node, attempt)),
       },
       this.lenderOptions,
     );

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { UNKNOWN_OWNER_REASON } from '../../../../../node/jobs/rules/volunteer-consent.js';
 import { BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { LendingNodePair } from '../lending/pair.js';
 import { SponsorFixture } from './sponsor-fixture.js';
@@ -9,6 +10,7 @@ afterEach(() => SponsorFixture.removeAll());
 async function startBusyLender() {
   const pair = await LendingNodePair.create();
   const at = await SponsorFixture.attach(pair.peer, pair.clock);
+  at.sponsor.lender = pair.lender;
   pair.peer.fake.slotCount = 1;
   await pair.peer.submit('long', { account: BERT_ACCOUNT_ID });
   await pair.peer.fake.until(1);
@@ -57,6 +59,34 @@ describe("another institution's job", () => {
     await pair.waiting();
     await at.until(() => pair.givenBack.length + pc.runs.size > 0);
     expect([pc.runs.size, at.recalled]).toEqual([0, []]);
+  });
+
+  it.each(['its owner has opted out', UNKNOWN_OWNER_REASON])(
+    'does not reach a volunteer if, once its inputs have arrived, %s',
+    async (reason) => {
+      const { pair, at } = await startBusyLender();
+      const pc = await at.addProvenVolunteer('pc');
+      pair.beforeBlob = async () => {
+        pair.whyNoVolunteers = reason;
+      };
+      await pair.waiting();
+      await at.until(() => pair.givenBack.length + pc.runs.size > 0);
+      expect([pc.runs.size, at.recalled]).toEqual([0, []]);
+    },
+  );
+
+  it('is taken from the volunteer when consent is withdrawn, but not while it is only unknown', async () => {
+    const { pair, at } = await startBusyLender();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job } = await pair.waiting();
+    await at.until(() => pc.runs.has(job));
+    pair.whyNoVolunteers = UNKNOWN_OWNER_REASON;
+    const later = pair.clock.now() + 90_000;
+    await at.until(() => pair.clock.now() > later, 1000);
+    expect(at.recalled).toEqual([]);
+    pair.whyNoVolunteers = 'its owner has opted out';
+    await at.until(() => pair.givenBack.length > 0, 1000);
+    expect([pair.givenBack, at.recalled]).toEqual([['its home node does not allow volunteers to run it'], [job]]);
   });
 
   it("is not offered without its institution's consent", async () => {
