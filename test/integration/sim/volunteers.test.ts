@@ -231,3 +231,32 @@ it("a volunteer's run and its checks do not count as crashes when the account re
     // Without the tool, the other nodes cannot finish the job meanwhile.
     { Freiburg: {}, Lyon: {} },
   ));
+
+it("a borrowed job runs on the lender's volunteer only until its owner opts out", () =>
+  runWithSponsor(
+    async ({ scene, world, uppsala, submit, finish }) => {
+      const freiburg = scene.node('Freiburg');
+      const user = await scene.user('guest', freiburg);
+      const input = await scene.dataset(user);
+      const pc = await scene.volunteer(uppsala);
+      for (const machine of [uppsala, freiburg, pc]) machine.runMs = 200_000;
+      await submit(1);
+      const jobs = await submit(2, { user, input });
+      await scene.until('the volunteer has the job', () => countRuns(uppsala) === 1);
+      await world.pass(65_000);
+      expect(countRuns(uppsala)).toBe(1);
+      await world.until(user.optOutOfVolunteers());
+      await world.pass(65_000);
+      expect(countRuns(uppsala)).toBe(0);
+      freiburg.runMs = 1000;
+      await world.pass(80_000);
+      expect((await finish(jobs)).map(({ volunteer }) => volunteer)).toEqual([undefined, undefined]);
+    },
+    {
+      Uppsala: { ...SPONSOR, options: { ...SPONSOR.options, 'jobs.lend': true } },
+      Freiburg: {
+        ...SOFTWARE,
+        options: { 'jobs.slots': 1, 'jobs.offload': true, 'replication.mayUseVolunteersOf': ['Uppsala'] },
+      },
+    },
+  ));
