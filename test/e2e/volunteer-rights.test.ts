@@ -113,8 +113,9 @@ test("a volunteer's key opens no peer call but its own six, and no other protoco
   expect(served.sort()).toEqual(own.map((name) => `volunteer ${name}`));
   // A tool is supplied only after the sponsor has named it in a probe.
   const tool = { kind: 'tool', id: 'copy', version: '1', digest: 'a'.repeat(64) } as const;
-  for (const call of [requestVolunteerBundleCall, describeSponsorProgramsCall])
-    await expect(callPeer(host, sponsor, call, tool)).rejects.toMatchObject({ code: 'bundle/not-probed' });
+  const refusal = { code: 'bundle/not-probed' };
+  await expect(callPeer(host, sponsor, requestVolunteerBundleCall, tool)).rejects.toMatchObject(refusal);
+  await expect(callPeer(host, sponsor, describeSponsorProgramsCall, tool)).rejects.toMatchObject(refusal);
   const open: string[] = [];
   for (const [name, protocol] of Object.entries(LIBP2P_PROTOCOLS)) {
     const stream = await host.openStream(sponsor, protocol, limit()).catch(() => undefined);
