@@ -18,6 +18,7 @@ import type {
 } from '../../protocol/runtime/p2p/host.js';
 import { p2pHostErrors } from '../../protocol/runtime/p2p/host-errors.js';
 import { ANY_RELAY_ADDRESS, getRouteKind } from '../../protocol/runtime/p2p/routes.js';
+import { SharedDials } from '../../protocol/runtime/p2p/shared-dials.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
 import { Link, type LinkEnd } from './link.js';
 import type { SimRandom } from './random.js';
@@ -171,7 +172,7 @@ export class SimHost implements P2pHost {
   >();
   /** Last known addresses of each peer, used when a dial gives none. */
   private readonly known = new Map<string, string[]>();
-  private readonly dialling = new Map<string, Promise<void>>();
+  private readonly dials = new SharedDials((peer, addresses) => this.dialAnyRoute(peer, addresses));
   private readonly own: string[];
   relay: CircuitRelayPolicy | undefined;
   usesRelays = false;
@@ -230,11 +231,7 @@ export class SimHost implements P2pHost {
   }
 
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    let dial = this.dialling.get(peer);
-    if (dial === undefined) {
-      dial = this.dialAnyRoute(peer, addresses).finally(() => this.dialling.delete(peer));
-      this.dialling.set(peer, dial);
-    }
+    const dial = this.dials.connect(peer, addresses, signal);
     return raceWithAbortSignal(dial, signal, () => unreachable(peer, signal));
   }
 

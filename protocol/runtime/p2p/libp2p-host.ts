@@ -45,6 +45,7 @@ import { toP2pListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
 import { type ResizableYamuxStream, YamuxReceiveWindowSizer } from './receive-windows.js';
 import { getRouteKind, getRouteTo, isBetterRoute } from './routes.js';
+import { SharedDials } from './shared-dials.js';
 
 /** Multicodec codes for raw binary and SHA-256. */
 const RAW_CODEC = 0x55;
@@ -94,7 +95,9 @@ class Libp2pHost implements P2pHost {
   readonly clock: Clock;
   private readonly open = new Set<MuxedStream>();
   private readonly handling = new Set<Promise<void>>();
-  private readonly connecting = new Map<string, Promise<void>>();
+  private readonly dials = new SharedDials((peer, addresses) =>
+    runWithTimeout(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)),
+  );
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private readonly topicCounts = new Map<string, GossipTopicCounters>();
@@ -168,13 +171,7 @@ class Libp2pHost implements P2pHost {
 
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
     // Concurrent callers share one dial, but each has its own deadline.
-    let dial = this.connecting.get(peer);
-    if (dial === undefined) {
-      dial = runWithTimeout(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)).finally(
-        () => this.connecting.delete(peer),
-      );
-      this.connecting.set(peer, dial);
-    }
+    const dial = this.dials.connect(peer, addresses, signal);
     return raceWithAbortSignal(dial, signal, () => this.unreachable(peer, signal.reason, signal));
   }
 

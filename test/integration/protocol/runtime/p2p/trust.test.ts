@@ -92,6 +92,13 @@ describe.each(HOST_IMPLEMENTATIONS)('connection gating with %s', (_name, createH
     expect(b.remoteAddress(a.peerId)).toMatch(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+/);
   });
 
+  it('a caller with another address is not failed by the dial in progress', async () => {
+    const [a, b] = await hosts.members(2);
+    if (a === undefined || b === undefined) throw new Error('two hosts');
+    const stale = a.connect(b.peerId, ['/ip4/127.0.0.1/tcp/1'], AbortSignal.timeout(60_000));
+    await Promise.all([connect(a, b), expect(stale).rejects.toMatchObject({ code: 'host/unreachable' })]);
+  });
+
   it('two hosts that dial each other simultaneously both succeed', async () => {
     const [a, b] = await hosts.members(2);
     if (a === undefined || b === undefined) throw new Error('two hosts');
