@@ -61,6 +61,7 @@ function selectReferencedFiles(text: string, folder: string, files: readonly str
   const paths = [
     ...capture(OWN_PATH).filter((path) => !/^[./]+$/.test(path)),
     ...(text.match(/(?:\.\.\/)[\w./-]+|[\w.+-]+/g) ?? []).filter((name) => CODE_FILE.test(name)),
+    ...(text.match(/[\w.+/-]+/g) ?? []).filter((path) => !path.startsWith('/') && CODE_FILE.test(path)),
     ...modules.flatMap((name) => [`${name}.py`, `${name}.pm`]),
   ];
   const entries = new Set(paths.map((path) => join(folder, path)));

@@ -249,6 +249,16 @@ describe('tools and reference data', () => {
     expect(await (await startVolunteer()).probe(await sponsor.kindOf('mapper'))).toBeUndefined();
   });
 
+  it('include macros in a subfolder', async () => {
+    write('lab/macros/common.xml', '<macros><token name="@SHELL@">sh</token></macros>');
+    write(
+      'lab/mapper.xml',
+      MAPPER.replace('<command>sh', '<macros><import>macros/common.xml</import></macros><command>@SHELL@'),
+    );
+    sponsor = await startSponsor(sponsor.store);
+    expect(await (await startVolunteer()).probe(await sponsor.kindOf('mapper'))).toBeUndefined();
+  });
+
   it('are hashed once for all volunteers, also across a restart of the sponsor', async () => {
     const add = vi.spyOn(ToolAndDataBundleStore.prototype, 'add');
     const kind = await sponsor.kindOf('other', 'g1');
