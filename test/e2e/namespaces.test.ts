@@ -116,7 +116,8 @@ describe.skipIf(skipReason !== undefined)(
       machines.add('visitor');
       for (const name of ['visitor', ...Object.keys(places)]) agents.set(name, await machines.agent(name));
       // Shorten the one minute for which a node counts as alive when only the coordinator cannot reach it.
-      const options = ['allowPlainHttp=true', 'liveness.massHoldMs=7000'];
+      // Without a relay, nodes that cannot dial each other depend on the third.
+      const options = ['allowPlainHttp=true', 'liveness.massHoldMs=7000', 'network.relay=false'];
       await network.startCoordinator(options.flatMap((option) => ['--set', option]));
       await Promise.all(Object.entries(places).map(([id, place]) => network.startNode(id, place)));
       const joined = [];
