@@ -83,7 +83,7 @@ function createLender(
       renew: (attempt, signal) => calls.renew(attempt, signal),
       renewForVolunteer: (attempt, signal) => calls.renewForVolunteer(attempt, signal),
       nameOf: (peer) => network.peers.nameOf(peer),
-      volunteerCores: () => domain.volunteers.assigner.countLendableCores(),
+      volunteerCores: (kind) => domain.volunteers.assigner.countLendableCores(kind),
       volunteerRules: domain.volunteerRules,
       epochOf: (lease, account, node) => checkLeaseFor(lease, { account, node, coordinator }).epoch,
     },

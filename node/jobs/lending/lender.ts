@@ -38,6 +38,7 @@ import {
   getLocalToolDigest,
   LENDER_TOOL_MISMATCH_MESSAGE,
 } from './lendable.js';
+import type { ToolAndReferenceNeeds } from './refusals.js';
 
 export interface JobSlotLenderDeps {
   side: JobManagerPartsForLending;
@@ -53,7 +54,7 @@ export interface JobSlotLenderDeps {
    */
   epochOf(lease: string, account: string, peer: string): number;
   /** The cores of this node's volunteers that could run other nodes' jobs, and how many of them are free. */
-  volunteerCores?(): { all: number; free: number };
+  volunteerCores?(kind?: ToolAndReferenceNeeds): { all: number; free: number };
   volunteerRules?: Pick<VolunteerConsent, 'whyNot' | 'whyKept'>;
 }
 
@@ -151,7 +152,8 @@ export class JobSlotLender implements LifecycleService {
       this.checkJob(incoming, loan);
     if (refusal !== undefined) return refusal;
     const noRoom = this.checkRoom(peer, incoming.destination);
-    if (noRoom !== undefined && !this.hasFreeVolunteer({ ...offer, tool }, incoming.destination)) return noRoom;
+    if (noRoom !== undefined && !this.hasFreeVolunteer({ ...offer, ...offer.records.job }, incoming.destination))
+      return noRoom;
     if (noRoom !== undefined) loan.isForVolunteer = true;
     this.accepting.add(incoming);
     try {
@@ -352,17 +354,17 @@ export class JobSlotLender implements LifecycleService {
   }
 
   private hasFreeVolunteer(
-    { tool, mayUseVolunteers }: Pick<JobSlotAvailabilityRequest, 'tool' | 'mayUseVolunteers'>,
+    kind: ToolAndReferenceNeeds & Pick<JobSlotAvailabilityRequest, 'mayUseVolunteers'>,
     destination: JobDestination | undefined,
   ): boolean {
     const { keeper, queue } = this.deps.side;
-    if (!mayUseVolunteers || checkDestinationOffloadable(destination) !== undefined) return false;
-    if (this.deps.volunteerRules?.whyKept(tool) !== undefined) return false;
+    if (!kind.mayUseVolunteers || checkDestinationOffloadable(destination) !== undefined) return false;
+    if (this.deps.volunteerRules?.whyKept(kind.tool) !== undefined) return false;
     if (!keeper.dispatcher.isTaking || queue.peek(['local']) !== undefined) return false;
     const unplaced = [...keeper.loans, ...this.accepting].filter(
       ({ job, note }) => note.loan?.isForVolunteer && !keeper.dispatcher.holds(job),
     );
-    return (this.deps.volunteerCores?.().free ?? 0) - costOf(unplaced) >= Math.ceil(destination?.cores ?? 1);
+    return (this.deps.volunteerCores?.(kind).free ?? 0) - costOf(unplaced) >= Math.ceil(destination?.cores ?? 1);
   }
 
   private checkCapacity(cost: number): LendingRejection | undefined {

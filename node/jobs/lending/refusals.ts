@@ -3,7 +3,10 @@ import type { JobSlotAvailabilityRequest, LendingRejection } from '../../../prot
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 
-type JobKind = Pick<JobSlotAvailabilityRequest, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
+export type ToolAndReferenceNeeds = Pick<
+  JobSlotAvailabilityRequest,
+  'tool' | 'toolVersion' | 'toolCode' | 'references'
+>;
 
 /**
  * How long each kind of rejection by a lender is cached. For `node`, this is the maximum of a backoff, as a starting
@@ -13,7 +16,12 @@ const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 
 /** Returns a key that is equal for jobs that need the same tool and reference data. */
-export function buildToolAndReferenceNeedsKey({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
+export function buildToolAndReferenceNeedsKey({
+  tool,
+  toolVersion,
+  toolCode,
+  references = [],
+}: ToolAndReferenceNeeds): string {
   return JSON.stringify([
     tool,
     toolVersion,
@@ -31,7 +39,7 @@ export class JobLendingRejectionCache {
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
-  remember(peer: string, job: JobKind, { of, reason }: LendingRejection): void {
+  remember(peer: string, job: ToolAndReferenceNeeds, { of, reason }: LendingRejection): void {
     const key = of === 'tool' ? `${peer} ${buildToolAndReferenceNeedsKey(job)}` : peer;
     const times = of === 'node' ? (this.known.get(key)?.times ?? 0) + 1 : 0;
     const ms =
@@ -47,7 +55,7 @@ export class JobLendingRejectionCache {
     this.known.delete(peer);
   }
 
-  whyNot(peer: string, job: JobKind): string | undefined {
+  whyNot(peer: string, job: ToolAndReferenceNeeds): string | undefined {
     const now = this.deps.clock.monotonic();
     return [this.known.get(peer), this.known.get(`${peer} ${buildToolAndReferenceNeedsKey(job)}`)].find(
       (one) => one && one.until > now,

@@ -17,7 +17,7 @@ import { listInputFiles, OffloadEstimates } from '../lending/estimates.js';
 import { type JobManagerPartsForLending, returnJobToBorrower } from '../lending/job-side.js';
 import { checkDestinationOffloadable, checkToolOffloadable, getLocalToolDigest } from '../lending/lendable.js';
 import { canOffloadJob } from '../lending/lent-jobs.js';
-import { buildToolAndReferenceNeedsKey } from '../lending/refusals.js';
+import { buildToolAndReferenceNeedsKey, type ToolAndReferenceNeeds } from '../lending/refusals.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
@@ -117,12 +117,13 @@ export class VolunteerAssigner implements LifecycleService {
     return this.background.stop();
   }
 
-  /** Counts the cores that could run other nodes' jobs. */
-  countLendableCores(): { all: number; free: number } {
+  /** Counts the cores that could run other nodes' jobs, or one kind of them. */
+  countLendableCores(kind?: ToolAndReferenceNeeds): { all: number; free: number } {
     const cores = { all: 0, free: 0 };
+    if (kind && this.deps.registry.tool(getCheckedToolKey(kind)).state === 'unfit') return cores;
     for (const one of this.listCandidates()) {
       const { slots, pause } = one.volunteer.report;
-      if (one.group !== undefined || pause !== undefined) continue;
+      if (one.group !== undefined || pause !== undefined || (kind && this.whyNotKind(one, kind))) continue;
       cores.all += slots;
       if (this.isFree(one)) cores.free += slots - one.load.cores;
     }
@@ -279,9 +280,12 @@ export class VolunteerAssigner implements LifecycleService {
       return `it runs only jobs of the group ${group}`;
     return (
       checkVolunteerFits(volunteer.report, load, { resources, lackingBytes: this.lackingBytes(candidate, waiting) }) ??
-      this.deps.side.keeper.restedLenders.whyNot(volunteer.peer, job.tool) ??
-      volunteer.answers.refusals.whyNot(volunteer.peer, job)
+      this.whyNotKind(candidate, job)
     );
+  }
+
+  private whyNotKind({ volunteer: { peer, answers } }: Candidate, kind: ToolAndReferenceNeeds): string | undefined {
+    return this.deps.side.keeper.restedLenders.whyNot(peer, kind.tool) ?? answers.refusals.whyNot(peer, kind);
   }
 
   private lackingBytes({ volunteer }: Candidate, { files }: WaitingJob): number {

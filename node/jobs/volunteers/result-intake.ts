@@ -156,7 +156,7 @@ function assertPlainContent(content: DatasetContent): void {
 function assertIndexed({ state, extension, files }: DatasetContent): void {
   const index = state === 'ok' ? findOutputIndex(extension) : undefined;
   if (index && !files.some(({ role, path }) => role === 'metadata' && path === index.name))
-    throw reject(`a ${extension} output has no index, for which the volunteer needs ${index.program}`);
+    throw reject(`a ${extension} output has no index: ${index.program} is missing, or could not make one`);
 }
 
 function assertSafePaths(files: readonly DatasetContentFile[]): void {

@@ -1,4 +1,5 @@
 /** Test fixture: a home node and a lender with real job managers, a connection that can be cut, and a manual clock. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
@@ -9,6 +10,7 @@ import { JobSlotLender, type JobSlotLenderOptions } from '../../../../../node/jo
 import { JobOffloader } from '../../../../../node/jobs/lending/offloader.js';
 import { getJobRunStateFolder, persistJobRunState } from '../../../../../node/jobs/run-folder/run-state.js';
 import type { JobRunCallbacks, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { VolunteerAssigner } from '../../../../../node/jobs/volunteers/assigner.js';
 import { type JobOfferToLender, offerJobCall } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
@@ -61,7 +63,7 @@ export class LendingNodePair {
   whyNoVolunteers: string | undefined;
   /** Why the lender itself keeps the tool from its volunteers. */
   whyKept: string | undefined;
-  volunteerCores = () => ({ all: 0, free: 0 });
+  volunteerCores: VolunteerAssigner['countLendableCores'] = () => ({ all: 0, free: 0 });
   /** Test hooks, called before an offer is sent, after the lender has responded, and before a blob is copied. */
   beforeOffer = async () => {};
   afterOffer = async () => {};
@@ -160,7 +162,7 @@ export class LendingNodePair {
       {
         ...names,
         side: peer.jobs.jobSide,
-        volunteerCores: () => this.volunteerCores(),
+        volunteerCores: (kind) => this.volunteerCores(kind),
         volunteerRules: { whyNot: async () => undefined, whyKept: () => this.whyKept },
         renew: (attempt) => this.callPeer(() => createHomeLender().isOver(attempt)),
         renewForVolunteer: (attempt) => this.callPeer(() => createHomeLender().reviewConsent(peer.node, attempt)),

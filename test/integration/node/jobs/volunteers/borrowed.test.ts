@@ -14,7 +14,7 @@ async function startBusyLender() {
   pair.peer.fake.slotCount = 1;
   await pair.peer.submit('long', { account: BERT_ACCOUNT_ID });
   await pair.peer.fake.until(1);
-  pair.volunteerCores = () => at.sponsor.assigner.countLendableCores();
+  pair.volunteerCores = (kind) => at.sponsor.assigner.countLendableCores(kind);
   pair.setLenderStatus({ slots: 1, running: 1, spareCores: 1 });
   return { pair, at };
 }
@@ -50,6 +50,17 @@ describe("another institution's job", () => {
     const { job } = await pair.waiting();
     await at.until(() => pair.home.jobs.lendingOf(job).join(' ').includes('Cannot use Lyon: it has no free slot'));
     expect(pair.offers).toEqual([]);
+  });
+
+  it('is not accepted for a volunteer that has rejected its tool', async () => {
+    const { pair, at } = await startBusyLender();
+    await at.addVolunteer('pc');
+    at.probeRefusal = { of: 'tool', reason: 'it is installing the tool' };
+    await pair.waiting();
+    await at.until(() => pair.givenBack.length > 0);
+    const { job } = await pair.waiting();
+    await at.until(() => pair.offers.length > 1 || pair.home.jobs.lendingOf(job).join(' ').includes('no free slot'));
+    expect(pair.offers).toHaveLength(1);
   });
 
   it('returns to its home if the lender has begun to keep its tool at nodes since accepting it', async () => {

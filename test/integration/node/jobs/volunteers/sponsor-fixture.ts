@@ -32,6 +32,7 @@ export interface PlayedVolunteer {
 }
 
 export class SponsorFixture {
+  probeRefusal: Awaited<ReturnType<VolunteerClient['probe']>>;
   readonly warnings: ResultWarning[] = [];
   readonly recalled: string[] = [];
   /** The jobs that this node has left to their account's new home. */
@@ -85,7 +86,7 @@ export class SponsorFixture {
   private async startSponsor(): Promise<void> {
     const { node } = this;
     const client: VolunteerClient = {
-      probe: async () => undefined,
+      probe: async () => this.probeRefusal,
       assign: async (peer, assignment) => {
         const sent = assignVolunteerJobCall.request.parse(JSON.parse(JSON.stringify(assignment)));
         this.volunteers.get(peer)?.runs.set(sent.records.job.id, sent);
