@@ -1,15 +1,25 @@
 /** `galaxy-node pool …`: pools processors with other nodes, and manages this node's volunteers. */
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { PoolChange, PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getVolunteerState } from '../../node/status/volunteers.js';
+import { writeToConfig } from '../../protocol/runtime/config/config.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import {
+  addCommonFlags,
+  type CommonCliFlags,
+  type OptionsResolver,
+  printResult,
+  resolveOptionsWithProblems,
+} from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
+import { NODE_CONFIG_SPEC } from './node-source.js';
 
 type InviteFlags = CommonCliFlags & { machines?: number; expires?: number; group?: string; url?: string };
 
@@ -34,15 +44,26 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
       return 0;
     }, flags);
 
+  const switchPooling = (flags: CommonCliFlags, isOn: boolean) =>
+    runCommandAndExit(async () => {
+      const { folder } = optionsOf(flags);
+      // A mistyped --data must fail, and not become a new folder with a configuration file.
+      if (DataFolder.running(folder) || !existsSync(folder)) {
+        const status = (await sendControlCommand(folder, 'pool-switch', { isOn })) as PoolStatus;
+        printResult(flags, status, () => formatLending(status));
+      } else switchStoppedNode(flags, isOn);
+      return 0;
+    }, flags);
+
   addCommonFlags(pool.command('on'))
     .description("Lend free job slots to other nodes, and use theirs for this node's waiting jobs.")
     .addHelpText('after', example('on'))
-    .action((flags: CommonCliFlags) => run('switch', flags, { isOn: true }, formatLending));
+    .action((flags: CommonCliFlags) => switchPooling(flags, true));
 
   addCommonFlags(pool.command('off'))
     .description('Stop lending and borrowing job slots. Running jobs finish, and volunteers are not affected.')
     .addHelpText('after', example('off'))
-    .action((flags: CommonCliFlags) => run('switch', flags, { isOn: false }, formatLending));
+    .action((flags: CommonCliFlags) => switchPooling(flags, false));
 
   addCommonFlags(pool.command('status'))
     .description("Show whether job slots are pooled, and list this node's volunteers and open invitations.")
@@ -84,6 +105,15 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
         kind === 'tool' ? `Volunteers get jobs of ${name} again.` : `The volunteer ${name} gets jobs again.`,
       ]),
     );
+}
+
+function switchStoppedNode(flags: CommonCliFlags, isOn: boolean): void {
+  const { fileToWrite: file } = resolveOptionsWithProblems(NODE_CONFIG_SPEC, flags);
+  for (const name of ['jobs.offload', 'jobs.lend']) writeToConfig(NODE_CONFIG_SPEC.specs, file, name, isOn);
+  printResult(flags, { offload: isOn, lend: isOn, file, taken: false }, () => [
+    `jobs.offload and jobs.lend are now ${isOn} in ${file}.`,
+    'The change takes effect at the next start.',
+  ]);
 }
 
 function formatLending({ offload, lend, isMember }: PoolStatus): string[] {

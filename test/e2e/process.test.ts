@@ -376,3 +376,19 @@ function isHandler(pid: number): boolean {
     return false;
   }
 }
+
+it('`pool on` and `pool off` work on a stopped and on a running node', async () => {
+  const folder = newFolder();
+  const pool = async (verb: string) => JSON.parse((await command(folder, ['pool', verb, '--json'])).stdout);
+  expect(await pool('on')).toMatchObject({ error: { code: 'control/not-running' } });
+  expect((await command(folder, ['init'])).code).toBe(0);
+  expect(await pool('on')).toMatchObject({ offload: true, lend: true, taken: false });
+  const { program } = await start(folder);
+  expect(await pool('status')).toMatchObject({ offload: true, lend: true });
+  expect(await pool('off')).toMatchObject({ offload: false, lend: false });
+  expect(await pool('on')).toMatchObject({ offload: true, lend: true });
+  await program.stop();
+  await pool('off');
+  const { stdout } = await command(folder, ['config', 'show', '--json']);
+  expect(JSON.parse(stdout)).toMatchObject({ 'jobs.offload': false, 'jobs.lend': false });
+});
