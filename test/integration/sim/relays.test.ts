@@ -3,6 +3,12 @@ import { expect, it } from 'vitest';
 import type { NodeStatusReport } from '../../../node/status/node-status.js';
 import { formatNodeStatus } from '../../../node/status/status-text.js';
 import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import {
+  listAccountLogHolders,
+  listFileHolders,
+  REPOSITORY_HOLDER_NAME,
+  storeFile,
+} from '../../support/placement-scene.js';
 
 const HIDDEN = { dialsOutOnly: true };
 const BOTH_HIDDEN = { Uppsala: HIDDEN, Freiburg: HIDDEN };
@@ -54,6 +60,31 @@ it('a member that agrees relays while the coordinator is down', () =>
         await world.pass(90_000);
         expect(await readStatus(scene, 'Uppsala')).toContain('Connected through a relay: Freiburg');
         for (const { name } of world.nodes) world.network.mend(name, 'coordinator');
+      },
+    },
+    { hasRelays: true },
+  ));
+
+it('placement rules hold through a relay, and the member that relays gets no copy', () =>
+  runSimScenario(
+    {
+      nodes: 4,
+      setups: {
+        ...BOTH_HIDDEN,
+        Uppsala: { ...HIDDEN, options: { 'replication.maySendTo': ['Delft'] } },
+        Lyon: { options: { 'network.relay': true } },
+        Delft: HIDDEN,
+      },
+      async play(scene) {
+        const home = scene.node('Uppsala');
+        const anna = await scene.user('anna', home);
+        const file = await storeFile(scene, anna, 'reads of anna\n');
+        await scene.untilSafe(anna, home);
+        await scene.world.pass(30_000);
+        const relayed = /Connected through a relay: .*/.exec(await readStatus(scene, 'Uppsala'))?.[0];
+        for (const name of ['Freiburg', 'Delft']) expect(relayed).toContain(name);
+        for (const holders of [listFileHolders(scene, file), await listAccountLogHolders(scene, anna)])
+          expect(holders.filter((name) => name !== REPOSITORY_HOLDER_NAME)).toEqual(['Delft', 'Uppsala']);
       },
     },
     { hasRelays: true },

@@ -4,6 +4,7 @@ import {
   LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN,
   LENT_JOB_RENEW_INTERVAL_MS,
 } from '../../../../../node/jobs/lending/lender.js';
+import { QUERIED_PEERS_MAX } from '../../../../../node/jobs/lending/slot-queries.js';
 import { blobErrors } from '../../../../../protocol/blobs/errors.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import { ANNA_ACCOUNT_ID, BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
@@ -34,6 +35,42 @@ async function lendAndReclaim() {
   await pair.until(() => pair.runs(pair.home, job));
   return { pair, job, output };
 }
+
+/** Adds so many lenders with more free slots that the real one is queried only if it is preferred. */
+function addLargerLenders(pair: LendingNodePair): void {
+  pair.silentLenders = Array.from({ length: QUERIED_PEERS_MAX }, (_, index) => ({
+    ...pair.status,
+    peerId: `larger-${index}`,
+    slots: 64,
+  }));
+}
+
+describe('among more lenders than are queried at once', () => {
+  it.each([
+    ['goes to the one that announces its input', ['node-b'], 1],
+    ['stays at home if none announces its input', [], 0],
+  ])('a job %s', async (_, holders, offers) => {
+    const pair = await LendingNodePair.create(addLargerLenders);
+    const file = await pair.peer.blobs.put([Buffer.alloc(9 * 2 ** 20, 'a')] as never);
+    pair.fileHolders.set(file.blob, holders);
+    const input = await pair.dataset('', {}, { files: [{ role: 'primary', path: '', ...file }], size: file.size });
+    const { job } = await pair.home.submit('wc -c $in', { input });
+    await pair.until(() => pair.runs(pair.peer, job) || pair.runs(pair.home, job));
+    expect(pair.offers).toHaveLength(offers);
+  });
+
+  it('a waiting job is first offered to the one that made its input', async () => {
+    const pair = await LendingNodePair.create();
+    const made = await pair.lent();
+    pair.finish(pair.peer, made.job, 'made in Lyon');
+    await pair.outcome(made.job);
+    await pair.peerIsFree();
+    addLargerLenders(pair);
+    const { job } = await pair.home.submit('cat $in', { input: made.output });
+    await waitForExplanation(pair, job, 'did not respond');
+    expect(pair.home.jobs.lendingOf(job).at(-1)).toBe('The job is offloaded to Lyon.');
+  });
+});
 
 describe('a job whose input is only on another node', () => {
   async function submitFarJob(prepare?: (pair: LendingNodePair) => void) {

@@ -58,6 +58,10 @@ export class LendingNodePair {
     slots: 2,
     running: 0,
   };
+  /** Further lenders, which never respond. */
+  silentLenders: JobSlotLenderCandidate[] = [];
+  /** The nodes that announce each file. */
+  readonly fileHolders = new Map<string, string[]>();
   isCut = false;
   /** Why the lender's volunteers may not run the home's jobs. */
   whyNoVolunteers: string | undefined;
@@ -114,7 +118,11 @@ export class LendingNodePair {
         side: home.jobs.jobSide,
         whyNotPlaced: () => this.whyNotPlaced,
         line: {
-          slot: (_peer, request) => this.callPeer(async () => this.lender.slot(home.node, request)),
+          slot: (to, request) =>
+            this.callPeer(async () => {
+              if (this.silentLenders.some(({ peerId }) => peerId === to)) throw new Error('no answer');
+              return this.lender.slot(home.node, request);
+            }),
           offer: async (_peer, offer) => {
             this.offers.push(offer);
             await this.beforeOffer();
@@ -125,7 +133,8 @@ export class LendingNodePair {
           },
           recall: (_peer, attempt) => this.callPeer(() => this.lender.recall(home.node, attempt)),
         },
-        peers: { list: () => [this.status], onChange },
+        peers: { list: () => [...this.silentLenders, this.status], onChange },
+        holdersOf: async (blob) => this.fileHolders.get(blob) ?? [],
         bytesPerSecond: () => undefined,
         volunteerRules: { whyNot: async () => this.whyNoVolunteers },
         onLent: () => monitor.look(),

@@ -1,6 +1,6 @@
 /** Real hosts that connect through a relay. */
 import { randomBytes } from 'node:crypto';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { FastTransferChannel } from '../../../../../protocol/blobs/fast-channel.js';
 import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -57,6 +57,37 @@ it('carries streams of any size both ways, without a fast channel', async () => 
   await a.disconnect(b.peerId);
   await waitForDisconnect(b, a.peerId);
   await eventually(() => circuitsOf(relay)).toBe(0);
+});
+
+it('forwards only ciphertext', async () => {
+  const { relay, a, b } = await startTriangle();
+  // The relay's stream to the target carries both directions, after the relay has decrypted its own connections.
+  const seen = { sent: [] as Buffer[], returned: [] as Buffer[] };
+  const open = relay.openStream.bind(relay);
+  vi.spyOn(relay, 'openStream').mockImplementation(async (...args) => {
+    const stream = await open(...args);
+    const [write, source] = [stream.write.bind(stream), stream.source.bind(stream)];
+    stream.write = (bytes) => {
+      seen.sent.push(Buffer.from(bytes));
+      return write(bytes);
+    };
+    stream.source = async function* (...given) {
+      for await (const bytes of source(...given)) {
+        seen.returned.push(Buffer.from(bytes));
+        yield bytes;
+      }
+    };
+    return stream;
+  });
+  await dialRelayed(a, b);
+  const secret = 'reads of patient 17\n';
+  const data = Buffer.from(secret.repeat(5000));
+  expect((await echo(a, b.peerId, data)).equals(data)).toBe(true);
+  for (const bytes of Object.values(seen).map((parts) => Buffer.concat(parts))) {
+    expect(bytes.length).toBeGreaterThan(data.length);
+    // Only the negotiation of the encryption is readable.
+    expect([bytes.includes('/noise'), bytes.includes(secret)]).toEqual([true, false]);
+  }
 });
 
 it('serves only admitted peers, and ends the circuits of a peer that it disconnects', async () => {
