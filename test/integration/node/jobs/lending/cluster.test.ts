@@ -1,11 +1,11 @@
 /** Tests the lending of a cluster, jobs that need more than one core, and destinations that name an institution. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { JobIsolation } from '../../../../../node/jobs/isolation/job-isolation.js';
 import { LENT_JOB_RENEW_INTERVAL_MS } from '../../../../../node/jobs/lending/lender.js';
 import type { JobRunCallbacks, JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import { BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
-import { loadJobConfText } from '../../../../fixtures/node/jobs/routing/support.js';
+import { loadJobConfText, loadTpvTexts } from '../../../../fixtures/node/jobs/routing/support.js';
 import { LendingNodePair } from './pair.js';
 
 afterEach(() => LendingNodePair.removeAll());
@@ -248,5 +248,35 @@ describe('a job that is routed to an institution', () => {
     const linked = { node: 'node-a', nodeName: 'Uppsala', uri: 'gxfiles://lab/a', size: 3, changedAt: 1 };
     const { job } = await pair.home.submit('cat $in', { input: await pair.dataset('abc', {}, { files: [], linked }) });
     expect((await pair.outcome(job)).message).toContain('an input is a link to a file on this node');
+  });
+});
+
+describe('a job that needs a GPU', () => {
+  const gpuRules = (gpus: number) =>
+    loadTpvTexts(`tools: {sh: {cores: 1, gpus: ${gpus}}}\ndestinations: {here: {runner: local}}`);
+  async function createGpuPair(lenderGpus: number) {
+    const [atHome, atLender] = [await gpuRules(1), await gpuRules(lenderGpus)];
+    return LendingNodePair.create(({ home, peer }) => {
+      home.deps.routing = atHome;
+      peer.deps.routing = atLender;
+    });
+  }
+
+  it('runs at a lender that gives it one', async () => {
+    const pair = await createGpuPair(1);
+    await pair.lent();
+    expect(pair.offers).toMatchObject([{ resources: { gpus: 1 } }]);
+  });
+
+  it('does not run at a lender that gives it none', async () => {
+    const pair = await createGpuPair(0);
+    // TPV rules may depend on the job's owner and parameters, so the lender decides on the offer, not on the query.
+    const offer = vi.spyOn(pair.lender, 'offer');
+    await pair.waiting();
+    await pair.until(() => offer.mock.calls.length > 0);
+    expect(await offer.mock.results[0]?.value).toMatchObject({
+      reason: expect.stringContaining('0 GPUs instead of 1'),
+    });
+    expect(pair.peer.fake.given).toEqual([]);
   });
 });

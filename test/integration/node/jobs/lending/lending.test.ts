@@ -5,9 +5,14 @@ import {
   LENT_JOB_RENEW_INTERVAL_MS,
 } from '../../../../../node/jobs/lending/lender.js';
 import { QUERIED_PEERS_MAX } from '../../../../../node/jobs/lending/slot-queries.js';
+import type { ToolAndDataRequirementChecker } from '../../../../../node/toolbox/capabilities.js';
 import { blobErrors } from '../../../../../protocol/blobs/errors.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
-import { ANNA_ACCOUNT_ID, BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import {
+  ANNA_ACCOUNT_ID,
+  BERT_ACCOUNT_ID,
+  buildShellSubmission,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { loadJobConfText } from '../../../../fixtures/node/jobs/routing/support.js';
 import { LendingNodePair } from './pair.js';
 
@@ -363,4 +368,31 @@ it.each(['collecting', 'storing'])('a lender returns a job if its disk is full w
   await pair.until(() => pair.givenBack.length > 0);
   expect(pair.givenBack[0]).toContain('no disk space for the outputs');
   expect((await pair.home.view()).get('job', job)?.outcome).toBeUndefined();
+});
+
+describe('a job with reference data', () => {
+  const row = { table: 'genomes', key: 'phix', digest: 'a'.repeat(64) };
+  async function submitToLenderWith(digest: string) {
+    const stateOf = (wanted: typeof row) => (wanted.digest === digest ? 'present' : 'different');
+    const capabilities = { firstLack() {}, hasCode: () => true, references: { stateOf, async verify() {} } };
+    const pair = await LendingNodePair.create(({ peer }) => {
+      peer.deps.capabilities = capabilities as unknown as ToolAndDataRequirementChecker;
+    });
+    await pair.home.submit('long');
+    const submission = { ...buildShellSubmission('align'), references: [row] };
+    const [submitted] = await pair.home.jobs.submit(ANNA_ACCOUNT_ID, [submission]);
+    return { pair, job: submitted?.job ?? '' };
+  }
+
+  it('runs at a lender that has the same content', async () => {
+    const { pair, job } = await submitToLenderWith(row.digest);
+    await pair.until(() => pair.runs(pair.peer, job));
+    expect(pair.offers[0]?.records.job.references).toEqual([row]);
+  });
+
+  it('is not offered to a lender that has other content', async () => {
+    const { pair, job } = await submitToLenderWith('b'.repeat(64));
+    await waitForExplanation(pair, job, 'with the same content');
+    expect(pair.offers).toEqual([]);
+  });
 });
