@@ -6,6 +6,9 @@ import type { ContainerImagePolicy } from '../../toolbox/requirements/image-choi
 import { filterContainerEngineEnv, hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 
 const PULL_MS = 2 * 60 * 60_000;
+const REGISTRY_IMAGE = /^[a-z0-9][\w.-]*(?::\d+)?(?:\/\w[\w.-]*)*(?::\w[\w.-]*)?(?:@sha256:[0-9a-f]{64})?$/;
+/** podman reads `oci-archive:backup.tar` as a local file, although it has the form of a name with a tag. */
+const LOCAL_TRANSPORT = /^(?:containers-storage|dir|docker-archive|docker-daemon|oci|oci-archive|ostree|sif|tarball):/;
 
 export async function pullVolunteerImage(
   { engine, pull }: ContainerImagePolicy,
@@ -14,7 +17,7 @@ export async function pullVolunteerImage(
   signal: AbortSignal,
 ): Promise<void> {
   // Such a name could be an option, or make the engine open one of the owner's files.
-  if (!/^[a-z0-9][\w.-]*(?::\d+)?(?:\/\w[\w.-]*)*(?::\w[\w.-]*)?(?:@sha256:[0-9a-f]{64})?$/.test(image))
+  if (!REGISTRY_IMAGE.test(image) || LOCAL_TRANSPORT.test(image))
     throw new Error(`"${image}" is not the name of an image in a registry.`);
   // Apptainer has no store to fill, and fetches the image for the first job.
   if (!hasImageStore(engine)) return;

@@ -4,6 +4,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, 
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { resolveRunEnvironment } from '../../../../node/jobs/dispatch/run-sandbox.js';
+import { buildContainerCommand } from '../../../../node/jobs/runners/container.js';
 import { ToolAndDataBundleStore } from '../../../../node/network/bundles/held.js';
 import type { NodeToolboxAndDataTables } from '../../../../node/network/bundles/local-tools.js';
 import { VolunteerSupplier } from '../../../../node/network/bundles/volunteer-supplier.js';
@@ -12,9 +14,13 @@ import { createDataTables } from '../../../../node/toolbox/data-tables/data-tabl
 import { ReferenceDataDigests } from '../../../../node/toolbox/data-tables/reference-data.js';
 import { findPackageOnPath } from '../../../../node/toolbox/requirements/installed-versions.js';
 import { createRequirementResolver } from '../../../../node/toolbox/requirements/programs.js';
+import type { ToolContainerConfig } from '../../../../node/toolbox/requirements/requirements.js';
 import type { Tool } from '../../../../node/toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../../../node/toolbox/tool-digest.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
+import { createVolunteerOptions } from '../../../../node/volunteer/options.js';
+import { VolunteerSandbox } from '../../../../node/volunteer/sandbox.js';
+import { pullVolunteerImage } from '../../../../node/volunteer/supply/images.js';
 import { PROGRAM_RECHECK_MS } from '../../../../node/volunteer/supply/programs.js';
 import { SUPPLY_RECENT_USE_MS } from '../../../../node/volunteer/supply/shelf.js';
 import { SUPPLY_BACKOFF, VolunteerSupply } from '../../../../node/volunteer/supply/supply.js';
@@ -59,12 +65,12 @@ function putOnPath(machine: string, version: string): void {
   write(`${machine}-system/conda-meta/aligner-${version}-0.json`, '{}');
 }
 
-async function startMachine(name: string, folders: string[] = []) {
+async function startMachine(name: string, folders: string[] = [], container: ToolContainerConfig | null = null) {
   const dataFolder = at(name);
   const path = `${at(`${name}-system/bin`)}:${SYSTEM_PATH}`;
   const [toolsFolder, tablesPlace] = [join(dataFolder, 'tools'), { folder: join(dataFolder, 'tool-data') }];
-  const none = { 'tools.environment': null, 'tools.container': null };
-  const { programs, stock } = createRequirementResolver({ clock, log }, none, { path, dataFolder, environment: {} });
+  const given = { 'tools.environment': null, 'tools.container': container };
+  const { programs, stock } = createRequirementResolver({ clock, log }, given, { path, dataFolder, environment: {} });
   await stock.look();
   const toolbox = await createToolbox({ datatypes, log }, { folders, installed: toolsFolder, bundled: false });
   const tables = createDataTables(tablesPlace);
@@ -78,8 +84,8 @@ async function startMachine(name: string, folders: string[] = []) {
   return { dataFolder, path, local, programs, stock, clock, log };
 }
 
-async function startSponsor(store = new MemoryStore(), folder = 'lab') {
-  const machine = await startMachine('sponsor', [at(folder)]);
+async function startSponsor(store = new MemoryStore(), folder = 'lab', container: ToolContainerConfig | null = null) {
+  const machine = await startMachine('sponsor', [at(folder)], container);
   const options = { ...machine, channels: ['conda-forge'] };
   const supplier = new VolunteerSupplier({ ...machine, store }, options);
   await supplier.start();
@@ -103,9 +109,13 @@ async function startSponsor(store = new MemoryStore(), folder = 'lab') {
   return { ...machine, store, supplier, options, kindOf };
 }
 
-async function startVolunteer(name = 'volunteer', condaPath = SYSTEM_PATH) {
+async function startVolunteer(
+  name = 'volunteer',
+  condaPath = SYSTEM_PATH,
+  container: ToolContainerConfig | null = null,
+) {
   const store = new MemoryStore();
-  const machine = await startMachine(name);
+  const machine = await startMachine(name, [], container);
   const { host, fetcher } = await net.node(name);
   const held = new ToolAndDataBundleStore({ store, log }, machine);
   const state = { jobs: [] as VolunteerJobKind[], lines: [] as string[], allowanceBytes: 2 ** 30 };
@@ -119,7 +129,7 @@ async function startVolunteer(name = 'volunteer', condaPath = SYSTEM_PATH) {
       listJobs: () => state.jobs,
       say: (line) => void state.lines.push(line),
     },
-    { ...machine, sponsor: 'sponsor', minFreeBytes: 0, conda, container: null },
+    { ...machine, sponsor: 'sponsor', minFreeBytes: 0, conda, container },
   );
   await held.start();
   await supply.start();
@@ -446,5 +456,67 @@ describe('programs', () => {
     rmSync(at('own/bedtools'));
     write('own/bedtools', '');
     expect(await find()).toEqual({ isPresent: true, version: undefined });
+  });
+});
+
+describe('containers', () => {
+  const IMAGE = 'registry.invalid/lab/aligner:1';
+  const given: object = { 'tools.container': { engine: 'podman', network: true, arguments: ['--privileged'] } };
+  const engine = createVolunteerOptions(given)['tools.container'] as ToolContainerConfig;
+  const listPulls = () => (existsSync(at('pulls')) ? readFileSync(at('pulls'), 'utf8') : '');
+  /** Puts a stand-in for podman on a machine's PATH. It has no images, and only records what it should pull. */
+  const putEngine = (machine: string, onPull = 'true') =>
+    write(
+      `${machine}-system/bin/podman`,
+      `#!/bin/sh\ncase "$1 $2" in\n"image inspect") exit 1;;\npull*) echo "$3$OWNERS_SECRET" >> '${at('pulls')}'; ${onPull};;\nesac\n`,
+    );
+  const start = async (onPull?: string) => {
+    const requirements = `<requirements><container type="docker">${IMAGE}</container></requirements>`;
+    write('lab/align.xml', buildEchoToolWrapper('align', '1', requirements));
+    putEngine('volunteer', onPull);
+    return startVolunteer('volunteer', at('volunteer-system/bin'), engine);
+  };
+
+  it.each([
+    { whose: 'wrapper', container: null },
+    { whose: 'sponsor', container: engine },
+  ])("the $whose's image is pulled, and run without a network or the owner's files", async ({ container }) => {
+    const volunteer = await start();
+    putEngine('sponsor');
+    sponsor = await startSponsor(undefined, 'lab', container);
+    expect(await volunteer.probe(await sponsor.kindOf('align'))).toBeUndefined();
+    expect(listPulls()).toBe(`${IMAGE}\n`);
+
+    const tool = volunteer.local.toolbox.tool('align') as Tool;
+    const command = { script: '', configFiles: [], environment: {}, failureRules: [] };
+    const sandbox = new VolunteerSandbox({ folder: at('volunteer'), toolFolders: [], readable: [], home: at('home') });
+    const onNode = resolveRunEnvironment(volunteer.programs, tool, {}, []).place;
+    const place = await sandbox.enclose({ tool, command, inputs: [], tables: [], packages: [], place: onNode });
+    if (place.kind !== 'container') throw new Error('The job would not run in a container.');
+    const folder = at('volunteer/jobs/1');
+    const spec = { job: 'job', attempt: 1, folder, cores: 1, memoryMb: 100 };
+    const run = { spec, purpose: 'tool' as const, cwd: folder, writes: [], entry: join(folder, 'entry') };
+    const { argv } = buildContainerCommand(run, place, { uid: 1000, gid: 1000 });
+    expect(argv).toEqual(expect.arrayContaining(['podman', 'run', '--network=none', '--read-only', IMAGE]));
+    expect(argv).not.toContain('--privileged');
+    const sources = argv.flatMap((word) => /^--mount=.*source=([^,]+)/.exec(word)?.[1] ?? []);
+    expect(sources.filter((path) => !path.startsWith(folder))).toEqual([dirname(tool.file)]);
+  });
+
+  it("a failed pull rejects the job with the engine's reason", async () => {
+    const volunteer = await start('echo "manifest unknown" >&2; exit 1');
+    putEngine('sponsor');
+    sponsor = await startSponsor(undefined, 'lab', engine);
+    expect(await volunteer.probe(await sponsor.kindOf('align'))).toContain('could not be pulled: manifest unknown');
+  });
+
+  it("a name that is an option or one of the owner's files never reaches the engine", async () => {
+    putEngine('volunteer');
+    const place = { path: at('volunteer-system/bin'), environment: {} };
+    const pull = (image: string) => pullVolunteerImage(engine, place, image, new AbortController().signal);
+    for (const image of ['--help', at('a.sif'), 'a/../b', 'dir:/a', 'dir:backup', 'oci-archive:backup.tar', 'a\nb'])
+      await expect(pull(image), image).rejects.toThrow('is not the name of an image in a registry');
+    await expect(pull('localhost/own')).rejects.toThrow('podman has no image');
+    expect(listPulls()).toBe('');
   });
 });
