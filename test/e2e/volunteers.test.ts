@@ -160,6 +160,14 @@ test('a volunteer needs an invitation that is not an argument, consent and a wor
   expect(await listVolunteers()).toEqual([]);
 });
 
+test('--invitation-file is read instead of standard input, and a missing file is named', async () => {
+  put('invitation', `${invitation}\n`);
+  const good = await run(['volunteer', '--invitation-file', at('invitation')], 'something else\n');
+  expect(good.stderr).toContain(`(${node.url}) invites this machine`);
+  const { code, stderr } = await run(['volunteer', '--invitation-file', at('missing')], invitation);
+  expect([code, stderr]).toEqual([1, expect.stringContaining(`cannot be read from ${at('missing')}: ENOENT`)]);
+});
+
 test("a node and a volunteer refuse each other's folders", async () => {
   expect((await run(['start', '--data', FOLDER])).stderr).toContain('belongs to a volunteer');
   expect((await run(['volunteer', '--data', at('node')])).stderr).toContain('belongs to a node');

@@ -100,6 +100,36 @@ it('volunteers get work, and no job fails when they are killed, frozen, paused, 
     expect([...calledBack]).toEqual([]);
   }));
 
+it('a volunteer pauses outside its hours, in use and on battery, returns its jobs after 30 seconds, and resumes', () =>
+  runWithSponsor(async ({ scene, world, uppsala, submit, finish }) => {
+    const now = () => uppsala.process?.clock.now() ?? 0;
+    const inMinutes = (count: number) => new Date(now() + count * 60_000).toTimeString().slice(0, 5);
+    const hours = `${inMinutes(4)}-${inMinutes(2)}`;
+    const pc = await scene.volunteer(uppsala, { conditions: { hours, onlyWhenIdle: true, onlyOnMains: true } });
+    pc.runMs = 600_000;
+    const status = () => pc.running.describe();
+    const isRunning = () => status().runs.some(({ state }) => state === 'running');
+    for (const [reason, read] of [
+      [`it works only during ${hours}`, () => ({})],
+      ['its owner is using it', () => ({ usedAt: now() })],
+      ['it is on battery power', () => ({ isOnBattery: true })],
+    ] as const) {
+      const jobs = await submit(4);
+      await scene.until('pc1 runs a job', isRunning);
+      pc.readings = read();
+      await scene.until('pc1 pauses', () => status().state === 'paused');
+      await world.pass(25_000);
+      expect([status().reason, isRunning()]).toEqual([reason, true]);
+      await world.pass(15_000);
+      expect(status().runs).toEqual([]);
+      expect((await finish(jobs)).filter(({ volunteer }) => volunteer !== undefined)).toEqual([]);
+      pc.readings = {};
+      await scene.until('pc1 resumes', () => status().state === 'waiting');
+    }
+    pc.runMs = 1000;
+    expect((await finish(await submit(4))).map(({ volunteer }) => volunteer)).toContain('pc1');
+  }));
+
 it('a volunteer that starts to lie is suspended, and the owner is warned soon after the new home returns', () =>
   runWithSponsor(async ({ scene, world, uppsala, anna, viewOf, submit, finish }) => {
     const pc = await scene.volunteer(uppsala);

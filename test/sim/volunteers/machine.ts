@@ -6,6 +6,7 @@ import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createVolunteer, type GalaxyVolunteer } from '../../../node/app/volunteer.js';
 import type { VolunteerRecord } from '../../../node/jobs/volunteers/registry.js';
+import type { MachineReadings, VolunteerConditions } from '../../../node/volunteer/conditions.js';
 import { readVolunteerEnrolment } from '../../../node/volunteer/folder.js';
 import { createVolunteerOptions } from '../../../node/volunteer/options.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
@@ -27,6 +28,7 @@ const DIAL_MS = 15_000;
 
 export interface VolunteerSetup {
   cores?: number;
+  conditions?: VolunteerConditions;
   /** Whether the machine flips a byte in every output. */
   lies?: boolean;
   /** The ids of the tools whose program does not start on this machine. */
@@ -47,6 +49,8 @@ export class VolunteerMachine extends SimMachine {
   lies: boolean;
   /** Whether its lies are empty outputs, such as a missing program may cause. */
   isMute = false;
+  /** What the machine reports about its power and use. */
+  readings: MachineReadings = {};
   readonly wrongOutputs: WrongOutput[] = [];
   /** Fixed duration for jobs that start on this machine. Random if undefined. */
   runMs: number | undefined;
@@ -106,6 +110,7 @@ export class VolunteerMachine extends SimMachine {
     const options = createVolunteerOptions({
       name: this.name,
       cores,
+      ...this.setup.conditions,
       'storage.minFreeBytes': 0,
       'tools.folders': this.sponsor.toolFolders,
     });
@@ -119,7 +124,7 @@ export class VolunteerMachine extends SimMachine {
         ...surroundings,
         bundledTools: false,
         referenceDisk,
-        machine: { size: { cores: 8, memoryMb: 2 ** 16 }, read: async () => ({}) },
+        machine: { size: { cores: 8, memoryMb: 2 ** 16 }, read: async () => this.readings },
         createHost: this.withWebSocket(surroundings.createHost, process),
         createControl: () => ({}),
         createExecutor: (_deps, { slots }) =>
