@@ -102,7 +102,7 @@ it('volunteers get work, and no job fails when they are killed, frozen, paused, 
 
 it('a volunteer pauses outside its hours, in use and on battery, returns its jobs after 30 seconds, and resumes', () =>
   runWithSponsor(async ({ scene, world, uppsala, submit, finish }) => {
-    const now = () => uppsala.process?.clock.now() ?? 0;
+    const now = () => uppsala.services.core.runtime.clock.now();
     const inMinutes = (count: number) => new Date(now() + count * 60_000).toTimeString().slice(0, 5);
     const hours = `${inMinutes(4)}-${inMinutes(2)}`;
     const pc = await scene.volunteer(uppsala, { conditions: { hours, onlyWhenIdle: true, onlyOnMains: true } });
