@@ -227,8 +227,9 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     isolate();
     await start('--mem=100');
     const [started, cleaned] = [at('scratch/trapping'), at('scratch/cleaned')];
+    // Slurm, the supervisor and the sandbox each send the signal, and a later one would kill `touch`.
     const { job } = await fixture.submit(
-      `trap 'sleep 0.2; touch ${cleaned}; exit' TERM; touch ${started}; sleep 60 & wait`,
+      `trap 'trap "" TERM; sleep 0.2; touch ${cleaned}; exit' TERM; touch ${started}; sleep 60 & wait`,
     );
     await pollForValue(() => existsSync(started));
     await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
