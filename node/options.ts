@@ -265,7 +265,7 @@ export const NODE_OPTIONS = {
   'jobs.offload': defineLiveOption(
     z.boolean(),
     false,
-    'Whether queued jobs may run on other nodes that lend slots. Their inputs are sent there, so only institutions in replication.maySendTo qualify.',
+    'Whether jobs may run on other nodes that lend slots. Their inputs are sent there, so only institutions in replication.maySendTo qualify.',
   ),
   'jobs.lend': defineLiveOption(
     z.boolean(),
