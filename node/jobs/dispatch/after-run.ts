@@ -81,7 +81,7 @@ const SPACE_BACKOFF_DOUBLINGS_MAX = 3;
 /** Cap on the count of start failures. The retry delay reaches its maximum well before this count. */
 const START_FAILURES_COUNTED_MAX = 30;
 
-/** Marks a borrowed job for return instead of letting it wait for disk space, unless its home node cannot run it. */
+/** Marks a borrowed job for return instead of letting it wait for disk space, unless it names this institution. */
 function markReturnedForSpace(item: TrackedJob): boolean {
   if (item.note.loan === undefined || item.note.loan.isRemoteOnly) return false;
   item.returnReason ??= 'there was no disk space for the outputs of the job';
