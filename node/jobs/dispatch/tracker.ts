@@ -9,7 +9,6 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
-import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
 import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
@@ -19,7 +18,6 @@ import type { RemoteJob } from '../queue/tracked.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../queue/tracked.js';
 import { WaitingJobIndex } from '../queue/waiters.js';
 import { LenderCooldowns } from '../rules/failed-runs.js';
-import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { getDeferredDownloads, getRequiredConversions, indexFinishedDownloads } from '../submit/conversions.js';
@@ -27,7 +25,7 @@ import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
 import { createExpressionToolEvaluator } from './expression-job.js';
-import { FetchNotices } from './fetch-notices.js';
+import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import { decideJobScheduling, type JobSchedulingDecision } from './placement.js';
@@ -35,8 +33,7 @@ import { decideJobScheduling, type JobSchedulingDecision } from './placement.js'
 export interface JobTrackerDeps extends JobDispatcherDeps {
   store: KeyValueStore;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
-  /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
-  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
+  bringBlob: InputFetcherDeps['bringBlob'];
   refresher?: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
   /** Called when this node is done with a job that ran in a lent slot, with or without an outcome. */
   onLoanEnded?: (account: string) => void;
@@ -55,15 +52,13 @@ export interface JobStateChange {
   state: JobState;
 }
 
-type AwaitedBlobs = Extract<JobSchedulingDecision, { blobs: string[] }>;
-
 /** Number of jobs that are routed again before yielding to the event loop. */
 const REROUTE_BATCH_SIZE = 200;
 
 export class JobTracker {
   readonly dispatcher: JobDispatcher;
   readonly early: JobStartWriteCoalescer;
-  private readonly fetchNotices = new FetchNotices();
+  readonly inputFetcher: InputFetcher;
   readonly needs: JobsAwaitingToolsOrData;
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
@@ -74,8 +69,6 @@ export class JobTracker {
   readonly accepting = new Set<readonly JobQueueRecord[]>();
   readonly enqueued = new Listeners();
   readonly forgotten = new Listeners<TrackedJob>();
-  /** Set by the offloader. Returns true if it has deferred the fetch of these files, and will wake the job. */
-  onInputsMissing: ((item: TrackedJob, files: { blob: string; size: number }[]) => boolean) | undefined;
   private readonly table = new Map<string, TrackedJob>();
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
@@ -99,6 +92,7 @@ export class JobTracker {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
+    this.inputFetcher = new InputFetcher({ ...deps, keeper: this, waiters: this.waiters }, options);
     this.needs = new JobsAwaitingToolsOrData(deps);
     this.restedLenders = new LenderCooldowns(deps);
     this.early = new JobStartWriteCoalescer({ ...deps, keeper: this, dispatcher: this.dispatcher });
@@ -277,24 +271,8 @@ export class JobTracker {
       this.waiters.wait(item.job, 'blob', decision.blobs);
       this.waiters.wait(item.job, 'dataset', decision.missingInputs ?? []);
       this.move(item, decision.in, decision.reason);
-      if (decision.blobs.length > 0 && this.defersFetch(item, view, decision)) return;
-      for (const blob of new Set(decision.blobs))
-        this.fetchBlob(item.account, blob, item.note.loan?.home, decision.sizes?.get(blob));
+      this.inputFetcher.fetchFor(item, view, decision);
     }
-  }
-
-  /** Whether the job's inputs are not fetched yet, because the job may go to them. Only this node can refresh metadata. */
-  private defersFetch(item: TrackedJob, view: AccountView, { blobs, sizes }: AwaitedBlobs): boolean {
-    if (item.inputFetch !== undefined || item.note.loan !== undefined || this.onInputsMissing === undefined)
-      return item.inputFetch === 'deferred';
-    const job = view.get('job', item.job) as JobRecord;
-    const inputs = listJobInputDatasets(view, job);
-    if (inputs.some(({ dataset }) => dataset && this.deps.refresher?.isOutdated(view, dataset))) return false;
-    const unrequested = [...new Set(blobs)].filter((blob) => !this.waiters.isBeingFetched(blob));
-    return this.onInputsMissing(
-      item,
-      unrequested.map((blob) => ({ blob, size: sizes?.get(blob) ?? 0 })),
-    );
   }
 
   /** Routes and queues a job whose inputs are ready. */
@@ -534,37 +512,6 @@ export class JobTracker {
           if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
           const view = getLentJobAccountView(item.note) ?? (await this.deps.log.view(item.account));
           if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
-        }
-      },
-    });
-  }
-
-  /** Fetches a blob, retrying until it arrives or no job needs it. */
-  private fetchBlob(account: string, blob: string, from?: string, size?: number): void {
-    if (!this.waiters.begin(blob)) return;
-    const { background, blobs, clock, logger } = this.deps;
-    let misses = 0;
-    background.repeat('fetching an input', {
-      clock,
-      details: { blob },
-      pass: async (signal) => {
-        if (!this.waiters.isAwaited('blob', blob) || blobs.has(blob)) {
-          this.waiters.finish(blob);
-          this.wake(this.waiters.of('blob', blob));
-          return 'done';
-        }
-        try {
-          await this.deps.bringBlob(account, blob, signal, from, size);
-          return 'again';
-        } catch (error) {
-          signal.throwIfAborted();
-          logger.debug({ blob, err: error }, 'failed to fetch a job input, will retry');
-          for (const job of this.waiters.of('blob', blob)) {
-            const item = this.table.get(job);
-            const reason = item && this.fetchNotices.update(item, blob, error);
-            if (item && reason !== undefined) this.move(item, item.phase, reason, true);
-          }
-          return getExponentialDelayMs(misses++, { firstMs: this.options.retryMs, mostMs: this.options.retryMaxMs });
         }
       },
     });

@@ -96,10 +96,10 @@ export class JobOffloader implements LifecycleService {
     const wake = () => {
       if (!this.isIdle) this.wakeup.wake();
     };
-    keeper.onInputsMissing = (item, files) => this.deferFetch(item, files);
+    keeper.inputFetcher.onInputsMissing = (item, files) => this.deferFetch(item, files);
     this.releases.push(
       () => {
-        keeper.onInputsMissing = undefined;
+        keeper.inputFetcher.onInputsMissing = undefined;
       },
       this.estimates.listen(),
       keeper.onChange(({ job, state }) => {
