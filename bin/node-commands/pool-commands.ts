@@ -109,10 +109,15 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
 
 function switchStoppedNode(flags: CommonCliFlags, isOn: boolean): void {
   const { fileToWrite: file } = resolveOptionsWithProblems(NODE_CONFIG_SPEC, flags);
-  for (const name of ['jobs.offload', 'jobs.lend']) writeToConfig(NODE_CONFIG_SPEC.specs, file, name, isOn);
-  printResult(flags, { offload: isOn, lend: isOn, file, taken: false }, () => [
+  const names = ['jobs.offload', 'jobs.lend'] as const;
+  for (const name of names) writeToConfig(NODE_CONFIG_SPEC.specs, file, name, isOn);
+  const { values } = resolveOptionsWithProblems(NODE_CONFIG_SPEC, flags);
+  printResult(flags, { offload: values['jobs.offload'], lend: values['jobs.lend'], file, taken: false }, () => [
     `jobs.offload and jobs.lend are now ${isOn} in ${file}.`,
     'The change takes effect at the next start.',
+    ...names
+      .filter((name) => values[name] !== isOn)
+      .map((name) => `A flag or an environment variable overrides ${name}. Remove it before the start.`),
   ]);
 }
 
