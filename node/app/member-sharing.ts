@@ -43,6 +43,7 @@ export function createRemoteSharingServices(
       const announced = followersOf(home) ?? (placement.isLocalOnly(account) ? [] : undefined);
       return announced?.filter((peer) => placement.mayPlace(account, peer));
     },
+    syncAnnouncements: (peer, signal) => detection.compare(peer, signal),
     extent: (account, signal) => calls.extent(account, signal),
   });
   const otherHomes = new RemoteAccountReader({

@@ -274,7 +274,8 @@ export class FailureDetectionService implements LifecycleService {
     }
   }
 
-  private async compare(peer: string, signal: AbortSignal): Promise<void> {
+  /** Exchanges announcements and failure reports with a peer. Never rejects. */
+  async compare(peer: string, signal: AbortSignal): Promise<void> {
     const { host, clock, log } = this.deps;
     try {
       for (let pages = 0; pages < EXCHANGE_PAGES_MAX; pages++) {

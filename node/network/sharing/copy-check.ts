@@ -35,6 +35,8 @@ export interface SharedItemOwnerLogRefresherDeps {
   extent(account: string, signal: AbortSignal): Promise<ExpectedAccountLogPositions>;
   /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
+  /** Learns the announcements that a peer has and this node lacks. Never rejects. Programs written against 0.3.0 omit it. */
+  syncAnnouncements: (peer: string, signal: AbortSignal) => Promise<void>;
   courier: Pick<AccountLogTransport, 'pull'>;
   holders: ReplicaHolderList;
   log: AccountLogReplicaReader;
@@ -142,19 +144,25 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
     { pull, theirs }: { pull: Pull; theirs: ReadonlyMap<string, VersionVector> },
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { self, coordinator, registration, log, clock } = this.deps;
-    const followers = this.deps.followersOf(home, account);
+    const { self, coordinator, registration, log, clock, followersOf } = this.deps;
     const likely = this.likelyPartners(home);
-    const peers = new Set([coordinator, ...(followers ?? []), ...likely, ...holders]);
+    const peers = new Set([coordinator, ...(followersOf(home, account) ?? []), ...likely, ...holders]);
     for (const writer of writers) peers.delete(writer);
     let extent: ExpectedAccountLogPositions | undefined;
     const askCoordinator = async () => {
       if (registration.registered) extent = await this.attempt(this.deps.extent(account, signal));
     };
-    const all = Promise.all([askCoordinator(), ...[...peers].map(pull)]);
+    const askHolder = async (peer: string) => {
+      // After a partition, only the peer may know that the home has dropped it, or this node, as a follower.
+      const holder = findHolder(this.deps.holders, peer);
+      if (holder?.kind === 'node' && isHolderReachable(holder)) await this.deps.syncAnnouncements?.(peer, signal);
+      await pull(peer);
+    };
+    const all = Promise.all([askCoordinator(), ...[...peers].map(askHolder)]);
     const decide = async () => {
       const silent = (extent ? likely : [coordinator, ...likely]).filter((peer) => !theirs.has(peer)).length;
       const ours = await log.vector(account);
+      const followers = followersOf(home, account);
       return isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }) && isAccountLogGapFree(log, account);
     };
     await waitAtMost(clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, all);
