@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import type { TestTier } from '../tiers.js';
 import { CORE_E2E_FILES, NETWORK_E2E_FILES, NODE_E2E_FILES } from './e2e-lists.js';
 import { SUPPORTED_NODE_MAJORS } from './node-majors.js';
+import { SLOW_INTEGRATION_FILES } from './slow-list.js';
 import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 /** The groups of stages. `npm test` runs the first, `.ci/run` the first three, and `.ci/run --all` all of them. */
-export const TEST_STAGE_GROUPS = ['fast', 'integration', 'core', 'node', 'network', 'long'] as const;
+export const TEST_STAGE_GROUPS = ['fast', 'integration', 'core', 'slow', 'node', 'network', 'long'] as const;
 export type TestStageGroup = (typeof TEST_STAGE_GROUPS)[number];
 
 /** The groups that `--groups e2e` selects. */
@@ -37,10 +38,11 @@ export interface TestStage {
  * its own, so that the full runs together cover many.
  */
 export function listStages(scratch: string, commit: string): TestStage[] {
-  const vitest = (tier: TestTier, name = `${tier} tests`, files?: readonly string[]) => {
+  const vitest = (tier: TestTier, name = `${tier} tests`, files?: readonly string[], excluded: string[] = []) => {
     const report = join(scratch, `${name}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-    const paths = files?.map((file) => `test/${tier}/${file}.test.ts`) ?? [];
+    const getPath = (file: string) => `test/${tier}/${file}.test.ts`;
+    const paths = [...excluded.map((file) => `--exclude=${getPath(file)}`), ...(files?.map(getPath) ?? [])];
     return {
       name,
       args: ['node_modules/vitest/vitest.mjs', 'run', '--project', tier, ...reporters, ...paths],
@@ -82,10 +84,11 @@ export function listStages(scratch: string, commit: string): TestStage[] {
       check('dashboard types', 'node_modules/vue-tsc/bin/vue-tsc.js -p coordinator/dashboard/app'),
     ),
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
-    stage('integration', 45, vitest('integration')),
+    stage('integration', 45, vitest('integration', 'integration tests', undefined, SLOW_INTEGRATION_FILES)),
     stage('core', 15, buildReleases('release 0.3.0', '0.3.0')),
     stage('core', 15, simulate('simulator', '1-2')),
     stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),
+    stage('slow', 25, vitest('integration', 'slow tests', SLOW_INTEGRATION_FILES)),
     stage('node', 15, counting('BioBlend conformance', 'dist/test/conformance/bioblend.js')),
     stage('node', 15, vitest('package')),
     stage('node', 50, vitest('e2e', 'node e2e tests', NODE_E2E_FILES)),

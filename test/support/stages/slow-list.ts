@@ -1,0 +1,22 @@
+/**
+ * The integration test files that only the full run includes, so that `.ci/run` keeps its time limit. A slow file
+ * belongs here if it tests our own test tools, or if a file that runs for every change covers its area too.
+ */
+export const SLOW_INTEGRATION_FILES = [
+  // The simulator and the benchmarks themselves.
+  'sim/world',
+  'sim/mutations',
+  'sim/invariant-monitor',
+  'bench/tools-generator',
+  'bench/server',
+  // Long scenarios and sweeps.
+  'sim/rights',
+  'sim/standby',
+  'sim/task-failures',
+  'sim/entrances',
+  'sim/run-requirements',
+  'sim/home-selection',
+  'sim/long-logs',
+  'fuzz/readers',
+  'protocol/ops/monitor/event-loop-blocking',
+];
