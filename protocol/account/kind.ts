@@ -93,6 +93,11 @@ export interface AccountLogRecordBase {
 
 /** The `listedFor` index key for published records. */
 export const PUBLISHED_RECORDS_INDEX_KEY = 'everybody';
+/**
+ * The index key for records that are published to a limited audience. It is separate, because an older version that
+ * opens the store would keep the rows and list the records for everybody.
+ */
+export const LIMITED_RECORDS_INDEX_KEY = 'limited';
 
 /** The precedence of a job run: the highest [epoch, attempt] wins. */
 export type JobAttemptRank = [epoch: number, attempt: number];

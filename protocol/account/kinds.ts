@@ -10,6 +10,7 @@ import { customGenomeBuildRecordKind } from './kinds/genome-build.js';
 import { historyKind } from './kinds/history.js';
 import { openIdIdentityKind } from './kinds/identity.js';
 import { impersonationKind } from './kinds/impersonation.js';
+import { importedAliasKind, importedServerKind } from './kinds/imported.js';
 import { invocationKind } from './kinds/invocation.js';
 import { jobRecordKind } from './kinds/job.js';
 import { jobEmailRequestRecordKind } from './kinds/job-notice.js';
@@ -62,6 +63,8 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   institutionRole: institutionRoleRecordKind,
   group: userGroupRecordKind,
   quota: quotaRecordKind,
+  importedServer: importedServerKind,
+  importedAlias: importedAliasKind,
 };
 
 export type AccountRecordKind = keyof typeof ACCOUNT_RECORD_KIND_DEFINITIONS;

@@ -67,6 +67,11 @@ export interface AccountViewOptions {
   kinds?: readonly AccountRecordKind[];
 }
 
+export interface AccountAppendOptions {
+  /** Also writes to an imported account that is still read-only. For the import itself, and for erasure. */
+  ignoresReadOnly?: boolean;
+}
+
 export interface AccountLog extends LifecycleService {
   /**
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
@@ -85,11 +90,12 @@ export interface AccountLog extends LifecycleService {
   /**
    * Atomically reads and appends: `build` receives the current view and returns the draft entries, with no other
    * operation on the account in between. Resolves when the entries, records and `also` are fsynced in one batch.
-   * @throws `log/not-home`, `log/invalid-entry`, `log/too-large`, `log/sealed`, or store errors
+   * @throws `log/not-home`, `log/invalid-entry`, `log/too-large`, `log/sealed`, `log/read-only`, or store errors
    */
   append(
     account: string,
     build: (view: AccountView) => DraftLogEntry[] | { drafts: DraftLogEntry[]; also: KeyValueWriteOp[] },
+    options?: AccountAppendOptions,
   ): Promise<{ entries: AccountLogEntry[]; view: AccountView }>;
   /** Lists the accounts with a locally stored segment, in id order, starting after the given id. */
   accounts(after?: string): AsyncIterable<string>;
@@ -97,7 +103,7 @@ export interface AccountLog extends LifecycleService {
   ownerOf(id: string): Promise<string | undefined>;
   /**
    * Lists the records of a kind that are shared with an account, or published (`PUBLISHED_RECORDS_INDEX_KEY`), in id
-   * order.
+   * order. Those that are published to a limited audience come last.
    */
   listedFor(audience: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef>;
   vector(account: string): Promise<VersionVector>;

@@ -17,6 +17,11 @@ export const accountLogErrors = defineErrors('log', {
     say: 'Account {account} is read-only on this node because it is being handed over (epoch {epoch}).',
     mend: 'Repeat the change on the account’s new home node.',
   },
+  'read-only': {
+    kind: 'forbidden',
+    say: 'This account is read-only, because it is still being imported from the previous Galaxy server.',
+    mend: 'Nothing was changed. Work on the previous server until its administrator has finished the move.',
+  },
   'invalid-entry': {
     kind: 'bad-request',
     say: 'Cannot save a change of type "{type}": {reason}.',

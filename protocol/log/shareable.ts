@@ -3,7 +3,12 @@
  * are written in the same batch as the record, so lookups need not load unrelated accounts.
  */
 
-import type { AccountLogRecordBase, AccountRecordKindDefinition } from '../account/kind.js';
+import {
+  type AccountLogRecordBase,
+  type AccountRecordKindDefinition,
+  LIMITED_RECORDS_INDEX_KEY,
+  PUBLISHED_RECORDS_INDEX_KEY,
+} from '../account/kind.js';
 import { type AccountRecordKind, getAccountRecordKindDefinition } from '../account/kinds.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
@@ -60,6 +65,7 @@ export class OwnerAndSharingIndex {
     for await (const [key, account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, range)) {
       yield { kind, id: key.slice(range.gte.length), account: decodeText(account) ?? '' };
     }
+    if (audience === PUBLISHED_RECORDS_INDEX_KEY) yield* this.listedFor(LIMITED_RECORDS_INDEX_KEY, kind);
   }
 }
 

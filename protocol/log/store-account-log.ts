@@ -15,6 +15,7 @@ import {
   type JsonObject,
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
+import { isAccountReadOnly, isPermittedWhileReadOnly } from '../account/read-only.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -24,6 +25,7 @@ import { createDeferred } from '../runtime/waiting/deferred.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import type {
+  AccountAppendOptions,
   AccountLog,
   AccountLogEntriesAppliedEvent,
   AccountLogJournalItem,
@@ -162,15 +164,23 @@ export class StoreAccountLog implements AccountLog {
     return this.memory.work(account, async (state) => state.view, options?.inPassing ? 'pass' : 'read');
   }
 
-  append(account: string, build: Build): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
-    if (!this.memory.isInDoubt) return this.appendNow(account, build);
+  append(
+    account: string,
+    build: Build,
+    options?: AccountAppendOptions,
+  ): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
+    if (!this.memory.isInDoubt) return this.appendNow(account, build, options);
     return this.memory.ready().then(
-      () => this.appendNow(account, build),
+      () => this.appendNow(account, build, options),
       (error: unknown) => this.appendNothing(account, build, error),
     );
   }
 
-  private appendNow(account: string, build: Build): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
+  private appendNow(
+    account: string,
+    build: Build,
+    options?: AccountAppendOptions,
+  ): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
     return this.memory.work(account, async (state) => {
       const lease = this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
@@ -179,6 +189,8 @@ export class StoreAccountLog implements AccountLog {
           throw new Error(`namespace ${op.ns} is reserved for the account log`);
       }
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
+      if (!options?.ignoresReadOnly && isAccountReadOnly(state.view) && !drafts.every(isPermittedWhileReadOnly))
+        throw accountLogErrors('read-only');
       const payloads = (this.deps.secrets?.sealDrafts(state.view, drafts) ?? drafts).map(validateDraftEntry);
       if (payloads.length === 0) {
         await this.deps.store.commit(also);

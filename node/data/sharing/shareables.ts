@@ -31,7 +31,7 @@ import {
 } from './owners.js';
 import { getReaderView } from './reader-view.js';
 import { buildShareableUpdate } from './sharing-start.js';
-import { createSlugLookup, generateUniqueSlug, isSlug } from './slugs.js';
+import { createSlugLookup, generateUniqueSlug, isSlug, SLUG_CHARS_MAX } from './slugs.js';
 
 export interface ItemSharingServiceDeps extends SharedItemOwnerLookupDeps {
   log: SharedItemOwnerLookupDeps['log'] & Pick<AccountLog, 'append'>;
@@ -62,7 +62,6 @@ type ShareableWithId = SharingFields & { id: string };
 
 /** Maximum number of individual users with whom one item can be shared. */
 const SHARED_WITH_MAX = 500;
-const SLUG_CHARS_MAX = 255;
 
 export class ItemSharingService<K extends ShareableItemKind> {
   private readonly owners: SharedItemOwnerLookup;
@@ -179,7 +178,8 @@ export class ItemSharingService<K extends ShareableItemKind> {
 
   /** Throws if the slug is invalid, or is used by another of the owner's items of this kind. */
   checkSlug(now: AccountView, id: string, requested: string | null | undefined): void {
-    if (requested == null) return;
+    // Forms send back the current slug, and that of an imported item may not follow the rules for new ones.
+    if (requested == null || requested === now.get(this.kind, id)?.slug) return;
     if (!isSlug(requested) || requested.length > SLUG_CHARS_MAX) throw this.errors.badSlug(requested);
     if (createSlugLookup(now, this.kind, id).has(requested)) throw this.errors.slugTaken(requested);
   }

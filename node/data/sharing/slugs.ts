@@ -10,6 +10,7 @@ import {
   type SharingFields,
 } from '../../../protocol/account/records.js';
 
+export const SLUG_CHARS_MAX = 255;
 const CHARS_MAX = 200;
 const BY_SLUG = Object.fromEntries(
   SHAREABLE_ITEM_KINDS.map((kind): [ShareableItemKind, RecordGrouping<ShareableItemKind>] => [
@@ -35,13 +36,18 @@ export function generateUniqueSlug(name: string, fallback: string, taken: Pick<R
   }
 }
 
+/** Returns the owner's undeleted items of this kind that have the slug. */
+export function listItemsWithSlug(view: AccountView, kind: ShareableItemKind, slug: string) {
+  return listRecordGroup(view, BY_SLUG[kind], slug);
+}
+
 /** Returns a lookup of the slugs used by the owner's other items of this kind, which reads only items that match. */
 export function createSlugLookup(
   view: AccountView,
   kind: ShareableItemKind,
   id: string,
 ): { has(slug: string): boolean } {
-  return { has: (slug) => listRecordGroup(view, BY_SLUG[kind], slug).some((other) => other.id !== id) };
+  return { has: (slug) => listItemsWithSlug(view, kind, slug).some((other) => other.id !== id) };
 }
 
 /** Returns the slugs used by the owner's other items of this kind. */

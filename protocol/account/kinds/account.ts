@@ -31,6 +31,8 @@ export interface AccountRecord extends AccountLogRecordBase, AccountCreated {
   preferences: JsonObject;
   purged: boolean;
   newAccess?: string[];
+  /** The Galaxy servers that the account was imported from, by id. See kinds/imported.ts. */
+  importedFrom?: { [server: string]: 'read-only' | 'writable' };
 }
 
 /** Whether the account is anonymous. Registering adds an e-mail address, username and password to it. */

@@ -31,7 +31,10 @@ const fields = {
 const created = z.object({ id: entityId, createdAt: timestampSchema, ...fields, name: accountRecordNameSchema });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface HistoryRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'wasShared'> {
+export interface HistoryRecord
+  extends AccountLogRecordBase,
+    Created,
+    Pick<SharingFields, 'sharedWith' | 'audience' | 'wasShared'> {
   purged: boolean;
 }
 

@@ -39,7 +39,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface PageRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith'> {}
+export interface PageRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'audience'> {}
 
 export const galaxyPageRecordKind = defineRecordKind<PageRecord, Created>()({
   defaults: { sharedWith: {} },

@@ -1,6 +1,12 @@
 /** Sharing fields common to histories, pages, visualisations and workflows. */
 import { z } from 'zod';
-import { type ChangedAccountObjectKind, defineLogEntryType, entityId, PUBLISHED_RECORDS_INDEX_KEY } from '../kind.js';
+import {
+  type ChangedAccountObjectKind,
+  defineLogEntryType,
+  entityId,
+  LIMITED_RECORDS_INDEX_KEY,
+  PUBLISHED_RECORDS_INDEX_KEY,
+} from '../kind.js';
 import type { AccountRecordPatch } from '../patch.js';
 
 export const SHAREABLE_ITEM_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
@@ -13,6 +19,8 @@ export interface SharingFields {
   published?: boolean | undefined;
   /** Whether anyone with the link can access the item. */
   importable?: boolean | undefined;
+  /** If set, `published` and `importable` admit only signed-in users who have this role. */
+  audience?: string | null | undefined;
   /** The last path segment of the item's sharing link. */
   slug?: string | null | undefined;
   /** The accounts that may read the item, each mapped to its own id. Before 0.3.0 the value was the e-mail address. */
@@ -21,8 +29,15 @@ export interface SharingFields {
   wasShared?: boolean;
 }
 
-export function getSharingAudienceIndexKeys({ deleted, purged, published, sharedWith }: SharingFields): string[] {
-  return deleted || purged ? [] : [...(published ? [PUBLISHED_RECORDS_INDEX_KEY] : []), ...Object.keys(sharedWith)];
+export function getSharingAudienceIndexKeys({
+  deleted,
+  purged,
+  published,
+  audience,
+  sharedWith,
+}: SharingFields): string[] {
+  const readers = audience ? LIMITED_RECORDS_INDEX_KEY : PUBLISHED_RECORDS_INDEX_KEY;
+  return deleted || purged ? [] : [...(published ? [readers] : []), ...Object.keys(sharedWith)];
 }
 
 /** Defines the `KIND.shared` entry type for a shareable record kind. */

@@ -35,7 +35,10 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface VisualizationRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith'> {}
+export interface VisualizationRecord
+  extends AccountLogRecordBase,
+    Created,
+    Pick<SharingFields, 'sharedWith' | 'audience'> {}
 
 export const visualizationRecordKind = defineRecordKind<VisualizationRecord, Created>()({
   defaults: { sharedWith: {} },

@@ -36,7 +36,7 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface WorkflowRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith'> {}
+export interface WorkflowRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'audience'> {}
 
 export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
   defaults: { sharedWith: {} },
