@@ -54,6 +54,14 @@ export function clipText(text: string, chars: number): string {
   return /[\ud800-\udbff]$/.test(cut) ? cut.slice(0, -1) : cut;
 }
 
+/** Truncates text so that it takes at most `bytesMax` bytes as JSON. */
+export function clipTextToBytes(text: string, bytesMax: number): string {
+  let clipped = clipText(text, bytesMax);
+  for (let bytes = getJsonByteLength(clipped); bytes > bytesMax && clipped !== ''; bytes = getJsonByteLength(clipped))
+    clipped = clipText(clipped, Math.floor((clipped.length * bytesMax) / bytes));
+  return clipped;
+}
+
 function mapOutputs(outcome: JobOutcome, change: (content: DatasetContent) => DatasetContent): JobOutcome {
   const outputs = Object.fromEntries(Object.entries(outcome.outputs).map(([name, it]) => [name, change(it)]));
   return { ...outcome, outputs };

@@ -183,7 +183,7 @@ export function buildDatasetImportDrafts(
   producer?: { job: string; output?: string },
 ): DraftLogEntry[] {
   const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders);
-  const payload = datasetPayload(one, held, { id, hid, into: target });
+  const payload = buildImportedDatasetPayload(one, held, { id, hid, into: target });
   const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
   const drafts = splitLongFileLists([
     createDraftEntry('dataset.created', { ...payload, ...producer, ...(isLost ? { deleted: true } : {}) }),
@@ -194,11 +194,20 @@ export function buildDatasetImportDrafts(
     : drafts;
 }
 
-function datasetPayload(
+interface ImportedDatasetPlace {
+  id: string;
+  hid: number;
+  into: Pick<ModelStoreImportTarget, 'history' | 'now'>;
+  /** Whether a dataset without content is fetched from its source when it is needed. True by default. */
+  mayDefer?: boolean;
+}
+
+/** Builds the creation of a dataset that has the files in `held`, without roles. */
+export function buildImportedDatasetPayload(
   one: ModelStoreDataset,
   held: Pick<DatasetContent, 'files' | 'size' | 'state'>,
-  { id, hid, into }: { id: string; hid: number; into: Pick<ModelStoreImportTarget, 'history' | 'now'> },
-): LogEntryPayload<'dataset.created'> {
+  { id, hid, into, mayDefer = true }: ImportedDatasetPlace,
+): LogEntryPayload<'dataset.created'> & { content: DatasetContent } {
   const { dbkey, ...metadata } = one.metadata ?? {};
   const build = Array.isArray(dbkey) ? dbkey[0] : dbkey;
   const extension = (one.extension || 'data').slice(0, 255);
@@ -209,7 +218,7 @@ function datasetPayload(
     blurb: (one.blurb ?? '').slice(0, 1024),
     info: (one.info ?? '').slice(0, 4096),
     metadata: plainMetadata(metadata),
-    ...knownOrigin(one, held),
+    ...knownOrigin(one, held, mayDefer),
   };
   return {
     id,
@@ -232,6 +241,7 @@ function datasetPayload(
 function knownOrigin(
   { file_metadata: declared, extension }: ModelStoreDataset,
   { files, state }: Pick<DatasetContent, 'files' | 'state'>,
+  mayDefer: boolean,
 ): Partial<DatasetContent> {
   const source = declared?.sources?.find((one) => !one.extra_files_path);
   const uri = source?.source_uri ? getUrlIfSafeToStore(source.source_uri) : undefined;
@@ -246,7 +256,7 @@ function knownOrigin(
     spaceToTab: actions.has('spaces_to_tabs'),
     autoDecompress: false,
   };
-  const isDeferred = state === 'discarded' && uri !== undefined && files.length === 0;
+  const isDeferred = mayDefer && state === 'discarded' && uri !== undefined && files.length === 0;
   return {
     ...(declared?.created_from_basename ? { createdFrom: declared.created_from_basename.slice(0, 1024) } : {}),
     ...(uri || hashes.length > 0
