@@ -87,7 +87,8 @@ export interface ImportUnit {
   source: unknown;
   /**
    * Returns the entries that create the unit's records as they should now be, with every field that can change stated.
-   * The run appends only those that change something. `view` is the account before that.
+   * The run appends only those that change something, and raises their ranks. `view` is the account before that. No two
+   * units state the same field, and a record's creation entry is in one unit with all parts of its lists.
    */
   build(view: AccountView, report: (finding: ImportFinding) => void): Promise<DraftLogEntry[]>;
 }

@@ -36,6 +36,7 @@ const LAYERS: Record<string, string[][]> = {
     ['commands'],
     ['status', 'volunteer'],
     ['options.ts'],
+    ['import'],
     ['network'],
     ['workflows'],
     ['jobs'],
