@@ -200,7 +200,7 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
   const step: WorkflowStep = {
     type,
     uuid: given.uuid ?? '',
-    label: given.label || (isInputStepType(type) ? formerLabel(state) : undefined),
+    label: given.label || (isInputStepType(type) ? getFormerInputLabel(state) : undefined),
     annotation: given.annotation ?? '',
     state: normalizeInputStepState(type, state),
     connections: Object.entries(given.input_connections ?? {}).flatMap(([input, all]) =>
@@ -305,7 +305,7 @@ function unwrapUnvalidated(value: JsonValue): JsonValue {
 }
 
 /** Returns an input's label from its state, where old files stored it before steps had labels. */
-function formerLabel({ name }: JsonObject): string | undefined {
+export function getFormerInputLabel({ name }: JsonObject): string | undefined {
   const isNamed = typeof name === 'string' && !/^(input dataset( collection)?)?$/i.test(name.trim());
   return isNamed ? name : undefined;
 }

@@ -23,6 +23,7 @@ import {
   flattenInvocations,
   getAllInvocationJobs,
   getExistingStepJobs,
+  getInvocationStepId,
   getStepProgress,
   getSubworkflowInvocation,
   getToolStepOutputs,
@@ -64,7 +65,7 @@ export function serializeInvocationSummary(
     model_class: 'WorkflowInvocation',
     workflow_id: getInvokedWorkflowId(view, record, newest),
     history_id: record.history,
-    uuid: deriveDatasetUuid(record.id),
+    uuid: record.uuid ?? deriveDatasetUuid(record.id),
     state: getInvocationApiState(record, isNew),
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(getLastChangeTime(record)),
@@ -121,7 +122,7 @@ function getInvokedWorkflowId(
   const inner = parent && resolveInvocation(view, record, loadWorkflowDefinition)?.definition.uuid;
   if (inner) return inner;
   const latest = newest ? newest.get(workflow) : listWorkflowVersions(view, workflow).at(-1)?.id;
-  return (latest ?? version) > version ? version : workflow;
+  return (latest ?? version) === version ? workflow : version;
 }
 
 /** Whether the reader of a shared run may not read an item. The client fails to draw a run that names such an item. */
@@ -202,7 +203,7 @@ export function serializeInvocationStep(
   const isOpen = step.type === 'pause' && record.reviews[index] === undefined;
   return {
     model_class: 'WorkflowInvocationStep',
-    id: deriveInvocationStepId(record.id, index),
+    id: getInvocationStepId(record, index),
     order_index: index,
     workflow_step_id: workflowStepId(record, index),
     workflow_step_label: step.label ?? null,

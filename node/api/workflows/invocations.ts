@@ -8,10 +8,10 @@ import { applyOffsetAndLimit } from '../../data/histories/query.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import {
-  deriveInvocationStepId,
   flattenInvocations,
   getAllInvocationJobs,
   getExistingStepJobs,
+  getInvocationStepId,
   getUnfinishedInvocationJobs,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
@@ -163,7 +163,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { view, record, definition } = await changeable(request);
       const { action } = parseRequestInput(reviewBody, request.body);
       const id = entityIdParam(request.params, 'step');
-      const index = definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
+      const index = definition.steps.findIndex((_, step) => getInvocationStepId(record, step) === id);
       if (index < 0) throw apiErrors('not-found', { what: 'step of this invocation', id });
       await invocations.review(view.account, record.id, index, action);
       return serializeInvocationStep(invocations.get(view, record.id), index, jobs);
@@ -254,7 +254,7 @@ function stepNamed(
 ) {
   for (const record of among) {
     const invocation = invocations.get(view, record.id);
-    const index = invocation.definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
+    const index = invocation.definition.steps.findIndex((_, step) => getInvocationStepId(record, step) === id);
     const step = index < 0 ? undefined : serializeInvocationStep(invocation, index, jobs);
     if (step) return step;
   }

@@ -129,28 +129,29 @@ export class GalaxyPageService {
     return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
   }
 
-  private revision(page: string, title: string, { text, format, source }: GalaxyPageContent): DraftLogEntry[] {
+  private revision(page: string, title: string, content: GalaxyPageContent): DraftLogEntry[] {
+    const { text } = content;
     if (text.length > GALAXY_PAGE_CHARS_MAX) {
       throw pageErrors('too-large', { characters: text.length, max: GALAXY_PAGE_CHARS_MAX });
     }
-    const id = this.deps.ids.next();
-    const parts = Array.from({ length: Math.ceil(text.length / PART_CHARS) }, (_, part) =>
-      text.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
-    );
-    const payload = {
-      id,
-      page,
-      title,
-      format,
-      createdAt: this.deps.clock.now(),
-      parts: parts.length,
-      ...(source === undefined ? {} : { source }),
-    };
-    return [
-      ...parts.map((one, part) => ({ type: 'page.text', payload: { id, part, epoch: 0, attempt: 0, text: one } })),
-      { type: 'page.revised', payload },
-    ];
+    const revision = { id: this.deps.ids.next(), page, title, createdAt: this.deps.clock.now() };
+    return buildPageRevisionDrafts(revision, content);
   }
+}
+
+export function buildPageRevisionDrafts(
+  revision: Pick<PageRevisionRecord, 'id' | 'page' | 'title' | 'createdAt'>,
+  { text, format, source }: GalaxyPageContent,
+): DraftLogEntry[] {
+  const { id } = revision;
+  const parts = Array.from({ length: Math.ceil(text.length / PART_CHARS) }, (_, part) =>
+    text.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
+  );
+  const payload = { ...revision, format, parts: parts.length, ...(source === undefined ? {} : { source }) };
+  return [
+    ...parts.map((one, part) => ({ type: 'page.text', payload: { id, part, epoch: 0, attempt: 0, text: one } })),
+    { type: 'page.revised', payload },
+  ];
 }
 
 /**

@@ -48,7 +48,7 @@ export class UserTools {
   list(view: AccountView, active: boolean): UserTool[] {
     return [...view.list('userTool')]
       .filter((record) => record.active === active)
-      .map((record) => ({ uuid: deriveDatasetUuid(record.id), record }))
+      .map((record) => ({ uuid: getToolUuid(record), record }))
       .reverse();
   }
 
@@ -128,8 +128,12 @@ export function loadAccountUserTool(
   return found && toolbox.ofUser?.(found.uuid, found.record.representation);
 }
 
+function getToolUuid({ id, uuid }: UserToolRecord): string {
+  return uuid ?? deriveDatasetUuid(id);
+}
+
 function find(view: AccountView, uuid: string): UserTool | undefined {
   if (!/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid)) return undefined;
-  for (const record of view.list('userTool')) if (deriveDatasetUuid(record.id) === uuid) return { uuid, record };
+  for (const record of view.list('userTool')) if (getToolUuid(record) === uuid) return { uuid, record };
   return undefined;
 }

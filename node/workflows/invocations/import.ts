@@ -5,7 +5,7 @@
  */
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import type { InvocationInput } from '../../../protocol/account/records.js';
+import type { InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import type { ModelStoreInvocationWithSteps } from '../../data/model-store/attributes.js';
 import {
   buildItemImportDrafts,
@@ -109,9 +109,39 @@ function draftsOf(
   { history, now }: Pick<ModelStoreImportTarget, 'history' | 'now'>,
   ids: ReturnType<typeof buildItemImportDrafts>['ids'],
 ): DraftLogEntry[] {
+  const { reviews, ...request } = readInvocationChoices(attributes, (kind, key) => ids[`${kind}s`].get(String(key)));
+  const createdAt = parseTimeOrDefault(attributes.create_time, now);
+  const { workflow, version } = stored;
+  return [
+    createDraftEntry('invocation.created', {
+      id,
+      createdAt,
+      workflow,
+      version,
+      history,
+      ...request,
+      ...(parent ? { parent } : {}),
+    }),
+    ...(Object.keys(steps).length > 0 ? [createDraftEntry('invocation.advanced', { id, steps })] : []),
+    ...(reviews ? [createDraftEntry('invocation.reviewed', { id, reviews })] : []),
+    createDraftEntry('invocation.ended', {
+      id,
+      state: getImportedEndState(attributes.state),
+      endedAt: Math.max(createdAt, parseTimeOrDefault(attributes.update_time, now)),
+    }),
+  ];
+}
+
+type ItemKey = string | number | null | undefined;
+
+/** Returns the inputs, replacements and decisions at pause steps. `findItem` returns an item's id here, if it has one. */
+export function readInvocationChoices(
+  attributes: ModelStoreInvocationWithSteps,
+  findItem: (kind: 'dataset' | 'collection', key: ItemKey) => string | undefined,
+): Pick<InvocationRecord, 'inputs' | 'replacements'> & Partial<Pick<InvocationRecord, 'reviews'>> {
   const inputs: { [step: string]: InvocationInput } = {};
-  const give = (index: number, kind: 'dataset' | 'collection', key: string | number | null | undefined) => {
-    const found = ids[`${kind}s`].get(String(key));
+  const give = (index: number, kind: 'dataset' | 'collection', key: ItemKey) => {
+    const found = findItem(kind, key);
     inputs[index] = found === undefined ? { kind: 'value', value: null } : { kind, id: found };
   };
   for (const one of attributes.input_step_parameters ?? []) {
@@ -127,33 +157,15 @@ function draftsOf(
   const reviews = (attributes.steps ?? []).flatMap(({ order_index: index, action }) =>
     typeof action === 'boolean' ? [[String(index), action]] : [],
   );
-  const createdAt = parseTimeOrDefault(attributes.create_time, now);
-  const { workflow, version } = stored;
-  return [
-    createDraftEntry('invocation.created', {
-      id,
-      createdAt,
-      workflow,
-      version,
-      history,
-      inputs,
-      ...(replacements.length > 0 ? { replacements: Object.fromEntries(replacements) } : {}),
-      ...(parent ? { parent } : {}),
-    }),
-    ...(Object.keys(steps).length > 0 ? [createDraftEntry('invocation.advanced', { id, steps })] : []),
-    ...(reviews.length > 0
-      ? [createDraftEntry('invocation.reviewed', { id, reviews: Object.fromEntries(reviews) })]
-      : []),
-    createDraftEntry('invocation.ended', {
-      id,
-      state: endOf(attributes.state),
-      endedAt: Math.max(createdAt, parseTimeOrDefault(attributes.update_time, now)),
-    }),
-  ];
+  return {
+    inputs,
+    ...(replacements.length > 0 ? { replacements: Object.fromEntries(replacements) } : {}),
+    ...(reviews.length > 0 ? { reviews: Object.fromEntries(reviews) } : {}),
+  };
 }
 
 /** Returns an imported invocation's final state. As in Galaxy, an unfinished one becomes cancelled. */
-function endOf(state: string | null | undefined): LogEntryPayload<'invocation.ended'>['state'] {
+export function getImportedEndState(state: string | null | undefined): LogEntryPayload<'invocation.ended'>['state'] {
   if (state === 'scheduled' || state === 'completed') return 'scheduled';
   return state === 'failed' ? 'failed' : 'cancelled';
 }

@@ -4,7 +4,7 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { InvocationStepProgress } from '../../../protocol/account/kinds/invocation.js';
+import { type InvocationStepProgress, STEP_JOB_IDS_PER_PART } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getSubworkflowOutputs } from '../check.js';
@@ -44,6 +44,10 @@ export function deriveInvocationStepId(invocation: string, step: number): string
   return deriveEntityId(invocation, `step/${step}`);
 }
 
+export function getInvocationStepId(record: InvocationRecord, step: number): string {
+  return record.steps[step]?.id ?? deriveInvocationStepId(record.id, step);
+}
+
 export function getStepProgress(record: InvocationRecord, step: number): InvocationStepProgress | undefined {
   return record.forks?.[step] ?? record.steps[step];
 }
@@ -76,16 +80,20 @@ export function getStepJobsIfAllSubmitted(
 
 function jobIds(record: InvocationRecord, step: number): string[] {
   const progress = getStepProgress(record, step);
-  return Array.from({ length: progress?.jobs ?? 1 }, (_, number) =>
-    deriveStepJobId(baseOf(record, step), step, number),
-  );
+  return Array.from({ length: progress?.jobs ?? 1 }, (_, number) => getStepJobId(record, step, number));
+}
+
+function getStepJobId(record: InvocationRecord, step: number, number: number): string {
+  const part = record.jobIds?.[`${step}.${Math.floor(number / STEP_JOB_IDS_PER_PART)}`];
+  return part?.[number % STEP_JOB_IDS_PER_PART] ?? deriveStepJobId(baseOf(record, step), step, number);
 }
 
 export function getSubworkflowInvocation(
   { view, record, definition }: ResolvedWorkflowInvocation,
   step: number,
 ): ResolvedWorkflowInvocation | undefined {
-  const inner = view.get('invocation', deriveSubInvocationId(baseOf(record, step), step));
+  const id = record.steps[step]?.invocation ?? deriveSubInvocationId(baseOf(record, step), step);
+  const inner = view.get('invocation', id);
   const workflow = definition.steps[step]?.subworkflow;
   return inner && workflow && { view, record: inner, definition: workflow };
 }
@@ -158,7 +166,9 @@ export function getToolStepOutputs(
   { view, record }: Pick<ResolvedWorkflowInvocation, 'view' | 'record'>,
   step: number,
 ): Map<string, InvocationInput> | undefined {
-  const job = view.get('job', deriveStepJobId(baseOf(record, step), step, 0));
+  const named = record.steps[step]?.outputs;
+  if (named) return new Map(Object.entries(named));
+  const job = view.get('job', getStepJobId(record, step, 0));
   const hasNoJobs = getStepProgress(record, step)?.jobs === 0;
   if (job === undefined && !hasNoJobs) return undefined;
   const produced = new Map<string, InvocationInput>();
@@ -176,6 +186,12 @@ export function deriveImplicitCollectionId(
   output: string,
 ): string {
   return deriveEntityId(deriveStepJobId(baseOf(record, step), step, 0), `implicit/${output}`);
+}
+
+/** Returns the id of a mapped step's first implicit collection, which also identifies the step's group of jobs. */
+export function getFirstImplicitCollectionId(record: InvocationRecord, step: number): string | undefined {
+  const { implicit: [name] = [], outputs } = getStepProgress(record, step) ?? {};
+  return name === undefined ? undefined : (outputs?.[name]?.id ?? deriveImplicitCollectionId(record, step, name));
 }
 
 /** Groups the sources of a step's connections by parameter path, preserving their order. */

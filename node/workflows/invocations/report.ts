@@ -8,9 +8,8 @@ import { isInputStepType } from '../check.js';
 import type { WorkflowStep } from '../definition.js';
 import { listWorkflowVersions } from '../versions.js';
 import {
-  deriveImplicitCollectionId,
   getExistingStepJobs,
-  getStepProgress,
+  getFirstImplicitCollectionId,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
@@ -128,8 +127,8 @@ function repeatForMappedJobs(invocation: ResolvedWorkflowInvocation, markdown: s
 
 /** Returns the identifiers that a step maps over, if each has one job. Markdown's characters become entities. */
 function listStepSamples({ view, record }: ResolvedWorkflowInvocation, step: number, jobCount: number): string[] {
-  const [output] = getStepProgress(record, step)?.implicit ?? [];
-  const elements = output && view.get('collection', deriveImplicitCollectionId(record, step, output))?.elements;
+  const collection = getFirstImplicitCollectionId(record, step);
+  const elements = collection && view.get('collection', collection)?.elements;
   if (!elements || elements.length !== jobCount) return [];
   return elements.map(({ identifier }) => identifier.replace(/[^\p{L}\p{N}]/gu, (one) => `&#${one.codePointAt(0)};`));
 }
@@ -171,9 +170,8 @@ function idOf(
 ): string | undefined {
   if (kind === 'step') {
     const step = invocation.definition.steps.findIndex((one) => one.label === label);
-    const [output] = (coversAllJobs && step >= 0 && getStepProgress(invocation.record, step)?.implicit) || [];
-    if (output !== undefined)
-      return `implicit_collection_jobs_id=${deriveImplicitCollectionId(invocation.record, step, output)}`;
+    const collection = coversAllJobs && getFirstImplicitCollectionId(invocation.record, step);
+    if (collection) return `implicit_collection_jobs_id=${collection}`;
     const [job] = step < 0 ? [] : getExistingStepJobs(invocation, step);
     return job && `job_id=${job}`;
   }

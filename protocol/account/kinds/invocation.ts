@@ -1,6 +1,7 @@
 /**
  * Log entries and records for workflow invocations. Derivable data is not stored: job ids derive from the invocation
- * and the step, so a single-job step needs only that job's own entries.
+ * and the step, so a single-job step needs only that job's own entries. An invocation that ran on an imported Galaxy
+ * server names them instead.
  */
 
 import { z } from 'zod';
@@ -19,8 +20,10 @@ import { workflowStepRequirementsSchema } from '../needs.js';
 
 const index = z.string().regex(/^\d{1,5}$/);
 
+const historyItem = z.object({ kind: z.enum(['dataset', 'collection']), id: entityId });
+
 const invocationInput = z.union([
-  z.object({ kind: z.enum(['dataset', 'collection']), id: entityId }),
+  historyItem,
   // `from` is the dataset from which an enclosing workflow read the value.
   z.object({ kind: z.literal('value'), value: anyJsonSchema, from: entityId.optional() }),
 ]);
@@ -33,6 +36,8 @@ const created = z.object({
   /** The workflow version. Its definition is stored in the same log. */
   version: entityId,
   history: entityId,
+  /** The UUID that an imported server gave the invocation. */
+  uuid: z.guid().optional(),
   /** The workflow's inputs, keyed by step index. */
   inputs: z.record(index, invocationInput),
   /** Parameter overrides given at invocation, keyed by step index, with flat names as in the tool form. */
@@ -75,8 +80,16 @@ const stepProgress = z.object({
   implicit: z.array(z.string().max(255)).max(1000).optional(),
   /** The number of outer collection levels in the step's outputs that come from mapping over a subworkflow. */
   runLevels: z.number().int().positive().optional(),
+  /** The ids of an imported step, its subworkflow invocation and its outputs. They replace the derived ones. */
+  id: entityId.optional(),
+  invocation: entityId.optional(),
+  outputs: z.record(z.string().max(255), historyItem).optional(),
 });
 export type InvocationStepProgress = z.output<typeof stepProgress>;
+
+export const STEP_JOB_IDS_PER_PART = 1000;
+/** The job ids of imported steps, by `STEP.PART`. Parts are numbered from 0, and only a step's last may be short. */
+const stepJobIds = z.record(z.string().regex(/^\d{1,5}\.\d{1,5}$/), z.array(entityId).max(STEP_JOB_IDS_PER_PART));
 
 /**
  * A workflow step that was planned again after the account moved to another home node. Its job ids derive from `base`
@@ -95,7 +108,7 @@ const ended = z.object({
   messages: z.array(jsonObject).max(100).optional(),
   /**
    * Marks an invocation failure that is ignored if another home node of the account scheduled the same invocation
-   * successfully. Since 0.3.0.
+   * successfully. Since 0.3.0. An import marks the end of an invocation that the old server may still finish.
    */
   yields: z.literal(true).optional(),
 });
@@ -106,6 +119,7 @@ const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 export interface InvocationRecord extends AccountLogRecordBase, Created {
   /** Progress by step index. Ordinary single-job steps are omitted. */
   steps: { [index: string]: InvocationStepProgress };
+  jobIds?: z.output<typeof stepJobIds>;
   /**
    * Workflow steps that a new home node planned again from its own data after the account moved, by step index. These
    * override `steps`.
@@ -149,9 +163,11 @@ export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
       blobs: 'none',
     }),
     'invocation.advanced': defineLogEntryType({
-      said: 'records the progress of workflow steps that have several jobs or none',
-      schema: z.object({ id: entityId, steps: z.record(index, stepProgress) }),
-      patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { steps: steps as JsonObject } }],
+      said: 'records the progress of workflow steps that have several jobs or none, or that were imported',
+      schema: z.object({ id: entityId, steps: z.record(index, stepProgress), jobIds: stepJobIds.optional() }),
+      patches: ({ id, steps, jobIds }) => [
+        { kind: 'invocation', id, keys: { steps: steps as JsonObject, ...(jobIds && { jobIds }) } },
+      ],
       thing: 'nothing',
       blobs: 'none',
     }),

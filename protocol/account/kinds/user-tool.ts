@@ -16,6 +16,8 @@ import {
 const created = z.object({
   id: entityId,
   createdAt: timestampSchema,
+  /** The UUID that an imported server gave the tool. Other tools derive theirs from the id. */
+  uuid: z.guid().optional(),
   representation: jsonObject,
   active: z.boolean(),
   hidden: z.boolean(),

@@ -1,0 +1,199 @@
+/**
+ * Imports what workflows, pages and visualisations have in common: a record, revisions that Galaxy never changes, and
+ * sharing. Withdrawn sharing is written before the revisions and new sharing after them, so that no reader sees a
+ * revision that Galaxy did not show, even if the run stops in between.
+ */
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
+import type { GalaxyImportContext, ImportedUser, ImportUnit } from '../context.js';
+import type { GalaxyRow } from '../source/database.js';
+import { createRowReporter, type DocumentReporter, tryBuildDrafts } from './document-rules.js';
+import { buildSharingDrafts, type ItemShares, readItemShares } from './item-sharing.js';
+import { type RowNotes, readTagsAndAnnotations } from './row-notes.js';
+import { getTime, groupRows, listNumbers, splitIntoPages } from './row-values.js';
+
+const ITEMS_PER_UNIT = 50;
+const REVISIONS_PER_UNIT = 10;
+
+interface CommonFields extends Pick<RowNotes, 'tags' | 'annotation'> {
+  id: string;
+  createdAt: number;
+  deleted: boolean;
+}
+
+type RevisionBuilder = (row: GalaxyRow, ids: { id: string; item: string }, report: DocumentReporter) => DraftLogEntry[];
+
+export interface RevisedItemKind<Details> {
+  kind: 'workflow' | 'page' | 'visualization';
+  table: 'stored_workflow' | 'page' | 'visualization';
+  revisionTable: 'workflow' | 'page_revision' | 'visualization_revision';
+  /** The item's column that names its current revision. */
+  currentColumn: string;
+  /** Returns, for each row, what else its record depends on. `current` maps an item's row to its current revision's. */
+  readDetails(rows: readonly GalaxyRow[], current: ReadonlyMap<number, number>): Promise<Details[]>;
+  buildRecord(row: GalaxyRow, common: CommonFields, details: Details): DraftLogEntry;
+  /** Called for an item that Galaxy shares. Without it, all such items are shared. */
+  mayShare?(details: Details, report: DocumentReporter): boolean;
+  /** Reads what the revisions refer to, and returns the function that builds each. */
+  prepareRevisions(rows: readonly GalaxyRow[]): Promise<RevisionBuilder>;
+}
+
+interface Item<Details> {
+  row: GalaxyRow;
+  notes: RowNotes;
+  details: Details;
+  hasRevisions: boolean;
+}
+
+interface PlannedRevision {
+  row: number;
+  item: number;
+  /** Set if the revision is repeated after this newer one, because it is the current one. */
+  after?: number;
+}
+
+export async function* importRevisedItems<Details>(
+  context: GalaxyImportContext,
+  user: ImportedUser,
+  kind: RevisedItemKind<Details>,
+): AsyncIterable<ImportUnit> {
+  const { database } = context;
+  for await (const page of database.scan(kind.table, { user_id: user.row.id }, ITEMS_PER_UNIT, ['id'])) {
+    const { items, revisions, shares } = await database.snapshot(() => readItems(context, user, kind, page));
+    const recipients = Object.values(shares).flatMap((users) => users.map((one) => context.accountOf(one) ?? null));
+    const source = { items, shares, recipients };
+    yield {
+      key: `${kind.table}/${page[0]?.id}`,
+      source,
+      build: async (view, report) =>
+        items.flatMap((item) => {
+          const { row, notes, details } = item;
+          const reportRow = createRowReporter(report, kind.table, row.id);
+          for (const finding of notes.findings) report(finding);
+          if (!item.hasRevisions) reportRow('document-without-content');
+          const common = {
+            id: context.idOf(kind.table, row.id),
+            createdAt: getTime(row.create_time),
+            tags: notes.tags,
+            annotation: notes.annotation,
+            deleted: Boolean(row.deleted),
+          };
+          const record = tryBuildDrafts(
+            () => [kind.buildRecord(row, common, details)],
+            (reason) => reportRow('document-damaged', reason),
+          );
+          const sharing = limitSharing(kind, item, shares, () => {});
+          return [...buildWithdrawals(context, view, kind, sharing), ...(record ?? [])];
+        }),
+    };
+    for (const planned of splitIntoPages(revisions, REVISIONS_PER_UNIT))
+      yield createRevisionUnit(context, kind, planned);
+    yield {
+      key: `${kind.table}-sharing/${page[0]?.id}`,
+      source,
+      build: async (view, report) =>
+        items.flatMap((item) => {
+          const sharing = limitSharing(kind, item, shares, createRowReporter(report, kind.table, item.row.id));
+          return buildSharingDrafts(context, view, kind.kind, sharing.row, sharing.shares, report);
+        }),
+    };
+  }
+}
+
+async function readItems<Details>(
+  { database }: GalaxyImportContext,
+  user: ImportedUser,
+  kind: RevisedItemKind<Details>,
+  page: readonly GalaxyRow[],
+) {
+  const ids = listNumbers(page, 'id');
+  const rows = await database.select(kind.table, { id: ids });
+  const column = `${kind.table}_id`;
+  const revisionRows = await database.select(kind.revisionTable, { [column]: ids }, ['id', column]);
+  const revisionsOf = groupRows(revisionRows, column);
+  // In the order of the rows, a new revision changes only the last unit.
+  const revisions = revisionRows.map((row): PlannedRevision => ({ row: row.id, item: Number(row[column]) }));
+  const current = new Map<number, number>();
+  for (const row of rows) {
+    const newest = revisionsOf(row.id).at(-1);
+    if (newest === undefined) continue;
+    const chosen = revisionsOf(row.id).find(({ id }) => id === row[kind.currentColumn]) ?? newest;
+    current.set(row.id, chosen.id);
+    if (chosen !== newest) revisions.push({ row: chosen.id, item: row.id, after: newest.id });
+  }
+  const notes = await readTagsAndAnnotations(database, kind.table, rows, user.row.id);
+  const details = await kind.readDetails(rows, current);
+  const items = rows.map(
+    (row, index): Item<Details> => ({
+      row,
+      notes: notes[row.id] as RowNotes,
+      details: details[index] as Details,
+      hasRevisions: current.has(row.id),
+    }),
+  );
+  return { items, revisions, shares: await readItemShares(database, kind.kind, rows) };
+}
+
+/** Revisions never change, so their content is read only if the unit is built. */
+function createRevisionUnit<Details>(
+  context: GalaxyImportContext,
+  kind: RevisedItemKind<Details>,
+  planned: readonly PlannedRevision[],
+): ImportUnit {
+  const table = kind.revisionTable;
+  return {
+    key: `${table}/${planned[0]?.row}/${planned[0]?.after ?? ''}`,
+    source: planned,
+    async build(_view, report) {
+      const rows = await context.database.select(table, { id: [...new Set(planned.map(({ row }) => row))] });
+      const build = await kind.prepareRevisions(rows);
+      return planned.flatMap(({ row: number, item, after }) => {
+        const row = rows.find(({ id }) => id === number);
+        if (row === undefined) return [];
+        const reportRow = createRowReporter(report, table, number);
+        if (after !== undefined) reportRow('document-current-revision');
+        const own = context.idOf(table, number);
+        const id = after === undefined ? own : deriveEntityId(own, 'repeated', after);
+        const drafts = tryBuildDrafts(
+          () => build(row, { id, item: context.idOf(kind.table, item) }, reportRow),
+          (reason) => reportRow('document-damaged', reason),
+        );
+        return drafts ?? [];
+      });
+    },
+  };
+}
+
+interface Sharing {
+  row: GalaxyRow;
+  shares: ItemShares;
+}
+
+function limitSharing<Details>(
+  kind: RevisedItemKind<Details>,
+  { row, details }: Item<Details>,
+  shares: ItemShares,
+  report: DocumentReporter,
+): Sharing {
+  const isShared = row.importable || shares[row.id] !== undefined;
+  if (!isShared || (kind.mayShare?.(details, report) ?? true)) return { row, shares };
+  return { row: { ...row, importable: false, published: false }, shares: {} };
+}
+
+/** Builds the entries that withdraw what Galaxy no longer shares, and grant nothing. */
+function buildWithdrawals<Details>(
+  context: GalaxyImportContext,
+  view: AccountView,
+  { kind, table }: RevisedItemKind<Details>,
+  { row, shares }: Sharing,
+): DraftLogEntry[] {
+  const before = view.get(kind, context.idOf(table, row.id));
+  if (before === undefined) return [];
+  const flags = {
+    importable: Boolean(row.importable && before.importable),
+    published: Boolean(row.published && before.published),
+  };
+  const kept = (shares[row.id] ?? []).filter((user) => Object.hasOwn(before.sharedWith, context.accountOf(user) ?? ''));
+  return buildSharingDrafts(context, view, kind, { ...row, ...flags, slug: before.slug ?? null }, { [row.id]: kept });
+}
