@@ -6,6 +6,7 @@ import { dirname, resolve } from 'node:path';
 import { detectEncodingAndDecode } from '../../../protocol/runtime/text/text-file.js';
 import { downloadRoutingFile, type RoutingDownloadSettings } from './download.js';
 import { type JobConfEnvironment, readJobConf } from './job-conf.js';
+import { type JobConfXmlVariables, readJobConfXml } from './job-conf-xml.js';
 import { compileJobRouting, isUrlString } from './plan.js';
 import { JobRoutingProblemCollector, jobRoutingErrors } from './problems.js';
 import { JobRoutingRules } from './routing.js';
@@ -23,11 +24,20 @@ export async function loadRouting(
   options: { jobConf: string | null; tpv: readonly string[] },
   defaults: JobRoutingDefaults,
   downloads?: RoutingDownloadSettings,
+  readText = readRoutingFileText,
 ): Promise<JobRoutingRules> {
   if (options.jobConf === null && options.tpv.length === 0) return JobRoutingRules.none(defaults);
   const problems = new JobRoutingProblemCollector();
+  const read = async (file: string) => parseJobRoutingYaml(file, await readText(file));
   const source =
-    options.jobConf === null ? parseJobRoutingYaml('jobs.conf', '') : jobConfIn(await read(options.jobConf));
+    options.jobConf === null
+      ? parseJobRoutingYaml('jobs.conf', '')
+      : await parseJobConf(
+          options.jobConf,
+          await readText(options.jobConf),
+          { environ: process.env, config: {} },
+          problems,
+        );
   const conf = readJobConf(source, problems);
   const dispatchers = new Map<JobConfEnvironment, JobRoutingYamlSource[]>();
   for (const environment of conf.environments) {
@@ -46,8 +56,18 @@ export async function loadRouting(
   return new JobRoutingRules(compileJobRouting({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
 }
 
-/** Returns the job configuration, which may be embedded in a galaxy.yml. */
-function jobConfIn(source: JobRoutingYamlSource): JobRoutingYamlSource {
+/**
+ * Parses a job configuration, which is XML, YAML, or embedded in a galaxy.yml.
+ * @throws `routing/malformed`
+ */
+export async function parseJobConf(
+  file: string,
+  text: string,
+  variables: JobConfXmlVariables,
+  problems: JobRoutingProblemCollector,
+): Promise<JobRoutingYamlSource> {
+  if (text.trimStart().startsWith('<')) return readJobConfXml(file, text, variables, problems);
+  const source = parseJobRoutingYaml(file, text);
   if (!isMapping(source.data.galaxy)) return source;
   if (isMapping(source.data.galaxy.job_config)) return getYamlSection(getYamlSection(source, 'galaxy'), 'job_config');
   throw jobRoutingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
@@ -59,7 +79,8 @@ function resolveConfigPath(jobConf: string, file: string): string {
   return !existsSync(near) && existsSync(above) ? above : near;
 }
 
-async function read(file: string): Promise<JobRoutingYamlSource> {
+/** @throws `routing/unreadable` */
+export async function readRoutingFileText(file: string): Promise<string> {
   const refuse = (reason: string, cause?: unknown) => jobRoutingErrors('unreadable', { file, reason }, { cause });
   const failed = (cause: NodeJS.ErrnoException) => {
     throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
@@ -71,5 +92,5 @@ async function read(file: string): Promise<JobRoutingYamlSource> {
   if (found.size > ROUTING_FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
   const decoded = detectEncodingAndDecode(await readFile(file).catch(failed));
   if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
-  return parseJobRoutingYaml(file, decoded.text);
+  return decoded.text;
 }

@@ -10,7 +10,7 @@ export const jobRoutingErrors = defineErrors('routing', {
   malformed: {
     kind: 'bad-request',
     say: 'The job routing file {file} is invalid: {reason}.',
-    mend: "Correct the file. It must be YAML, in the format of Galaxy's job_conf.yml or of TPV rules.",
+    mend: "Correct the file. It must have the format of Galaxy's job_conf.yml or job_conf.xml, or of TPV rules.",
   },
 });
 

@@ -1,6 +1,6 @@
 /** A parsed YAML routing file, with the line number of each value. */
 
-import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
+import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument, stringify } from 'yaml';
 import { z } from 'zod';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { type JobRoutingFileLocation, jobRoutingErrors } from './problems.js';
@@ -58,6 +58,10 @@ export function parseJobRoutingYaml(file: string, text: string): JobRoutingYamlS
     return offset === undefined ? { file, entity } : { file, line: lineCounter.linePos(offset).line, entity };
   };
   return { file, data, place };
+}
+
+export function stringifyJobRoutingYaml(data: object): string {
+  return stringify(data, { aliasDuplicateObjects: false, lineWidth: 0 });
 }
 
 /** Wraps the mapping at `path` as its own source, preserving line numbers. */

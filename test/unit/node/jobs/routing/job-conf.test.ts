@@ -222,7 +222,8 @@ fairness: {users: {ada: {priority: -1}}}`);
   });
 
   it.each([
-    ['<job_conf/>', /it is XML/],
+    ['<toolbox/>', /its root element is <toolbox>/],
+    ['<job_conf>', /not well-formed/],
     ['a: [', /line 1/],
     ['- a', /not a YAML mapping/],
     ['execution: 3', /execution is not a mapping/],
