@@ -312,7 +312,7 @@ export const NODE_OPTIONS = {
   'jobs.conf': defineLiveOption(
     z.string().min(1).nullable(),
     null,
-    "Path of a Galaxy job_conf.yml: environments, tool destinations, limits, and this node's `fairness` settings.\n`galaxy-node config validate` checks it. null: none.",
+    "Path of a Galaxy job_conf.yml or job_conf.xml: environments, tool destinations, limits, and this node's `fairness` settings.\n`galaxy-node config validate` checks it. null: none.",
   ),
   'jobs.tpv': defineLiveOption(
     z.array(z.string().min(1)).max(100),
@@ -365,6 +365,11 @@ export const NODE_OPTIONS = {
     absolutePath.nullable(),
     null,
     'A conda installation (the folder that has envs) whose environments are named as Galaxy names them, for example\n__samtools@1.20. The node creates its environments there. null: the folder conda in the data folder.',
+  ),
+  'tools.condaReadOnly': defineOption(
+    z.array(absolutePath).max(20),
+    [],
+    "Further conda installations, such as another Galaxy's, whose environments the node uses but never changes.",
   ),
   'tools.condaChannels': defineOption(
     z

@@ -29,6 +29,7 @@ export function getJobIsolationOptions({ options, folder, runtime }: IsolationSo
     options['tools.folders'],
     options['tools.dataTables'],
     options['tools.conda'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.conda),
+    options['tools.condaReadOnly'],
     options['tools.container']?.folder,
     options['tools.container']?.readable,
     options['client.folder'],

@@ -14,6 +14,7 @@ import type { CredentialService } from './requirements/credentials.js';
 import type { ChosenContainerImage } from './requirements/image-choice.js';
 import type { DataManagerConfig } from './wrapper/data-manager-conf.js';
 import type { ToolTest } from './wrapper/test-case.js';
+import type { ToolboxSection } from './wrapper/tool-folder.js';
 
 export interface ToolParameter {
   name: string;
@@ -433,7 +434,7 @@ export type DatasetHeadReader = (dataset: ToolInputDataset, bytes: number) => Pr
 export interface Toolbox {
   tools(): Tool[];
   /** Returns the tool panel sections. `hidden` sections contain test tools and are not displayed. */
-  sections(): { id: string; name: string; tools: string[]; hidden?: boolean | undefined }[];
+  sections(): ToolboxSection[];
   /** Describes the tool's requirements that are missing on this node. Undefined if the tool can run. */
   lacks?(tool: Tool): string | undefined;
   /** Returns how each package that the tool requires is resolved. */
@@ -551,6 +552,8 @@ export interface ResolvedToolRequirement {
   prefix?: string;
   /** Whether the conda environment was created for exactly the version that the wrapper requires. */
   exact?: boolean;
+  /** Whether the conda environment is in an installation of `tools.condaReadOnly`. */
+  isReadOnly?: boolean;
   /** The package's programs that were found on PATH or, for an unresolved package, searched for. */
   programs: string[];
 }

@@ -66,11 +66,14 @@ import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-man
 import { ToolWrapperLoadCache } from './wrapper/load-cache.js';
 import { getMacroImportRootFolder, ToolXmlFileReadCache, type WrapperSourceFile } from './wrapper/sources.js';
 import {
+  arrangePanelSections,
   DEFAULT_PANEL_SECTION,
   listWrapperFiles,
   mergePanelSections,
+  readToolPanelLayout,
   readToolPanelSections,
   type ToolboxSection,
+  type ToolPanelLayout,
 } from './wrapper/tool-folder.js';
 import { createLazyTool, readWrapper, ToolBodyCache } from './wrapper/wrapper-file.js';
 
@@ -160,7 +163,9 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     const unread: ToolLoadProblem[] = [];
     const failed = (file: string, error: unknown) => unread.push(toToolLoadProblem(file, error));
     const repositories = own === undefined ? [] : await new InstalledShedRepositoryStore(own).all(failed);
-    const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
+    const layout =
+      own === undefined ? undefined : await readToolPanelLayout(own).catch((error) => void failed(own, error));
+    const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], layout, loadDeps);
     next.problems.push(...unread.slice(0, PROBLEMS_MAX));
     for (const tool of [...next.versions.values()].flat()) known.set(tool, tool);
     installed = next;
@@ -335,6 +340,7 @@ const READS_MAX = 16;
 async function loadCatalogue(
   folders: readonly string[],
   repositories: readonly InstalledShedRepository[],
+  layout: ToolPanelLayout | undefined,
   { cache, bodies }: LoadDeps,
 ): Promise<ToolCatalogue> {
   const problems: ToolLoadProblem[] = [];
@@ -343,7 +349,8 @@ async function loadCatalogue(
   };
   const library = new ToolXmlFileReadCache();
   const tools = new Map<string, LoadedTool>();
-  const sections: ToolboxSection[] = [];
+  const panel: Record<'bundled' | 'added', ToolboxSection[]> = { bundled: [], added: [] };
+  const hiddenTools = new Set(layout?.hiddenTools);
   const sectionRequests = new Map<string, RequestedPanelSection | undefined>();
   const locations = [
     ...folders.map((folder) => ({ folder, repository: undefined })),
@@ -353,7 +360,8 @@ async function loadCatalogue(
     try {
       // The path may also name a single wrapper file.
       const kind = statSync(folder, { throwIfNoEntry: false })?.isFile() ? 'file' : 'folder';
-      if (kind === 'folder' && !repository) sections.push(...(await readToolPanelSections(folder)));
+      if (kind === 'folder' && !repository)
+        panel[folder === BUNDLED_TOOLS_FOLDER ? 'bundled' : 'added'].push(...(await readToolPanelSections(folder)));
       const boundary = repository ? folder : getMacroImportRootFolder(folder, kind);
       const files = kind === 'file' ? [folder] : await listWrapperFiles(folder);
       for await (const wrapper of readAll(files, library, (file, error) => note(toToolLoadProblem(file, error)))) {
@@ -372,6 +380,7 @@ async function loadCatalogue(
           note(toToolLoadProblem(wrapper.path, error));
           continue;
         }
+        if (hiddenTools.has(tool.id) || hiddenTools.has(getVersionlessToolId(tool))) tool.hidden = true;
         if (repository) sectionRequests.set(getVersionlessToolId(tool), repository.section);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }
@@ -389,6 +398,7 @@ async function loadCatalogue(
   for (const list of versions.values()) list.sort((a, b) => compareToolVersions(b.version, a.version));
   const managers = [...versions].filter(([, [newest]]) => newest?.dataManager).map(([id]) => id);
   for (const id of managers) sectionRequests.delete(id);
+  const sections = arrangePanelSections(layout?.sections ?? [], panel.bundled, panel.added);
   const all = [
     ...sections,
     ...assignShedToolSections(sectionRequests, sections),
@@ -426,7 +436,12 @@ function assignSections(versions: Map<string, LoadedTool[]>, given: readonly Too
   const rest = [...versions.keys()].filter((id) => !named.has(id));
   if (rest.length > 0) {
     const other = merged.get(DEFAULT_PANEL_SECTION.id);
-    merged.set(DEFAULT_PANEL_SECTION.id, { ...DEFAULT_PANEL_SECTION, tools: [...(other?.tools ?? []), ...rest] });
+    merged.set(DEFAULT_PANEL_SECTION.id, {
+      ...other,
+      ...DEFAULT_PANEL_SECTION,
+      hidden: undefined,
+      tools: [...(other?.tools ?? []), ...rest],
+    });
   }
   for (const { id, name, tools } of merged.values()) {
     for (const tool of tools.flatMap((one) => versions.get(one) ?? [])) tool.section = { id, name };

@@ -2,35 +2,50 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { NOT_INSTALLED_TOOL_PANEL_SECTION } from '../../toolbox/requirements/requirement-notice.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import { stripToolIdVersion } from '../../toolbox/tool-address.js';
+import type { ToolboxSection } from '../../toolbox/wrapper/tool-folder.js';
 
 /** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, as in 0.1.0. */
 const TEST_SECTION = 'test';
 
 /** Serialises the panel sections with their tools, for `GET /api/tools`. */
 export function serializeToolPanelSections(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject[] {
-  return visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => ({
-    ...sectionHead(id, name),
-    elems: tools.map((tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true })),
-  }));
+  const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
+  return serializePanel(visibleSections(toolbox, isAdmin, withTestTools), 'elems', describe);
 }
 
 /** `GET /api/tool_panels/default`: sections by id, with the ids of their tools. */
 export function serializeToolPanelView(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject {
-  return Object.fromEntries(
-    visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => [
-      id,
-      { ...sectionHead(id, name), tools: tools.map((tool) => tool.id) },
-    ]),
-  );
+  const panel = serializePanel(visibleSections(toolbox, isAdmin, withTestTools), 'tools', (tool) => tool.id);
+  return Object.fromEntries(panel.map((item) => [item.id, item]));
+}
+
+/** Serialises the sections, with their tools under `key`. A label stands before the first visible item that has it. */
+function serializePanel(
+  sections: readonly ShownSection[],
+  key: string,
+  serializeTool: (tool: Tool) => JsonObject | string,
+): JsonObject[] {
+  const startLabel = (id: string, text: string | undefined, previous: string | undefined): JsonObject[] =>
+    text === undefined || text === previous
+      ? []
+      : [{ model_class: 'ToolSectionLabel', id: `${id}_label`, text, version: '', description: null, links: null }];
+  return sections.flatMap(({ id, name, tools, label, labels = [] }, index) => {
+    const byTool = new Map(labels.flatMap(({ text, tools: ids }) => ids.map((one) => [one, text])));
+    const labelOf = (tool: Tool | undefined) => tool && byTool.get(stripToolIdVersion(tool.id));
+    const items = tools.flatMap((tool, at) => [
+      ...startLabel(`${id}_${at}`, labelOf(tool), labelOf(tools[at - 1])),
+      serializeTool(tool),
+    ]);
+    return [...startLabel(id, label, sections[index - 1]?.label), { ...sectionHead(id, name), [key]: items }];
+  });
 }
 
 function sectionHead(id: string, name: string): JsonObject {
   return { model_class: 'ToolSection', id, name, version: '', description: null, links: null };
 }
 
-interface ShownSection {
-  id: string;
-  name: string;
+interface ShownSection extends Omit<ToolboxSection, 'tools'> {
   tools: Tool[];
 }
 
@@ -40,11 +55,11 @@ function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: bool
   const sections = toolbox
     .sections()
     .filter(({ id, hidden }) => !hidden || (withTestTools && id === TEST_SECTION))
-    .map(({ id, name, tools }): ShownSection => {
+    .map(({ tools, ...section }): ShownSection => {
       const shown = tools.flatMap((toolId) => toolbox.tool(toolId) ?? []).filter((tool) => isToolListed(tool, isAdmin));
       const runs = shown.filter((tool) => toolbox.lacks?.(tool) === undefined);
       lacking.push(...shown.filter((tool) => !runs.includes(tool)));
-      return { id, name, tools: runs };
+      return { ...section, tools: runs };
     });
   return [...sections, { ...NOT_INSTALLED_TOOL_PANEL_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
 }

@@ -103,7 +103,10 @@ export function needsCondaEnvironment(
   programs: Pick<ToolDependencyResolver, 'lacks' | 'resolve'>,
 ): boolean {
   if (tool.confine !== undefined) return false;
-  return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
+  if (tool.bundled) return programs.lacks(tool) !== undefined;
+  const { container, packages } = programs.resolve(tool);
+  const isProvided = packages.length > 0 && packages.every(({ exact, isReadOnly }) => exact && isReadOnly);
+  return container === undefined && !isProvided;
 }
 
 export function findCondaProgram({ folder, path }: Pick<CondaSettings, 'folder' | 'path'>): string | undefined {

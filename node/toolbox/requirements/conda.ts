@@ -22,7 +22,7 @@ export function getCondaEnvironmentName(packages: readonly RequiredToolPackage[]
  */
 export function findCondaEnvironment(
   packages: readonly RequiredToolPackage[],
-  present: ReadonlySet<string>,
+  present: Pick<ReadonlySet<string>, 'has'>,
 ): string | undefined {
   return (
     findExactCondaEnvironment(packages, present) ??
@@ -40,7 +40,7 @@ export const INCOMPLETE_CONDA_MARKER_SUFFIX = '.unfinished';
 
 export function findExactCondaEnvironment(
   packages: readonly RequiredToolPackage[],
-  present: ReadonlySet<string>,
+  present: Pick<ReadonlySet<string>, 'has'>,
 ): string | undefined {
   const hasOldName = packages.some(({ name }) => PACKAGES_BY_OLD_NAME.has(name));
   const spellings = hasOldName ? [packages.map(renameOldPackage), packages] : [packages];

@@ -12,6 +12,7 @@ export interface ToolDependencyOptions {
   'tools.environment': string | null;
   'tools.container': ToolContainerConfig | null;
   'tools.conda'?: string | null;
+  'tools.condaReadOnly'?: readonly string[];
   'tools.dataManagerFolder'?: string | null;
   'interactive.enabled'?: boolean;
 }
@@ -38,6 +39,7 @@ export function createRequirementResolver(
     environment: options['tools.environment'],
     container: options['tools.container'],
     conda: dataFolder === undefined ? (options['tools.conda'] ?? null) : condaFolder(options, dataFolder),
+    readOnlyConda: options['tools.condaReadOnly'] ?? [],
     isCondaOptional: !options['tools.conda'],
     referenceFolders: [
       dataFolder && resolve(dataFolder, TOOL_PATHS_IN_DATA_FOLDER.tables),

@@ -71,6 +71,8 @@ export interface ToolDependencyResolverOptions {
   container: ToolContainerConfig | null;
   /** Root folder of a conda installation, which contains `envs`. */
   conda?: string | null;
+  /** Further installations, whose environments are used but never changed. */
+  readOnlyConda?: readonly string[];
   /** Whether the conda folder may be missing, as the node's own is until the first environment is created. */
   isCondaOptional?: boolean;
   /** The node's folders of reference data, which the containers of trusted tools can read. */
@@ -85,6 +87,8 @@ export interface ToolDependencyResolverOptions {
 export interface InstalledImagesAndCondaEnvs extends LocalContainerImages {
   /** Names of conda environments. */
   environments: ReadonlySet<string> | undefined;
+  /** Returns the path of an environment in one of the read-only installations. */
+  findReadOnlyEnvironment?(name: string): string | undefined;
   /** Error messages from failed attempts to list container images or conda environments. */
   problems: readonly string[];
 }
@@ -366,9 +370,13 @@ export class ToolDependencyResolver {
     find: typeof findCondaEnvironment,
   ): ResolvedToolRequirement[] {
     const { conda } = this.options;
-    const { environments } = this.inventory;
     const packages = getRequiredPackages(tool);
-    if (!conda || environments === undefined || packages.length === 0) return resolved;
+    if (packages.length === 0) return resolved;
+    const locate = (name: string) =>
+      conda && this.inventory.environments?.has(name)
+        ? join(conda, 'envs', name)
+        : this.inventory.findReadOnlyEnvironment?.(name);
+    const environments = { has: (name: string) => locate(name) !== undefined };
     const together = find(packages, environments);
     // A tool's R, Perl or Python libraries must share one conda environment, because an interpreter sees only the
     // libraries of its own environment.
@@ -377,12 +385,14 @@ export class ToolDependencyResolver {
     return resolved.map((one) => {
       if (!packages.some(({ name }) => name === one.name)) return one;
       const name = together ?? (isApart(one) ? find([one], environments) : undefined);
-      return name === undefined
+      const prefix = name && locate(name);
+      return !prefix
         ? one
         : {
             ...one,
             by: 'conda',
-            prefix: join(conda, 'envs', name),
+            prefix,
+            ...(prefix === this.inventory.findReadOnlyEnvironment?.(name) && { isReadOnly: true }),
             exact: name === findExactCondaEnvironment(together ? packages : [one], environments),
           };
     });

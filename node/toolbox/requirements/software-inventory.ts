@@ -37,12 +37,20 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
   private readonly folder: CachedImageOrCondaEnvListing<ContainerImageTagIndex> | undefined;
   private readonly engine: CachedImageOrCondaEnvListing<ContainerImageTagIndex> | undefined;
   private readonly conda: CachedImageOrCondaEnvListing<Set<string>> | undefined;
+  private readonly readOnlyConda: CachedImageOrCondaEnvListing<Set<string>>[];
   private readonly background: BackgroundTasks;
   private started: Promise<void> | undefined;
 
   constructor(
     private readonly deps: ImageAndCondaEnvInventoryDeps,
-    { path, container, conda, isCondaOptional = false, engineEnvironment }: ToolDependencyResolverOptions,
+    {
+      path,
+      container,
+      conda,
+      readOnlyConda = [],
+      isCondaOptional = false,
+      engineEnvironment,
+    }: ToolDependencyResolverOptions,
   ) {
     this.background = new BackgroundTasks(deps);
     if (container?.folder !== undefined) {
@@ -56,6 +64,13 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
         ...folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
         isOptional: isCondaOptional,
       });
+    this.readOnlyConda = readOnlyConda.map(
+      (one) =>
+        new CachedImageOrCondaEnvListing(
+          deps,
+          folderSource(deps, join(one, 'envs'), () => new Set<string>()),
+        ),
+    );
     const engine = container?.engine;
     if (engine !== undefined && hasImageStore(engine)) {
       this.engine = new CachedImageOrCondaEnvListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
@@ -72,6 +87,11 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
 
   get environments(): ReadonlySet<string> | undefined {
     return this.conda?.value;
+  }
+
+  findReadOnlyEnvironment(name: string): string | undefined {
+    const listing = this.readOnlyConda.find(({ value }) => value?.has(name));
+    return listing && join(listing.source.what, name);
   }
 
   get problems(): string[] {
@@ -107,7 +127,7 @@ export class ImageAndCondaEnvInventory implements InstalledImagesAndCondaEnvs {
   }
 
   private listings(): CachedImageOrCondaEnvListing<unknown>[] {
-    return [this.folder, this.engine, this.conda].filter((one) => one !== undefined);
+    return [this.folder, this.engine, this.conda, ...this.readOnlyConda].filter((one) => one !== undefined);
   }
 }
 

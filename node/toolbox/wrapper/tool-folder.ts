@@ -4,7 +4,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parse } from 'yaml';
+import { parse, stringify } from 'yaml';
 import { z } from 'zod';
 import { getErrorMessage, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
@@ -21,18 +21,39 @@ export interface ToolboxSection {
   tools: string[];
   /** Whether the section is hidden from the panel. Its tools, meant for tests, can still run. */
   hidden?: boolean | undefined;
+  /** The label under which the section is listed, together with its neighbours that have the same one. */
+  label?: string | undefined;
+  /** The labels inside the section, each with the tools under it. */
+  labels?: { text: string; tools: string[] }[] | undefined;
 }
+
+/** The content of `panel.yml`, which rearranges the whole panel, whereas `sections.yml` adds to it. */
+export interface ToolPanelLayout {
+  sections: ToolboxSection[];
+  /** Tools that run but are not listed. A Tool Shed id may omit the version. */
+  hiddenTools: string[];
+}
+
+export const TOOL_PANEL_LAYOUT_FILE = 'panel.yml';
 
 export const DEFAULT_PANEL_SECTION = { id: 'tools', name: 'Tools' };
 
+const shortText = z.string().min(1).max(255);
+const toolIds = z.array(shortText).max(10_000);
 const sectionsFile = z.array(
   z.strictObject({
-    id: z.string().min(1).max(255),
-    name: z.string().min(1).max(255),
-    tools: z.array(z.string().min(1).max(255)).max(10_000),
+    id: shortText,
+    name: shortText,
+    tools: toolIds,
     hidden: z.boolean().optional(),
+    label: shortText.optional(),
+    labels: z.array(z.strictObject({ text: shortText, tools: toolIds })).optional(),
   }),
 );
+const layoutFile = z.strictObject({
+  sections: sectionsFile.default([]),
+  hiddenTools: z.array(shortText).max(100_000).default([]),
+});
 
 /**
  * Lists the candidate wrapper files below a folder, in a stable order.
@@ -66,13 +87,46 @@ export function isToolWrapperFileName(name: string): boolean {
  * Reads a folder's `sections.yml`. Returns an empty list if the file does not exist.
  * @throws `toolbox/sections`
  */
-export async function readToolPanelSections(folder: string): Promise<ToolboxSection[]> {
-  const file = join(folder, 'sections.yml');
+export function readToolPanelSections(folder: string): Promise<ToolboxSection[]> {
+  return readPanelFile(join(folder, 'sections.yml'), sectionsFile, []);
+}
+
+/**
+ * Reads a folder's `panel.yml`. Returns an empty layout if the file does not exist.
+ * @throws `toolbox/sections`
+ */
+export function readToolPanelLayout(folder: string): Promise<ToolPanelLayout> {
+  return readPanelFile<ToolPanelLayout>(join(folder, TOOL_PANEL_LAYOUT_FILE), layoutFile, {
+    sections: [],
+    hiddenTools: [],
+  });
+}
+
+export function formatToolPanelLayout(layout: ToolPanelLayout): string {
+  return stringify(layout, { aliasDuplicateObjects: false, lineWidth: 0 });
+}
+
+/** Puts a layout's sections first. They take their tools from the `bundled` sections, and lose them to the `added`. */
+export function arrangePanelSections(
+  layout: readonly ToolboxSection[],
+  bundled: readonly ToolboxSection[],
+  added: readonly ToolboxSection[],
+): ToolboxSection[] {
+  const without = (sections: readonly ToolboxSection[], others: readonly ToolboxSection[]) => {
+    const taken = new Set(others.flatMap(({ tools }) => tools));
+    return sections.map((one) => ({ ...one, tools: one.tools.filter((tool) => !taken.has(tool)) }));
+  };
+  const names = new Map(layout.map(({ id, name }) => [id, name]));
+  const rest = without(bundled, layout).map((one) => ({ ...one, name: names.get(one.id) ?? one.name }));
+  return [...without(layout, added), ...rest, ...added];
+}
+
+async function readPanelFile<T>(file: string, schema: z.ZodType<T>, empty: T): Promise<T> {
   let text: string;
   try {
     text = await readFile(file, 'utf8');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return empty;
     throw toolErrors('sections', { file, reason: sanitiseForDisplay(getErrorMessage(error)) });
   }
   let document: unknown;
@@ -81,7 +135,7 @@ export async function readToolPanelSections(folder: string): Promise<ToolboxSect
   } catch (error) {
     throw toolErrors('sections', { file, reason: sanitiseForDisplay(getErrorMessage(error)) });
   }
-  const { data, problem } = validateWithSchema(sectionsFile, document ?? []);
+  const { data, problem } = validateWithSchema(schema, document ?? empty);
   if (problem === undefined) return data;
   throw toolErrors('sections', { file, reason: formatSchemaProblem(problem) });
 }
@@ -89,9 +143,16 @@ export async function readToolPanelSections(folder: string): Promise<ToolboxSect
 /** Merges sections with the same id. The last explicit `hidden` value wins. */
 export function mergePanelSections(given: readonly ToolboxSection[]): ToolboxSection[] {
   const merged = new Map<string, ToolboxSection>();
-  for (const { id, name, tools, hidden } of given) {
+  for (const { id, name, tools, hidden, ...labels } of given) {
     const existing = merged.get(id);
-    merged.set(id, { id, name, tools: [...(existing?.tools ?? []), ...tools], hidden: hidden ?? existing?.hidden });
+    merged.set(id, {
+      ...existing,
+      ...labels,
+      id,
+      name,
+      tools: [...(existing?.tools ?? []), ...tools],
+      hidden: hidden ?? existing?.hidden,
+    });
   }
   return [...merged.values()];
 }
