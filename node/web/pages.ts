@@ -116,12 +116,23 @@ export function renderVegaChartFrame(script: string): string {
 `;
 }
 
-/** Renders the welcome page, which the client shows in an iframe in its centre panel. */
-export function renderWelcomePage(node: { name: string }, paragraphs: readonly string[] = []): string {
+/**
+ * Renders the welcome page, which the client shows in an iframe in its centre panel. `sitePage` is the path of the
+ * institution's own page, which is shown first.
+ */
+export function renderWelcomePage(
+  node: { name: string },
+  paragraphs: readonly string[] = [],
+  sitePage?: string,
+): string {
+  const frame =
+    sitePage === undefined
+      ? ''
+      : `<style>body{max-width:none;padding-top:0}</style><iframe src="${escapeHtml(sitePage)}" title="Welcome" style="width:100%;height:75vh;border:0"></iframe>\n`;
   const [lead = 'This is a Galaxy node.', ...more] = paragraphs;
   return plainPage(
     'Welcome',
-    `<h1>${escapeHtml(node.name)}</h1>
+    `${frame}<h1>${escapeHtml(node.name)}</h1>
 <p class="lead">${escapeHtml(lead)}</p>
 ${more.map((text) => `<p>${escapeHtml(text)}</p>`).join('')}
 <ul>

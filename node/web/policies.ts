@@ -22,6 +22,17 @@ export function buildChartFrameCsp(script: string, isOnline: boolean): string {
   });
 }
 
+/** Returns the CSP of an institution's own welcome page, which can show and link but runs no script and sends no form. */
+export function buildSiteWelcomeCsp(): string {
+  return buildContentSecurityPolicy({
+    // With an opaque origin, its requests would lack the gateway's routing cookie.
+    sandbox: 'allow-same-origin allow-popups allow-popups-to-escape-sandbox allow-top-navigation-by-user-activation',
+    'script-src': "'none'",
+    'form-action': "'none'",
+    'img-src': "'self' https: data:",
+  });
+}
+
 /** Returns the CSP of the /node page, which allows only its own resources and requests to the network's address. */
 export function buildNodeStatusPageCsp(networkUrl: string | undefined): string {
   const network = networkUrl === undefined ? '' : ` ${new URL(networkUrl).origin}`;

@@ -2,8 +2,9 @@
  * This folder serves the unmodified Galaxy web client and the node's own pages. This file registers their routes and
  * static files. If sign-in is required, anonymous users are redirected to the client's sign-in page.
  */
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import fastifyStatic from '@fastify/static';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -12,6 +13,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
+import { SITE_WELCOME } from '../data/site-welcome.js';
 import type { NodeOptions } from '../options.js';
 import {
   getWebClientFolders,
@@ -36,7 +38,7 @@ import {
   UPLOAD_ERRORS_SCRIPT_PATH,
   type WebClientInstallNotice,
 } from './pages.js';
-import { buildChartFrameCsp, buildNodeStatusPageCsp, buildWebClientCsp } from './policies.js';
+import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
 
 export interface WebFrontendDeps {
   clock: Clock;
@@ -199,10 +201,20 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
         reply.header(CSP_HEADER, buildNodeStatusPageCsp(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
+      const welcomeFolder = resolve(deps.options.dataFolder, SITE_WELCOME.folder);
+      app.get(`${SITE_WELCOME.path}*`, asFile, (request, reply) => {
+        const name = (request.params as { '*': string })['*'];
+        // As a script, a file would have the rights of any page that loads it.
+        if (/\.[cm]?js$/i.test(name) || !existsSync(welcomeFolder)) return reply.callNotFound();
+        reply.header(CSP_HEADER, buildSiteWelcomeCsp()).header('cache-control', 'public, no-cache');
+        return reply.sendFile(name, welcomeFolder);
+      });
       for (const path of ['/welcome', '/static/welcome.html']) {
         app.get(path, async (request, reply) => {
           restrictFraming(reply);
-          return html(reply, renderWelcomePage(deps.identity, await deps.welcome?.(request)));
+          const { path: base, page } = SITE_WELCOME;
+          const sitePage = existsSync(join(welcomeFolder, page)) ? base + page : undefined;
+          return html(reply, renderWelcomePage(deps.identity, await deps.welcome?.(request), sitePage));
         });
       }
       app.get('/', async (request, reply) => {
