@@ -125,12 +125,13 @@ function configurations(folder: string): string[] {
 
 /**
  * Parses a data table configuration file. Throws if it is unreadable or its root is not `<tables>`. An invalid table is
- * reported to `failed`, or thrown if there is no callback.
+ * reported to `failed`, or thrown if there is no callback. `locate` resolves a `<file>` to a path.
  */
 export function readDataTableConfig(
   file: string,
   failed?: (error: unknown) => void,
   disk = DIRECT_TABLE_DISK,
+  locate = (given: XmlElement) => filePath(given, file, disk),
 ): DataTableDefinition[] {
   const each = <T>(given: readonly XmlElement[], read: (one: XmlElement) => T): T[] =>
     given.flatMap((one) => {
@@ -156,7 +157,7 @@ export function readDataTableConfig(
       separator: table.attributes.separator ?? '\t',
       duplicates: parseXmlBoolean(table.attributes.allow_duplicate_entries, true),
       empty: emptyFields(table),
-      files: each(childElements(table, 'file'), (one) => filePath(one, file, disk)),
+      files: each(childElements(table, 'file'), locate),
     };
   });
 }

@@ -47,7 +47,16 @@ function writeDefinitions(added: ReadonlyMap<string, DataTableDefinition>, folde
   const file = `${repository}_tool_data_table_conf.xml`;
   // Retain the tables of earlier revisions of the repository: they may contain rows.
   const before = existing(join(folder, file)).filter(({ name }) => !added.has(name));
-  writeDurably(folder, file, `<tables>\n${[...before, ...added.values()].map(tableXml).join('')}</tables>\n`);
+  const tables = [...before, ...added.values()].map((one) => ({
+    ...one,
+    files: one.files.map((path) => basename(path)),
+  }));
+  writeDurably(folder, file, formatDataTableConfig(tables));
+}
+
+/** Returns the text of a configuration file, with the tables' paths as given. */
+export function formatDataTableConfig(tables: readonly DataTableDefinition[]): string {
+  return `<tables>\n${tables.map(tableXml).join('')}</tables>\n`;
 }
 
 function existing(file: string): DataTableDefinition[] {
@@ -65,7 +74,7 @@ function tableXml({ name, columns, comment, separator, duplicates, empty, files 
     const more = otherwise === undefined ? '' : ` empty_field_value="${escaped(otherwise)}"`;
     return `    <column name="${escaped(column)}" index="${index}"${more}/>\n`;
   });
-  const places = files.map((file) => `    <file path="${escaped(basename(file))}"/>\n`);
+  const places = files.map((file) => `    <file path="${escaped(file)}"/>\n`);
   const attributes = [
     `name="${escaped(name)}"`,
     `comment_char="${escaped(comment)}"`,

@@ -38,6 +38,7 @@ export const shedInstallRecordSchema = oneRevision.extend({
   /** The revision's sequence number in the repository's history. */
   number: z.number().int().nonnegative(),
   installedAt: z.number(),
+  /** A revision from a bundle or from an imported Galaxy counts as an archive. */
   fetchedBy: z.enum(['archive', 'hg']),
   section: requestedSection.optional(),
   /** The revision's direct repository dependencies, as reported by the Tool Shed. */

@@ -1,0 +1,105 @@
+/**
+ * The changes that a setup import makes to the node, and its record of them. A place (a file, a folder or an option) is
+ * only written if it is still as the import found or left it, so the administrator's own changes are never undone.
+ */
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { writeDurably } from '../../../protocol/runtime/data-folder.js';
+import { createFoldersDurably } from '../../../protocol/runtime/folders.js';
+import { NODE_OPTIONS, type NodeOptions } from '../../options.js';
+import type { GalaxySetupDeps } from './setup-context.js';
+
+/** The state of a place that holds nothing, or of an option that is not set. */
+export const ABSENT = '';
+
+export interface SetupChange {
+  /** Names the place: a path relative to the data folder, or `option NAME`. */
+  key: string;
+  /** Digests of what the place holds, and of what it should hold. */
+  current: string;
+  wanted: string;
+  bytes: number;
+  /** What the administrator can do to get the imported value, if the place is kept. */
+  remedy?: string;
+  /** Returns true if the change needs a restart. */
+  apply(): Promise<boolean | undefined>;
+}
+
+/** The states in which the import may have left each place. There are several after an interrupted run. */
+export type SetupRecord = Record<string, string[]>;
+
+export function decideSetupChange({ key, current, wanted }: SetupChange, record: SetupRecord): 'done' | 'due' | 'kept' {
+  if (current === wanted) return 'done';
+  return (record[key] ?? [ABSENT]).includes(current) ? 'due' : 'kept';
+}
+
+export async function readSetupRecord(file: string): Promise<SetupRecord> {
+  const bytes = await readIfPresent(file);
+  return bytes === undefined ? {} : z.record(z.string(), z.array(z.string())).parse(JSON.parse(bytes.toString()));
+}
+
+export async function writeFileDurably(file: string, text: string, mode?: number): Promise<undefined> {
+  await createFoldersDurably(dirname(file), 0o700);
+  writeDurably(dirname(file), basename(file), text, mode);
+}
+
+export function readIfPresent(file: string): Promise<Buffer | undefined> {
+  return readFile(file).catch(ignoreAbsent);
+}
+
+export function ignoreAbsent(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error;
+}
+
+export function digestOf(content: string | Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex').slice(0, 32);
+}
+
+/** Plans to write a file. `path` is relative to the data folder. */
+export async function planFile(dataFolder: string, path: string, text: string, mode = 0o644): Promise<SetupChange> {
+  const file = join(dataFolder, path);
+  const present = await readIfPresent(file);
+  return {
+    key: path,
+    current: present === undefined ? ABSENT : digestOf(present),
+    wanted: digestOf(text),
+    bytes: Buffer.byteLength(text),
+    apply: () => writeFileDurably(file, text, mode),
+  };
+}
+
+/** Returns the value that an option has after the next restart, and whether anybody has set it. */
+export function readOption<K extends keyof NodeOptions>(
+  config: GalaxySetupDeps['config'],
+  name: K,
+): { value: NodeOptions[K]; isSet: boolean } {
+  const known = config.inForce().options[name];
+  const { value } = known?.next ?? known ?? {};
+  const isSet = known?.origin !== 'default' || !isDeepStrictEqual(value, NODE_OPTIONS[name].default);
+  return { value: value as NodeOptions[K], isSet };
+}
+
+export function planOption<K extends keyof NodeOptions>(
+  config: GalaxySetupDeps['config'],
+  name: K,
+  wanted: NodeOptions[K],
+): SetupChange {
+  const { value, isSet } = readOption(config, name);
+  return {
+    key: `option ${name}`,
+    current: isSet ? digestOf(JSON.stringify(value)) : ABSENT,
+    // The schema fixes the order of keys.
+    wanted: digestOf(JSON.stringify(NODE_OPTIONS[name].schema.safeParse(wanted).data ?? wanted)),
+    bytes: 0,
+    remedy: formatConfigCommand(name, wanted),
+    apply: async () => !(await config.set(name, wanted, 'import')).taken,
+  };
+}
+
+export function formatConfigCommand(option: string, value: unknown): string {
+  const text = typeof value === 'string' ? value : JSON.stringify(value);
+  return `galaxy-node config set ${option} ${/^[\w/][\w./:@-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`}`;
+}

@@ -1,0 +1,29 @@
+/** The rules for the tools and settings that cannot arrive as they were. */
+export const SETUP_IMPORT_RULES = {
+  'setup-unreadable':
+    'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again.',
+  'setup-kept':
+    'The node already has another value or file, or its administrator changed or removed the imported one. It stays as it is.',
+  'setup-failed': 'Copying or setting this failed. The next run tries again.',
+  'repository-inactive':
+    'A Tool Shed repository that is deactivated or was never installed completely is left out. `galaxy-node tool install` can fetch it.',
+  'repository-broken':
+    'A Tool Shed repository whose record or files are unusable is left out. `galaxy-node tool install` can fetch it.',
+  'tool-missing':
+    'A wrapper is missing or does not load on this node. Its old jobs and their results arrive, but cannot be rerun.',
+  'tool-file-left-out':
+    'A file beside a wrapper is left out, because it is a link to a place outside the folder, or a wrapper that the old server did not offer.',
+  'tool-version':
+    "This node has its own version of one of Galaxy's stock tools, and uses that to rerun the jobs of the old version.",
+  'tool-needs-galaxy':
+    "A tool comes along, but uses Galaxy's Python code, its folders or its compiled packages. Test it before you remove the old server.",
+  'panel-item': 'The tool panel cannot show workflows. They are left out of it.',
+  'table-left-out': 'A data table, or one of its files, cannot be imported. Tools do not offer its rows.',
+  'data-in-place':
+    'Reference data, conda environments and container images are used where they are. Keep these folders when you remove the old server.',
+  'jobs-wait':
+    'This node cannot follow a part of the job configuration. The affected jobs wait until you correct the copy that jobs.conf names.',
+  'job-setting-ignored': 'A setting of the job configuration has no effect on this node.',
+  'welcome-changed':
+    'The welcome page runs no scripts, sends no forms and embeds no other sites. A page on another server is not imported.',
+} as const;
