@@ -7,6 +7,7 @@ import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
+import { getArgon2Hash, PasswordChecker } from '../../protocol/trust/wrapped-password.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from './directory.js';
 import { normaliseLoginName } from './name-index.js';
@@ -45,6 +46,7 @@ const PARALLELISM_MAX = 16;
 export class SignInPasswordVerifier {
   private slowed = 0;
   private readonly checks: Semaphore;
+  private readonly checker = new PasswordChecker((hashed, password) => verify(hashed, password));
   private readonly guesses: PasswordAttemptLimiter;
   private readonly failures = new Map<string, { sinceMs: number; count: number }>();
   private readonly options: SignInPasswordVerifierOptions;
@@ -92,7 +94,8 @@ export class SignInPasswordVerifier {
     // The decoy hash for unknown names uses the nodes' default cost parameters.
     this.decoy ??= hash('an unknown name', { memoryCost: 19_456, timeCost: 2, parallelism: 1 });
     const hashed = account?.passwordHash ?? (await this.decoy);
-    const isCorrect = isArgon2idHashWithinCostLimits(hashed) && (await this.checks.run(() => verify(hashed, password)));
+    const isCorrect =
+      isArgon2idHashWithinCostLimits(hashed) && (await this.checks.run(() => this.checker.verify(hashed, password)));
     if (account === undefined || !isCorrect) {
       this.recordFailure(name);
       this.recordFailure(there);
@@ -128,9 +131,11 @@ export class SignInPasswordVerifier {
 }
 
 /**
- * Whether a hash is Argon2id with acceptable cost parameters. Nodes supply the hashes, so the parameters are untrusted.
+ * Whether a hash is Argon2id, plain or wrapped, with acceptable cost parameters. Nodes supply the hashes, so the
+ * parameters are untrusted.
  */
-export function isArgon2idHashWithinCostLimits(hashed: string): boolean {
+export function isArgon2idHashWithinCostLimits(stored: string): boolean {
+  const hashed = getArgon2Hash(stored);
   if (!hashed.startsWith('$argon2id$')) return false;
   try {
     const { memoryCost, timeCost, parallelism } = parseOptions(hashed);

@@ -8,6 +8,7 @@
 
 import { createDraftEntry, type LogEntryPayload } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { isAccountReadOnly } from '../../protocol/account/read-only.js';
 import {
   type AccountRecord,
   type AccountView,
@@ -22,7 +23,9 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
+import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { isWrappedPasswordHash } from '../../protocol/trust/wrapped-password.js';
 import { checkEmail, checkUsername, validateNewPassword } from './account-rules.js';
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
@@ -36,7 +39,7 @@ import {
   listActiveApiKeys,
   type WaitUntilAccountServedHere,
 } from './auth/account-keys.js';
-import type { SecretCipher } from './auth/api-keys.js';
+import { getApiKeyHashFromLogin, type SecretCipher } from './auth/api-keys.js';
 import { LinkedIdentities } from './auth/identities.js';
 import { LoginVerifier } from './auth/logins.js';
 import type { PasswordHasher, PasswordHashingOptions } from './auth/passwords.js';
@@ -60,6 +63,7 @@ import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
 import type { RoleGroupQuotaStore } from './institution/rights.js';
+import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 import { Quotas } from './quotas.js';
 import { UserRoleAndGroupService } from './roles.js';
 import { ToolCredentials } from './tool-credentials/tool-credentials.js';
@@ -118,6 +122,7 @@ export class Accounts implements LifecycleService {
   readonly keys: AccountApiKeys;
   readonly toolCredentials: ToolCredentials;
   readonly identities: LinkedIdentities;
+  readonly rights: RoleGroupQuotaStore;
   readonly roles: UserRoleAndGroupService;
   readonly quotas: Quotas;
   readonly usage: DiskQuotaChecker;
@@ -127,6 +132,7 @@ export class Accounts implements LifecycleService {
   readonly administration: UserAdministration;
   readonly people: UserLookup;
   private readonly logins: LoginVerifier;
+  private readonly passwordChanges = new KeyedMutex();
   private unsubscribe: (() => void) | undefined;
 
   constructor(
@@ -141,8 +147,9 @@ export class Accounts implements LifecycleService {
     this.viewerLinks = new ViewerLinks({ ...deps, trust, mustBeHere: (account) => this.mustBeHere(account) });
     this.admins = new Admins({ store, clock });
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
-    this.roles = new UserRoleAndGroupService(deps);
-    this.quotas = new Quotas({ ...deps, roles: this.roles });
+    this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(store);
+    this.roles = new UserRoleAndGroupService({ ...deps, rights: this.rights });
+    this.quotas = new Quotas({ ...deps, rights: this.rights, roles: this.roles });
     this.usage = new DiskQuotaChecker({ ...deps, quotas: this.quotas });
     this.visitors = new AnonymousUsers({
       ...deps,
@@ -236,10 +243,34 @@ export class Accounts implements LifecycleService {
       this.admission.require({ action: 'use-password' }, found.account);
       await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
+      // A new hash ends the network's sessions, including the hand-off that the directory has just issued.
+      if (await this.replaceWrappedHash(found, attempt.password)) return this.checkSignIn(attempt);
     }
     // Administrators with another home node also get a session on this node, so its password rules apply.
     if (!here && this.isAdmin(found.account)) this.admission.require({ action: 'use-password' }, found.account);
     return { account: found.account, home: found.home, here, ...(handOff === undefined ? {} : { handOff }) };
+  }
+
+  /** Replaces an imported password hash with a plain one, once no further run of the import can change it. */
+  private async replaceWrappedHash(known: UserDirectoryAccount, password: string): Promise<boolean> {
+    const { account } = known;
+    if (!isWrappedPasswordHash(known.passwordHash)) return false;
+    return this.passwordChanges.take(account, async () => {
+      const view = await this.deps.accountLog.view(account);
+      if (isAccountReadOnly(view) || view.get('account', account)?.passwordHash !== known.passwordHash) return false;
+      try {
+        const passwordHash = await this.logins.hash(password);
+        await this.deps.directory.update(account, { passwordHash });
+        // The log must agree with the network's directory, or the next move would end the new session too.
+        const ended = known.epoch > 0 && { sessionsNotBefore: await getNextSessionCutoff(this.deps, account, 0) };
+        await this.append(account, 'account.updated', { id: account, passwordHash, ...ended });
+        return true;
+      } catch (error) {
+        // The wrapped hash still works, and the next sign-in tries again.
+        if (isDomainError(error)) return false;
+        throw error;
+      }
+    });
   }
 
   /**
@@ -318,12 +349,16 @@ export class Accounts implements LifecycleService {
     if (!known) throw accountErrors('not-found', { id: account });
     // The current password is omitted only for an authorised reset, which the caller has already checked.
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
+    await this.passwordChanges.take(account, () => this.setPassword(account, password, change.current === undefined));
+  }
+
+  private async setPassword(account: string, password: string, isReset: boolean): Promise<void> {
     const passwordHash = await this.logins.hash(password);
     await this.deps.directory.update(account, { passwordHash });
     // A password reset may mean that the real owner of an unverified e-mail address is reclaiming the account, so
     // revoke the credentials of the person who registered it.
     const record = (await this.deps.accountLog.view(account)).get('account', account);
-    if (change.current === undefined && record && isEmailUnverified(record)) {
+    if (isReset && record && isEmailUnverified(record)) {
       await this.identities.unlink(account);
       await this.keys.revokeAll(account);
     }
@@ -345,7 +380,9 @@ export class Accounts implements LifecycleService {
   ): Promise<void> {
     const before = await this.record(account);
     const email = change.email === undefined ? before.email : checkEmail(change.email);
-    const username = change.username === undefined ? before.username : checkUsername(change.username);
+    // An imported name may have capital letters, and forms send it back unchanged.
+    const { username: typed = before.username } = change;
+    const username = typed === before.username ? typed : checkUsername(typed);
     if (email === before.email && username === before.username) return;
     if (email !== before.email) this.admission.require({ action: 'change-email', email, source }, account);
     await this.deps.directory
@@ -433,9 +470,10 @@ export class Accounts implements LifecycleService {
     return retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.find(login));
   }
 
-  /** Resolves a public name or e-mail address to an account id from local logs, without querying the directory. */
+  /** Resolves a public name, address or `getApiKeyLogin` to an account id from local logs, without the directory. */
   heldByLogin(login: string): Promise<string | undefined> {
-    return this.logins.homed.accountNamed(login);
+    const keyHash = getApiKeyHashFromLogin(login);
+    return keyHash === undefined ? this.logins.homed.accountNamed(login) : this.keys.heldByHash(keyHash);
   }
 
   /** Returns the id of the account with this public name, on any home node. */

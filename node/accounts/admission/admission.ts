@@ -53,7 +53,7 @@ export class SignUpAndSignInGuard {
 
   /** The entries that must be written together with a new account. */
   draftsForNew(account: string, source: EmailAddressSource): DraftLogEntry[] {
-    return needsEmailVerification(this.rules, source) ? [preferenceDraft(account, { [UNVERIFIED]: true })] : [];
+    return needsEmailVerification(this.rules, source) ? [buildEmailUnverifiedDraft(account, true)] : [];
   }
 
   awaitsVerification(record: WithPreferences): boolean {
@@ -93,6 +93,10 @@ export class SignUpAndSignInGuard {
 /** Whether the account's e-mail address is unconfirmed. False if no verification was required at sign-up. */
 export function isEmailUnverified({ preferences }: WithPreferences): boolean {
   return preferences[UNVERIFIED] === true;
+}
+
+export function buildEmailUnverifiedDraft(account: string, isUnverified: boolean): DraftLogEntry {
+  return preferenceDraft(account, { [UNVERIFIED]: isUnverified || null });
 }
 
 /**

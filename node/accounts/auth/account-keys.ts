@@ -10,7 +10,14 @@ import type { Random } from '../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { UserDirectory } from '../directory.js';
 import { accountErrors } from '../errors.js';
-import { accountOfApiKey, hashApiKey, newApiKey, type SecretCipher } from './api-keys.js';
+import {
+  accountOfApiKey,
+  deriveApiKeyAliasId,
+  hashApiKey,
+  isImportedApiKey,
+  newApiKey,
+  type SecretCipher,
+} from './api-keys.js';
 
 /** Waits until this node serves the account. Throws if the account is served by another node. */
 export type WaitUntilAccountServedHere = (account: string) => Promise<void>;
@@ -127,9 +134,9 @@ export class AccountApiKeys {
     key: string,
     whenHere: WaitUntilAccountServedHere = this.deps.mustBeHere,
   ): Promise<{ account: string; view: AccountView } | undefined> {
-    const account = accountOfApiKey(key);
-    if (account === undefined || this.deps.isErased?.(account)) return undefined;
     const hash = hashApiKey(key);
+    const account = isImportedApiKey(key) ? await this.findImported(hash) : accountOfApiKey(key);
+    if (account === undefined || this.deps.isErased?.(account)) return undefined;
     // On the home node the account log is enough to validate a key. Otherwise the directory must know the key.
     const isKnown = this.known.get(hash) === account || hasAccountLeaseFromCoordinator(this.deps.leases, account);
     if (!isKnown) {
@@ -147,6 +154,18 @@ export class AccountApiKeys {
     if (this.known.size >= KNOWN_KEYS_MAX) this.known.clear();
     this.known.set(hash, account);
     return { account, view };
+  }
+
+  /** Returns the account of an imported key if this node holds its log, without checking that the key is still valid. */
+  async heldByHash(hash: string): Promise<string | undefined> {
+    return this.known.get(hash) ?? this.deps.accountLog.ownerOf(deriveApiKeyAliasId(hash));
+  }
+
+  private async findImported(hash: string): Promise<string | undefined> {
+    const held = await this.heldByHash(hash);
+    if (held !== undefined) return held;
+    const owner = await this.deps.directory.byKeyHash(hash);
+    return owner === 'revoked' ? undefined : owner?.account;
   }
 }
 

@@ -8,6 +8,7 @@ import { link, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
+import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { accountErrors } from '../errors.js';
 
 const KEY_BYTES = 32;
@@ -22,6 +23,29 @@ export function newApiKey(account: string, random: Random): string {
 /** Extracts the account id from an API key without verifying the key. Undefined if the format is wrong. */
 export function accountOfApiKey(key: string): string | undefined {
   return /^[0-9a-f]{48}$/.test(key) ? key.slice(0, 16) : undefined;
+}
+
+/** Whether the key has the form of a Galaxy server's. Such a key does not name its account. */
+export function isImportedApiKey(key: string): boolean {
+  return /^[0-9a-f]{32}$/.test(key);
+}
+
+/** Returns the id of the alias by which every holder of a log finds the account of an imported key. */
+export function deriveApiKeyAliasId(keyHash: string): string {
+  return deriveEntityId(keyHash, 'API key');
+}
+
+/**
+ * Returns the login by which requests with an imported key are routed. No address or public name contains a colon, and
+ * the login cannot be used to sign in.
+ */
+export function getApiKeyLogin(key: string): string {
+  return `key:${hashApiKey(key)}`;
+}
+
+/** Returns the key's hash if the login is one of `getApiKeyLogin`. */
+export function getApiKeyHashFromLogin(login: string): string | undefined {
+  return /^key:([0-9a-f]{64})$/.exec(login)?.[1];
 }
 
 export function hashApiKey(key: string): string {

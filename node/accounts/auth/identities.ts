@@ -47,7 +47,7 @@ export class LinkedIdentities {
 
   /** Whether the identity is linked to the account according to the account log, which is authoritative. */
   async opens(account: string, identity: Pick<OpenIdIdentity, 'issuer' | 'subject'>): Promise<boolean> {
-    const hashes = new Set(Array.from({ length: LINKS_MAX }, (_, link) => hashOf(identity, link)));
+    const hashes = new Set(listHashes(identity));
     return listLinkedIdentities(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
   }
 
@@ -56,10 +56,10 @@ export class LinkedIdentities {
   }
 
   /**
-   * Links an identity to the account.
+   * Links an identity to the account. An import may do so while it is read-only, and chooses the record's id.
    * @throws `accounts/identity-taken`, `accounts/identity-worn`
    */
-  async link(account: string, identity: OpenIdIdentity): Promise<void> {
+  async link(account: string, identity: OpenIdIdentity, imported?: { idOf(hash: string): string }): Promise<void> {
     const owner = await this.accountOf(identity);
     if (owner === account && (await this.opens(account, identity))) return;
     if (owner !== undefined && owner !== account) throw accountErrors('identity-taken');
@@ -72,8 +72,11 @@ export class LinkedIdentities {
         if (isDomainError(error, 'directory/key-revoked')) continue;
         throw error;
       }
-      const payload = { id: this.deps.ids.next(), provider, issuer, hash, email, createdAt: this.deps.clock.now() };
-      await this.deps.accountLog.append(account, () => [{ type: 'identity.linked', payload }]);
+      const id = imported?.idOf(hash) ?? this.deps.ids.next();
+      const payload = { id, provider, issuer, hash, email, createdAt: this.deps.clock.now() };
+      await this.deps.accountLog.append(account, () => [{ type: 'identity.linked', payload }], {
+        ignoresReadOnly: imported !== undefined,
+      });
       return;
     }
     throw accountErrors('identity-worn', { max: LINKS_MAX });
@@ -85,7 +88,24 @@ export class LinkedIdentities {
    */
   async unlink(account: string, provider?: string): Promise<number> {
     const all = listLinkedIdentities(await this.deps.accountLog.view(account));
-    const links = provider === undefined ? all : all.filter((one) => one.provider === provider);
+    return this.unlinkAll(account, provider === undefined ? all : all.filter((one) => one.provider === provider));
+  }
+
+  /** Unlinks the identities that `isAffected` selects, except those in `kept`. */
+  async unlinkOthers(
+    account: string,
+    kept: readonly OpenIdIdentity[],
+    isAffected: (link: OpenIdIdentityRecord) => boolean,
+  ): Promise<void> {
+    const hashes = new Set(kept.flatMap(listHashes));
+    const all = listLinkedIdentities(await this.deps.accountLog.view(account, { inPassing: true }));
+    await this.unlinkAll(
+      account,
+      all.filter((one) => isAffected(one) && !hashes.has(one.hash)),
+    );
+  }
+
+  private async unlinkAll(account: string, links: readonly OpenIdIdentityRecord[]): Promise<number> {
     for (const { id, hash } of links) {
       await this.deps.directory.putKey({ account, hash, revoked: true });
       await this.deps.accountLog.append(account, () => [{ type: 'identity.unlinked', payload: { id } }]);
@@ -96,6 +116,10 @@ export class LinkedIdentities {
 
 export function listLinkedIdentities(view: AccountView): OpenIdIdentityRecord[] {
   return [...view.list('identity')].filter(({ revoked }) => !revoked);
+}
+
+function listHashes(identity: Pick<OpenIdIdentity, 'issuer' | 'subject'>): string[] {
+  return Array.from({ length: LINKS_MAX }, (_, link) => hashOf(identity, link));
 }
 
 function hashOf({ issuer, subject }: Pick<OpenIdIdentity, 'issuer' | 'subject'>, link: number): string {

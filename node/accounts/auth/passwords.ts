@@ -4,6 +4,7 @@
  */
 import { hash, verify } from '@node-rs/argon2';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { PasswordChecker } from '../../../protocol/trust/wrapped-password.js';
 import { accountErrors } from '../errors.js';
 
 const CONCURRENT_MAX = 2;
@@ -23,6 +24,7 @@ export interface PasswordHashingOptions {
 
 export class PasswordHashingService {
   private readonly hashes = new Semaphore(CONCURRENT_MAX, { max: WAITING_MAX, full: () => accountErrors('busy') });
+  private readonly checker = new PasswordChecker((hashed, password) => this.hasher.verify(hashed, password));
   private dummyHash: Promise<string> | undefined;
 
   constructor(
@@ -43,11 +45,11 @@ export class PasswordHashingService {
   }
 
   /**
-   * Whether the password matches the hash. False for a malformed hash.
+   * Whether the password matches the hash, which may be a wrapped one. False for a malformed hash.
    * @throws `accounts/busy`
    */
   verify(passwordHash: string, password: string): Promise<boolean> {
-    return this.hashes.run(() => this.hasher.verify(passwordHash, password).catch(() => false));
+    return this.hashes.run(() => this.checker.verify(passwordHash, password).catch(() => false));
   }
 
   /** Verifies against a dummy hash and returns false, so that timing does not reveal whether a login exists. */

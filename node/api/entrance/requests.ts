@@ -4,7 +4,12 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { getViewerLinkAccount } from '../../../protocol/wire/viewer-links.js';
-import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
+import {
+  accountOfApiKey,
+  getApiKeyHashFromLogin,
+  getApiKeyLogin,
+  isImportedApiKey,
+} from '../../accounts/auth/api-keys.js';
 import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { parseBasicAuth } from '../users/user-keys.js';
@@ -27,11 +32,24 @@ export function getRequestUserRef(
   const key = getRequestApiKey(request);
   const token = request.cookies[SESSION_COOKIE];
   if (key !== undefined) {
-    const account = isMasterKey(key, options) ? undefined : accountOfApiKey(key);
+    if (isMasterKey(key, options)) return undefined;
+    if (isImportedApiKey(key)) return { login: getApiKeyLogin(key) };
+    const account = accountOfApiKey(key);
     return account === undefined ? undefined : { account };
   }
   const session = token ? accounts.sessions.open(token) : undefined;
   return session === undefined || session.visitor ? undefined : { account: session.account };
+}
+
+/** Like `getRequestUserRef`, but gives the account of an imported API key if this node holds its log. */
+export async function resolveRequestUserRef(
+  request: FastifyRequest,
+  context: ApiRouteDepsAndOptions,
+): Promise<AccountIdOrLogin | undefined> {
+  const user = getRequestUserRef(request, context);
+  const hash = user && 'login' in user ? getApiKeyHashFromLogin(user.login) : undefined;
+  const account = hash && (await context.accounts.keys.heldByHash(hash));
+  return account ? { account } : user;
 }
 
 export function hasApiCredentials(request: FastifyRequest): boolean {

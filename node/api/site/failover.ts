@@ -23,6 +23,7 @@ import {
   hasApiCredentials,
   isAddressedToNetworkWideHost,
   parseLoginField,
+  resolveRequestUserRef,
 } from '../entrance/requests.js';
 import { isInteractiveToolHost } from '../entrance/tool-origin.js';
 import { isAdministrationRequest, isDirectClientRequest, markForHomeRouting } from '../http/administration.js';
@@ -74,7 +75,7 @@ export async function forwardAfterAccountMove(
 ) {
   const detour = getProxyServices(request, context);
   if (detour === undefined || !isAlwaysProxied(request, context)) return false;
-  const user = getRequestUserRef(request, context);
+  const user = await resolveRequestUserRef(request, context);
   if (user === undefined || administersHere(request, context, user)) return false;
   const text = getBufferedBody(request);
   const streamed = request.raw.readableDidRead ? CONSUMED_BODY : new ReplayableRequestBody(request.raw, NO_BUFFERING);
@@ -107,7 +108,7 @@ async function route(exchange: RequestToForwardToPeer): Promise<boolean> {
   }
   if (request.routeOptions.config?.public) return false;
   const isAlways = isAlwaysProxied(request, context);
-  const user = isAlways || guide.isNeeded ? getRequestUserRef(request, context) : undefined;
+  const user = isAlways || guide.isNeeded ? await resolveRequestUserRef(request, context) : undefined;
   if (user === undefined || administersHere(request, context, user)) return false;
   return forwardToHomeNode(exchange, user, isAlways);
 }

@@ -14,7 +14,8 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import { isAtLeastVersion030 } from '../../../protocol/wire/versions.js';
-import type { UserDirectory } from '../../accounts/directory.js';
+import { getApiKeyHashFromLogin } from '../../accounts/auth/api-keys.js';
+import type { UserDirectory, UserDirectoryAccount } from '../../accounts/directory.js';
 import { type AccountServedHereGate, waitForAccountArrival } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../homes/homes.js';
 import type { AccountProxyTargetNode } from './choose-route.js';
@@ -48,7 +49,9 @@ export interface AccountProxyTargetSelectorDeps {
     forget(target: AccountIdOrLogin): void;
     connectTo(home: string, account: string): void;
   };
-  directory: Pick<UserDirectory, 'byId' | 'find'> & { locate(account: string): Promise<{ home: string }> };
+  /** Programs written against 0.3.0 may omit `byKeyHash`. */
+  directory: Pick<UserDirectory, 'byId' | 'find'> &
+    Partial<Pick<UserDirectory, 'byKeyHash'>> & { locate(account: string): Promise<{ home: string }> };
   registration: { readonly registered: boolean; readonly coordinatorVersion: string | undefined };
   /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
@@ -76,6 +79,7 @@ export class AccountProxyTargetSelector {
   /** Monotonic time of the last proxied request. A drained node delays its exit while such requests arrive. */
   lastProxiedAt: number | undefined;
   private readonly homes = new LruCache<string, { homed: LocatedAccount; until: number }>(HOMES_MAX);
+  private readonly keyOwners = new LruCache<string, string>(HOMES_MAX);
   private readonly lookups = new Map<string, Promise<LocatedAccount | undefined>>();
   private readonly quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
@@ -153,8 +157,10 @@ export class AccountProxyTargetSelector {
   /** Whether the account's requests may be relayed through the coordinator. Those of a local-only account must not. */
   mayRelay(target: AccountIdOrLogin): boolean {
     const { rules, self, coordinator } = this.deps;
-    const isForbidden = (peer: string) =>
-      'account' in target && rules.refusal(target.account, peer, null) !== undefined;
+    const account = 'account' in target ? target.account : this.cachedHomeOf(target)?.homed.account;
+    // The unknown account of an imported key may be local-only.
+    if (account === undefined && 'login' in target && getApiKeyHashFromLogin(target.login)) return false;
+    const isForbidden = (peer: string) => account !== undefined && rules.refusal(account, peer, null) !== undefined;
     return this.canRelay && !isForbidden(self) && !isForbidden(coordinator);
   }
 
@@ -166,7 +172,7 @@ export class AccountProxyTargetSelector {
 
   /** Expires the account's cached home, so that the next request queries the directory again. */
   refresh(target: AccountIdOrLogin): void {
-    const known = 'account' in target ? this.homes.get(target.account) : undefined;
+    const known = this.cachedHomeOf(target);
     if (known !== undefined) known.until = 0;
   }
 
@@ -226,10 +232,16 @@ export class AccountProxyTargetSelector {
     }
   }
 
-  /** Looks up an account's home, with caching. Login names are not cached, because they can pass to another account. */
+  /** Login names are not cached, because they can pass to another account. An API key cannot. */
+  private cachedHomeOf(target: AccountIdOrLogin) {
+    const account = 'account' in target ? target.account : this.keyOwners.get(target.login);
+    return account === undefined ? undefined : this.homes.get(account);
+  }
+
+  /** Looks up an account's home, with caching. */
   private async homeOf(target: AccountIdOrLogin, client: string): Promise<LocatedAccount | undefined> {
     const { clock } = this.deps;
-    const known = 'account' in target ? this.homes.get(target.account) : undefined;
+    const known = this.cachedHomeOf(target);
     // Use the cached home only for accounts that this node proxies, where a failed request reveals a stale entry. For
     // other accounts, nothing would.
     if (known !== undefined && clock.monotonic() < known.until && this.proxiesFor(known.homed)) return known.homed;
@@ -250,7 +262,7 @@ export class AccountProxyTargetSelector {
 
   private async lookUp(target: AccountIdOrLogin): Promise<LocatedAccount | undefined> {
     const { directory, clock, rules, self, guide } = this.deps;
-    const found = await ('account' in target ? directory.byId(target.account) : directory.find(target.login));
+    const found = await ('account' in target ? directory.byId(target.account) : this.findByLogin(target.login));
     if (found === undefined) return undefined;
     const { account, origin, home } = found;
     const located = { account, origin, home };
@@ -259,5 +271,14 @@ export class AccountProxyTargetSelector {
     if (home !== self && !this.deps.isConnected(home) && rules.isProxyFor(located, self))
       guide.connectTo(home, account);
     return located;
+  }
+
+  private async findByLogin(login: string): Promise<UserDirectoryAccount | undefined> {
+    const hash = getApiKeyHashFromLogin(login);
+    if (hash === undefined) return this.deps.directory.find(login);
+    const owner = await this.deps.directory.byKeyHash?.(hash);
+    if (owner === undefined || owner === 'revoked') return undefined;
+    this.keyOwners.set(login, owner.account);
+    return owner;
   }
 }

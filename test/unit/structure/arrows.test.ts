@@ -176,6 +176,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       // These files only read YAML that administrators provide.
       'bin/',
       'node/data/tours/tour.ts',
+      'node/import/accounts/user-mapping.ts',
       'node/jobs/routing/source.ts',
       'node/toolbox/shed/tool-list-file.ts',
       'node/toolbox/wrapper/',

@@ -1,0 +1,57 @@
+/** What happens to the users, rights and libraries that cannot arrive as they were. */
+import type { ImportFinding } from '../context.js';
+
+export const ACCOUNT_IMPORT_RULES = {
+  'user-conflict':
+    'The address or public name is taken or not valid. The user is not imported until the mapping file decides.',
+  'user-skipped': 'The mapping file skips this user. Nothing that the user owns is imported.',
+  'user-purged':
+    'A purged user is not imported. An account that an earlier run created is purged too; a merged account only loses the old key and identities.',
+  'user-erased': 'The account was erased or purged on this node, and is never imported again.',
+  'user-removed':
+    "The user's row has disappeared. The account is disabled and keeps its data; a merged account only loses the old key and identities.",
+  'user-merged':
+    'The data, key, identities and old ids lead to the existing account, which keeps its address, name and password. It is read-only until the import is finished.',
+  'user-renamed': 'The mapping file gave the user another address or public name.',
+  'user-name-kept':
+    'The new address or public name on the old server is taken or not valid, so the account keeps its former one. The mapping file can choose another.',
+  'user-not-written': 'The account could not be created or changed on this node. The next run tries again.',
+  'user-inactive': 'The user never activated the account, and must confirm the address before using it.',
+  'user-administrator':
+    'An administrator of the old server is an ordinary user here. Grant the right with `galaxy-node user create --admin --email ADDRESS`.',
+  'password-external':
+    'The old server did not accept a stored password from this user, because a proxy, LDAP or PAM signed them in. The user needs an identity provider or a password reset.',
+  'password-unreadable': 'The password hash is damaged or needs over a million iterations. The user needs a reset.',
+  'key-unusable': 'The API key is not 32 hexadecimal digits, so it may be guessable. The user must create a new one.',
+  'key-taken': 'The API key belongs to another account here, or was revoked here. The user must create a new one.',
+  'identity-unproven':
+    "The row has no ID token that names the provider's issuer and subject, so it is not linked. The user links it again after signing in.",
+  'identity-taken': 'The sign-in identity is linked to another account, and stays there.',
+  'identity-provider': 'Users can sign in with their identities at this issuer once it is in `openid.providers`.',
+  'rights-renamed': 'A role, group or quota with this name exists, so the imported one has its id added to its name.',
+  'rights-deleted': 'A deleted role or group arrives as deleted. Unlike in Galaxy, it no longer grants anything.',
+  'rights-converted':
+    'A private role with further holders, or a sharing role with groups or over 1,000 users, becomes a role of the institution.',
+  'rights-clipped': 'A description was shortened to 3,000 characters.',
+  'rights-too-many': 'An institution has at most 10,000 roles, groups and quotas each. Further ones are not imported.',
+  'rights-replicated':
+    "In a network, the names, descriptions and member ids of roles, groups and quotas are in the institution's log, which other members hold even before the release.",
+  'quota-unusable': 'A quota for one storage location, or one with a damaged amount, is not imported.',
+  'quota-disabled': 'The old server did not enforce quotas, so they arrive as deleted.',
+  'quota-default':
+    "The old default quota would change this institution's other users. It is assigned to the imported users instead.",
+  'quota-node-default': "The old server had no default quota, so this institution's applies to the imported users.",
+  'library-damaged': 'A library, folder or library dataset whose parent or content row is missing is not imported.',
+  'library-clipped':
+    'A text or a list of over 100 roles was shortened. Shortening these roles never admits anybody else.',
+  'library-version': 'An earlier version of a library dataset arrives as a deleted dataset in the same folder.',
+} as const;
+
+export function createFinding(
+  rule: keyof typeof ACCOUNT_IMPORT_RULES,
+  table: string,
+  row: number,
+  detail?: string,
+): ImportFinding {
+  return { rule, table, row, ...(detail === undefined ? {} : { detail }) };
+}
