@@ -60,6 +60,8 @@ export interface DatasetFileSource {
    * returns placeholders as blob ids.
    */
   bring(requests: readonly DatasetFileRequest[]): Promise<DatasetFileResult[]>;
+  /** Stores a job's long console text durably, and returns its blob id. A dry run returns a placeholder. */
+  storeText(text: string): Promise<string>;
 }
 
 export interface ImportedUser {

@@ -57,6 +57,8 @@ export interface AccountView {
   collectionChangedAt?(id: string): number;
   /** Returns when a history, or an item of a history or library folder, last changed on this node; 0 if unknown. */
   changedAt(history: string): number;
+  /** Returns a history's update time on the Galaxy server that it came from, unless it has changed since. */
+  importedUpdateTime?(history: string): number | undefined;
   /** Returns the next item number (hid) of a history: the highest seen plus one. */
   nextHid(history: string): number;
   /** Whether no item of the history has a number from `first` to `last`. Partial views do not implement it. */
@@ -163,8 +165,10 @@ export function getHistoryItemNumber(item: { hid: number; settledHid?: number })
  * Returns the records' latest modification time for display. Capped at the time this node applied the change, because a
  * fast clock advances all later timestamps of an account into the future.
  */
-export function getLastChangeTime(...records: readonly Pick<AccountLogRecordBase, 'writtenAt' | 'applied'>[]): number {
-  return Math.max(...records.map(({ writtenAt, applied }) => Math.min(writtenAt, applied)));
+export function getLastChangeTime(
+  ...records: readonly (Pick<AccountLogRecordBase, 'writtenAt' | 'applied'> & Pick<JobRecord, 'finalUpdateTime'>)[]
+): number {
+  return Math.max(...records.map((one) => one.finalUpdateTime ?? Math.min(one.writtenAt, one.applied)));
 }
 
 /** Returns the creation time for display. If a wrong clock put it after the last change, returns that change's time. */

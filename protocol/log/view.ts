@@ -18,6 +18,7 @@ import type {
   AccountView,
   CollectionRecord,
   DatasetRecord,
+  HistoryRecord,
   JobRecord,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
@@ -219,7 +220,20 @@ export class MaterialisedAccountView implements AccountView {
 
   nextHid(history: string): number {
     if (this.successor) return this.successor.nextHid(history);
-    return this.outlines.histories.hidMax(history) + 1;
+    const imported = Number(this.storedOf('history', history)?.last.nextHid?.[1] ?? 0);
+    return Math.max(imported, this.outlines.histories.hidMax(history) + 1);
+  }
+
+  importedUpdateTime(history: string): number | undefined {
+    if (this.successor) return this.successor.importedUpdateTime(history);
+    const record = this.storedOf('history', history);
+    const [stamp, value] = record?.last.importedUpdate ?? [];
+    if (record === undefined || stamp === undefined) return undefined;
+    // The import writes this field last, so any later change of the history or its items is a user's.
+    const fields = [record.last, ...Object.values(record.keys)].flatMap((one) => Object.values(one));
+    const hasChanged =
+      fields.some(([other]) => other > stamp) || (this.times.get(`history/${history}`) ?? 0) > record.applied;
+    return hasChanged ? undefined : (value as HistoryRecord['importedUpdate'])?.time;
   }
 
   areHidsFree(history: string, first: number, last: number): boolean {
@@ -295,9 +309,10 @@ export class MaterialisedAccountView implements AccountView {
     return merged;
   }
 
-  /** Marks all visible histories as changed at the given time. */
+  /** Marks all visible histories as changed at the given time, except those whose time is the same on every node. */
   bumpHistories(applied: number): void {
-    for (const id of this.outlines.inOrder('history')) this.touch('history', id, applied, new Set());
+    for (const id of this.outlines.inOrder('history'))
+      if (this.importedUpdateTime(id) === undefined) this.touch('history', id, applied, new Set());
   }
 
   /** Returns and clears the pending index changes. Call `saved` once they are on disk. */

@@ -169,6 +169,7 @@ export type CollectionPopulatedState = { is: 'ok' } | { is: 'new' } | { is: 'fai
  * afterwards they count as a failure.
  */
 export function getPopulatedState(view: AccountView, record: CollectionRecord): CollectionPopulatedState {
+  if (record.failure) return { is: 'failed', reason: record.failure };
   let failed: CollectionPopulatedState | undefined;
   if (countMissingSheetRows(record) > 0) {
     failed = {

@@ -297,7 +297,9 @@ export function getComputedCollectionState(
     updatedAt = Math.max(updatedAt, job.applied, activity.touchedAt(id));
   }
   const population: CollectionPopulatedState =
-    survey.isComplete && countMissingSheetRows(record) === 0 ? { is: 'ok' } : getPopulatedState(view, record);
+    survey.isComplete && !record.failure && countMissingSheetRows(record) === 0
+      ? { is: 'ok' }
+      : getPopulatedState(view, record);
   const isFinished = Object.keys(states).every((state) => TERMINAL_DATASET_STATES.has(state as DatasetState));
   return {
     kind: 'collection',

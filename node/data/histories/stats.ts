@@ -106,6 +106,7 @@ function scanItems(view: AccountView, history: HistoryRecord, activity: LiveJobS
     list.push(item.id);
     ids[state] = list;
   }
+  updatedAt = getOwnerView(view).importedUpdateTime?.(history.id) ?? updatedAt;
   return { totals, idRuns: (state) => (ids[state] ? [ids[state]] : []), updatedAt };
 }
 
@@ -123,6 +124,8 @@ function stateOf(states: Record<DatasetState, number>): HistoryState {
 
 /** Returns when the history or one of its items last changed on this node. The client polls against this time. */
 export function getHistoryUpdateTime(view: AccountView, history: HistoryRecord, activity: LiveJobStates): number {
+  const imported = getOwnerView(view).importedUpdateTime?.(history.id);
+  if (imported !== undefined) return imported;
   const indexes = getHistoryIndexes(getOwnerView(view), activity);
   if (indexes === undefined) return scanItems(view, history, activity).updatedAt;
   return Math.max(view.changedAt(history.id), history.applied, indexes.touchedAt(history.id));

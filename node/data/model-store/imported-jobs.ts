@@ -3,13 +3,13 @@
  * whatever their state in the archive, so none is run automatically.
  */
 
-import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
+import { createDraftEntry, type JobOutcome, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
-import type { ImportedIdsByModelStoreKey } from './archive-ids.js';
+import type { ImportedCollectionElement, ImportedIdsByModelStoreKey } from './archive-ids.js';
 import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
 
 /** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
@@ -23,6 +23,18 @@ export interface JobsImportedFromArchive {
   /** The producing job of each dataset or collection, by new id. A discovered dataset has no output name. */
   makers: Map<string, { job: string; output?: string }>;
 }
+
+type Lookup<T> = Pick<ReadonlyMap<string, T>, 'get'>;
+
+/** Like `ImportedIdsByModelStoreKey`, but an id may be computed when it is looked up. */
+export interface ImportedIdLookup {
+  datasets: Lookup<string>;
+  collections: Lookup<string>;
+  inner?: Lookup<string> | undefined;
+  elements?: Lookup<ImportedCollectionElement> | undefined;
+}
+
+type JobInput = LogEntryPayload<'job.submitted'>['inputs'][string][number];
 
 export interface ArchiveJobImportContext {
   history: string;
@@ -49,59 +61,75 @@ export function buildImportedJobs(
   for (const one of jobs) {
     if (!one.tool_id) continue;
     const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();
-    const outputs: Record<string, string> = {};
-    let left = JOB_BYTES_MAX;
-    for (const [output, [dataset]] of renamed(one.output_dataset_mapping, context.ids.datasets)) {
-      if (dataset === undefined || imported.makers.has(dataset)) continue;
-      const bytes = getJsonByteLength({ [output]: dataset });
-      if (output.startsWith(DISCOVERED_OUTPUT_PREFIX) || left - bytes < OUTPUTS_BYTES_MAX) {
-        imported.makers.set(dataset, { job: id });
-        continue;
-      }
-      left -= bytes;
-      outputs[output] = dataset;
-      imported.makers.set(dataset, { job: id, output });
-    }
-    /**
-     * Returns the value, or an empty object if it does not fit in the entry, so that the rest of the job is still
-     * imported.
-     */
-    const ifItFits = <T extends object>(value: T): T | Record<string, never> => {
-      const bytes = getJsonByteLength(value);
-      if (bytes > left) return {};
-      left -= bytes;
-      return value;
-    };
-    const lists = [
-      ...renamed(one.output_dataset_collection_mapping, context.ids.collections),
-      ...renamed(one.implicit_output_dataset_collection_mapping, context.ids.inner ?? new Map()),
-    ].flatMap(([name, [list]]): [string, string][] =>
-      list === undefined || context.mapped?.has(list) ? [] : [[name, list]],
-    );
-    for (const [output, list] of lists) imported.makers.set(list, { job: id, output });
-    const outputCollections = ifItFits(Object.fromEntries(lists));
-    const { params: state, inputs } = stateOf(one, context.ids);
-    const createdAt = context.timeOf(one.create_time);
-    const endedAt = Math.max(createdAt, context.timeOf(one.update_time));
-    const params = ifItFits(state);
-    const job = {
-      id,
-      tool: one.tool_id,
-      toolVersion: one.tool_version ?? '',
-      history: context.history,
-      outputs,
-      ...(Object.keys(outputCollections).length > 0 ? { outputCollections } : {}),
-      createdAt,
-    };
-    imported.drafts.push(
-      {
-        type: 'job.submitted',
-        payload: { ...job, params, inputs: ifItFits(Object.fromEntries(inputs)) },
-      },
-      createDraftEntry('job.outcome', outcomeOf(one, { id, createdAt, endedAt, node: context.node })),
-    );
+    const { submitted, outcome } = buildImportedJob(one, id, context, producers);
+    imported.drafts.push(createDraftEntry('job.submitted', submitted), createDraftEntry('job.outcome', outcome));
   }
   return imported;
+}
+
+export interface ImportedJob {
+  submitted: LogEntryPayload<'job.submitted'>;
+  outcome: JobOutcome;
+  /** The fields of `submitted` that are empty or incomplete, because they did not fit in the entry. */
+  omitted: Set<'outputs' | 'outputCollections' | 'params' | 'inputs'>;
+}
+
+/** Builds the payloads of one job, and adds its outputs to `producers`. */
+export function buildImportedJob(
+  one: ModelStoreJob,
+  id: string,
+  context: Pick<ArchiveJobImportContext, 'history' | 'node' | 'mapped' | 'timeOf'> & { ids: ImportedIdLookup },
+  producers: JobsImportedFromArchive['makers'] = new Map(),
+): ImportedJob {
+  const omitted: ImportedJob['omitted'] = new Set();
+  const outputs: Record<string, string> = {};
+  let left = JOB_BYTES_MAX;
+  for (const [output, [dataset]] of renamed(one.output_dataset_mapping, context.ids.datasets)) {
+    if (dataset === undefined || producers.has(dataset)) continue;
+    const bytes = getJsonByteLength({ [output]: dataset });
+    const isDiscovered = output.startsWith(DISCOVERED_OUTPUT_PREFIX);
+    if (isDiscovered || left - bytes < OUTPUTS_BYTES_MAX) {
+      if (!isDiscovered) omitted.add('outputs');
+      producers.set(dataset, { job: id });
+      continue;
+    }
+    left -= bytes;
+    outputs[output] = dataset;
+    producers.set(dataset, { job: id, output });
+  }
+  /**
+   * Returns the value, or an empty object if it does not fit in the entry, so that the rest of the job is still
+   * imported.
+   */
+  const ifItFits = <T extends object>(field: 'outputCollections' | 'params' | 'inputs', value: T) => {
+    const bytes = getJsonByteLength(value);
+    if (bytes > left) omitted.add(field);
+    else left -= bytes;
+    return omitted.has(field) ? {} : value;
+  };
+  const lists = [
+    ...renamed(one.output_dataset_collection_mapping, context.ids.collections),
+    ...renamed(one.implicit_output_dataset_collection_mapping, context.ids.inner ?? new Map()),
+  ].flatMap(([name, [list]]): [string, string][] =>
+    list === undefined || context.mapped?.has(list) ? [] : [[name, list]],
+  );
+  for (const [output, list] of lists) producers.set(list, { job: id, output });
+  const outputCollections = ifItFits('outputCollections', Object.fromEntries(lists));
+  const { params, inputs } = stateOf(one, context.ids);
+  const createdAt = context.timeOf(one.create_time);
+  const endedAt = Math.max(createdAt, context.timeOf(one.update_time));
+  const submitted = {
+    id,
+    tool: one.tool_id ?? '',
+    toolVersion: one.tool_version ?? '',
+    history: context.history,
+    outputs,
+    ...(Object.keys(outputCollections).length > 0 ? { outputCollections } : {}),
+    createdAt,
+    params: ifItFits('params', params),
+    inputs: ifItFits('inputs', Object.fromEntries(inputs)),
+  };
+  return { submitted, outcome: outcomeOf(one, { id, createdAt, endedAt, node: context.node }), omitted };
 }
 
 function outcomeOf(
@@ -132,7 +160,7 @@ function outcomeOf(
 /** Translates a job's name-to-keys mapping to new ids, dropping items that are not in the archive. */
 function renamed(
   mapping: ModelStoreJob['input_dataset_mapping'],
-  ids: ReadonlyMap<string, string>,
+  ids: Lookup<string>,
 ): [name: string, datasets: string[]][] {
   return Object.entries(mapping ?? {}).map(([name, list]) => [
     name.slice(0, 255),
@@ -144,12 +172,9 @@ function renamed(
  * Returns the job's parameters and inputs with the new ids. Inputs are derived from the parameters, because Galaxy's
  * mappings also list each dataset of a collection or multiple input, under names that are not parameters.
  */
-function stateOf(
-  job: ModelStoreJob,
-  ids: ImportedIdsByModelStoreKey,
-): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
+function stateOf(job: ModelStoreJob, ids: ImportedIdLookup): { params: JsonObject; inputs: Map<string, JobInput[]> } {
   const values = decodedParams(job);
-  const inputs = new Map<string, JsonObject[]>();
+  const inputs = new Map<string, JobInput[]>();
   const listAt = (path: string) => {
     const list = inputs.get(path) ?? [];
     inputs.set(path, list);
@@ -179,11 +204,11 @@ function stateOf(
 
 type Resolved = { kind: 'dataset' | 'collection'; id: string; identifier?: string } | undefined;
 
-function resolved(reference: JsonObject, ids: ImportedIdsByModelStoreKey): Resolved {
+function resolved(reference: JsonObject, ids: ImportedIdLookup): Resolved {
   const named = reference.id ?? reference.uuid ?? reference.hid;
   if (typeof named !== 'string' && typeof named !== 'number') return undefined;
   const key = String(named);
-  const among = (kind: 'dataset' | 'collection', known: ImportedIdsByModelStoreKey['inner']): Resolved => {
+  const among = (kind: 'dataset' | 'collection', known: ImportedIdLookup['inner']): Resolved => {
     const id = known?.get(key);
     return id === undefined ? undefined : { kind, id };
   };
@@ -205,12 +230,7 @@ function resolved(reference: JsonObject, ids: ImportedIdsByModelStoreKey): Resol
  * Resolves an element through the job's dataset mapping. In the export of a copied history, jobs refer to elements of
  * the original collection, which is absent.
  */
-function mappedDataset(
-  job: ModelStoreJob,
-  { src }: JsonObject,
-  path: string,
-  ids: ImportedIdsByModelStoreKey,
-): Resolved {
+function mappedDataset(job: ModelStoreJob, { src }: JsonObject, path: string, ids: ImportedIdLookup): Resolved {
   const mapping = job.input_dataset_mapping ?? {};
   if (src !== 'dce' || !Object.hasOwn(mapping, path) || Object.hasOwn(mapping, `${path}1`)) return undefined;
   return resolved({ id: mapping[path]?.[0] ?? null }, ids);

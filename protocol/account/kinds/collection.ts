@@ -3,6 +3,7 @@ import { z } from 'zod';
 import {
   type AccountLogRecordBase,
   accountRecordNameSchema,
+  annotationSchema,
   createUpsertPatch,
   defineLogEntryType,
   defineRecordKind,
@@ -76,6 +77,10 @@ const created = z.object({
   elementHids: z.number().int().positive().optional(),
   /** Whether the collection gathers the outputs of a tool that was mapped over another collection. */
   implicit: z.boolean().optional(),
+  /** Why a collection from a Galaxy server lacks elements; empty if it lacks none. Absent up to 0.3.0. */
+  failure: z.string().max(1024).optional(),
+  /** The annotation on that server. Galaxy's API shows none for a collection. Absent up to 0.3.0. */
+  annotation: annotationSchema.optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 

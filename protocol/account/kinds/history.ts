@@ -26,6 +26,13 @@ const fields = {
   genomeBuild: z.string().max(255).optional(),
   /** Default access roles for new datasets in this history. */
   newAccess: roleIdsSchema.optional(),
+  /** The lowest number for a new item, in a history from a Galaxy server. Absent up to 0.3.0. */
+  nextHid: z.number().int().positive().optional(),
+  /**
+   * The update time on that server, which is shown until the history changes. `count` makes each write differ from
+   * the last. Absent up to 0.3.0.
+   */
+  importedUpdate: z.object({ time: timestampSchema, count: z.number().int() }).optional(),
 };
 
 const created = z.object({ id: entityId, createdAt: timestampSchema, ...fields, name: accountRecordNameSchema });

@@ -88,6 +88,8 @@ const submitted = z.object({
   library: libraryUpload.optional(),
   /** Marks an upload of one URL that materialises no deferred dataset. Absent up to 0.3.0. */
   isDirect: z.literal(true).optional(),
+  /** The update time of a job from a Galaxy server, which never changes afterwards. Absent up to 0.3.0. */
+  finalUpdateTime: timestampSchema.optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 

@@ -1,0 +1,63 @@
+/** Applies Galaxy's dataset permissions for the owner of histories, and translates their roles for the owner's log. */
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
+import type { GalaxyImportContext, ImportedUser } from '../context.js';
+
+export const DATASET_ACCESS_IMPORT_RULES = {
+  'permissions-narrowed':
+    "Other users lose the right to manage a dataset that is a copy or that its owner could not manage, and a history's default managers are left out. With over 100 access roles, only the owner has access.",
+};
+
+const HELD_ROLES = `SELECT role_id AS id FROM user_role_association WHERE user_id = ?
+  UNION SELECT granted.role_id AS id FROM group_role_association granted
+  JOIN user_group_association joined ON joined.group_id = granted.group_id WHERE joined.user_id = ?`;
+const CACHED_TRANSLATIONS_MAX = 1000;
+
+export interface TranslatedRoles {
+  ids: string[];
+  /** The entries that create the sharing roles among `ids`. */
+  drafts: DraftLogEntry[];
+  isNarrowed?: true;
+}
+
+export class HistoryOwnerAccess {
+  private readonly translations = new Map<string, TranslatedRoles>();
+
+  private constructor(
+    private readonly context: Pick<GalaxyImportContext, 'roles'>,
+    private readonly account: string,
+    private readonly held: ReadonlySet<number>,
+    private readonly isAdmin: boolean,
+  ) {}
+
+  static async read(context: GalaxyImportContext, { row, account }: ImportedUser): Promise<HistoryOwnerAccess> {
+    const roles = await context.database.query(HELD_ROLES, [row.id, row.id]);
+    const admins = String(context.settings.value('admin_users') ?? '').split(',');
+    const isAdmin = admins.some((email) => email.trim() !== '' && email.trim() === row.email);
+    return new HistoryOwnerAccess(context, account, new Set(roles.map(({ id }) => id)), isAdmin);
+  }
+
+  /** Whether Galaxy lets the user read a dataset with these access roles. Owning a copy of it does not suffice. */
+  mayRead(access: readonly number[]): boolean {
+    return this.isAdmin || access.every((role) => this.held.has(role));
+  }
+
+  hasAnyRole(roles: readonly number[]): boolean {
+    return roles.some((role) => this.held.has(role));
+  }
+
+  async translate(roles: readonly number[]): Promise<TranslatedRoles> {
+    if (roles.length === 0) return { ids: [], drafts: [] };
+    if (roles.length > ROLES_PER_PERMISSION_MAX) return { ids: [this.account], drafts: [], isNarrowed: true };
+    const key = roles.join();
+    if (this.translations.size >= CACHED_TRANSLATIONS_MAX) this.translations.clear();
+    const translated = this.translations.get(key) ?? (await this.context.roles.translate(roles, this.account));
+    this.translations.set(key, translated);
+    return translated;
+  }
+}
+
+/** Returns the entries that create the roles, each once. */
+export function listRoleDrafts(translations: readonly TranslatedRoles[]): DraftLogEntry[] {
+  return [...new Map(translations.flatMap(({ drafts }) => drafts).map((one) => [JSON.stringify(one), one])).values()];
+}

@@ -1,0 +1,205 @@
+/**
+ * This folder turns a user's rows into log entries. This file imports histories. Small histories are read together,
+ * and each large one alone. A history is created first and shared last, so that readers never see what was deleted.
+ */
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { clipText } from '../../data/datasets/outcome-size.js';
+import { parseTimestampToMs } from '../../data/histories/query.js';
+import type { GalaxyImportContext, ImportedUser, ImportFinding, ImportUnit, UserImportPart } from '../context.js';
+import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
+import {
+  DATASET_ACCESS_IMPORT_RULES,
+  HistoryOwnerAccess,
+  listRoleDrafts,
+  type TranslatedRoles,
+} from './dataset-access.js';
+import { DATASET_IMPORT_RULES, listPermittedRoles } from './dataset-rows.js';
+import { COLLECTION_IMPORT_RULES, generateCollectionUnits } from './history-collections.js';
+import { generateDatasetUnits } from './history-datasets.js';
+import { HistoryGroup } from './history-group.js';
+import { generateJobUnits, JOB_IMPORT_RULES } from './history-jobs.js';
+import { readHistoryOutline } from './history-outline.js';
+import { readItemOrigins } from './item-origins.js';
+import { buildSharingDrafts, readItemShares } from './item-sharing.js';
+import { NOTES_IMPORT_RULES, type RowNotes, readTagsAndAnnotations } from './row-notes.js';
+import { getText, getTime, groupRows, indexRows, listNumbers, splitIntoPages } from './row-values.js';
+
+export const HISTORY_IMPORT_RULES = {
+  'history-without-owner':
+    'A history belongs to an anonymous session, so nobody could sign in to open it. It is left out, with its items and jobs.',
+  'item-renumbered':
+    "An item has no number, or that of another item, as a conversion has. It gets a number after the history's last.",
+  ...NOTES_IMPORT_RULES,
+  ...DATASET_IMPORT_RULES,
+  ...DATASET_ACCESS_IMPORT_RULES,
+  ...COLLECTION_IMPORT_RULES,
+  ...JOB_IMPORT_RULES,
+};
+
+/** Galaxy never removes a history's row, so a user's blocks stay the same between runs. */
+const HISTORIES_PER_BLOCK = 50;
+const SMALL_HISTORY_ITEMS_MAX = 250;
+
+interface HistoryOwner {
+  user: ImportedUser;
+  access: HistoryOwnerAccess;
+  /** The rows of all the user's histories. */
+  owned: ReadonlySet<number>;
+}
+
+export const importHistories: UserImportPart = async function* (context, user) {
+  const ids = listNumbers(await context.database.select('history', { user_id: user.row.id }, ['id']), 'id');
+  if (ids.length === 0) return;
+  const owner = { user, access: await HistoryOwnerAccess.read(context, user), owned: new Set(ids) };
+  for (const block of splitIntoPages(ids, HISTORIES_PER_BLOCK)) {
+    const key = `histories/${block[0]}`;
+    const histories = await context.database.snapshot(() => readHistories(context, owner, block));
+    let hasChanged = context.isFinal;
+    for await (const unit of generateBlockUnits(context, owner, key, histories)) {
+      context.signal.throwIfAborted();
+      yield {
+        ...unit,
+        build(view, report) {
+          hasChanged = true;
+          return unit.build(view, report);
+        },
+      };
+    }
+    // Any change hides the old update times. The final run also restores those that a crash kept from being written.
+    if (!hasChanged) continue;
+    const build = async (view: AccountView) => histories.flatMap((one) => buildUpdateTime(context, view, one));
+    yield { key: `${key}/times`, source: [context.run, context.now], build };
+  }
+};
+
+/** Yields a finding for each history that is left out because it has no owner. */
+export async function* findHistoriesWithoutOwner(database: Pick<GalaxyDatabase, 'scan'>): AsyncIterable<ImportFinding> {
+  for await (const rows of database.scan('history', { user_id: null }, 1000, ['id', 'purged']))
+    for (const { id, purged } of rows) if (!purged) yield { rule: 'history-without-owner', table: 'history', row: id };
+}
+
+interface GalaxyHistory {
+  row: GalaxyRow;
+  notes: RowNotes;
+  updatedAt: number;
+  newAccess: TranslatedRoles;
+  hasOtherManagers: boolean;
+}
+
+async function readHistories(
+  { database }: GalaxyImportContext,
+  { user, access }: HistoryOwner,
+  ids: readonly number[],
+): Promise<GalaxyHistory[]> {
+  const rows = await database.select('history', { id: ids });
+  const notes = await readTagsAndAnnotations(database, 'history', rows, user.row.id);
+  const defaultsOf = groupRows(await database.select('default_history_permissions', { history_id: ids }), 'history_id');
+  const audited = await readAuditedTimes(database, ids);
+  const histories: GalaxyHistory[] = [];
+  for (const row of rows) {
+    const time = audited.get(row.id)?.update_time;
+    const managers = listPermittedRoles(defaultsOf(row.id), 'manage permissions');
+    histories.push({
+      row,
+      notes: notes[row.id] as RowNotes,
+      updatedAt: getTime(typeof time === 'string' ? parseTimestampToMs(time) : time, row.update_time, row.create_time),
+      newAccess: await access.translate(listPermittedRoles(defaultsOf(row.id), 'access')),
+      hasOtherManagers: managers.length > Number(access.hasAnyRole(managers)),
+    });
+  }
+  return histories;
+}
+
+/** Since Galaxy 21.05, a change is recorded in `history_audit` instead of the history's row. */
+async function readAuditedTimes(database: GalaxyDatabase, ids: readonly number[]): Promise<Map<number, GalaxyRow>> {
+  if (!database.has('history_audit')) return new Map();
+  const sql = `SELECT history_id AS id, MAX(update_time) AS update_time FROM history_audit
+    WHERE history_id IN (${ids.map(() => '?').join()}) GROUP BY history_id`;
+  return indexRows(await database.query(sql, ids));
+}
+
+async function* generateBlockUnits(
+  context: GalaxyImportContext,
+  { user, access, owned }: HistoryOwner,
+  blockKey: string,
+  histories: readonly GalaxyHistory[],
+): AsyncIterable<ImportUnit> {
+  const { database, idOf } = context;
+  yield {
+    key: blockKey,
+    source: histories,
+    build: async (view, report) => [
+      ...listRoleDrafts(histories.map(({ newAccess }) => newAccess)),
+      ...histories.map((history) => buildHistory(context, view, history, report)),
+    ],
+  };
+  const rows = histories.map(({ row }) => row);
+  const isLarge = (row: GalaxyRow) => Number(row.hid_counter) > SMALL_HISTORY_ITEMS_MAX;
+  const groups = [
+    { key: `${blockKey}/small`, members: rows.filter((row) => !isLarge(row)) },
+    ...rows.filter(isLarge).map((row) => ({ key: `history/${row.id}`, members: [row] })),
+  ];
+  const nextHids: Record<number, number> = {};
+  for (const { key, members } of groups.filter(({ members }) => members.length > 0)) {
+    const group = await database.snapshot(async () => {
+      const outline = await readHistoryOutline(context, members, owned);
+      const origins = await readItemOrigins(database, outline, owned, access);
+      return new HistoryGroup(context, { key, user, access, outline, origins });
+    });
+    yield* generateDatasetUnits(group);
+    yield* generateCollectionUnits(group);
+    yield* generateJobUnits(group);
+    Object.assign(nextHids, Object.fromEntries(group.parts.outline.nextHids));
+  }
+  const shares = await readItemShares(database, 'history', rows);
+  const recipients = Object.values(shares).flat().map(context.accountOf);
+  yield {
+    key: `${blockKey}/sharing`,
+    source: [rows, nextHids, shares, recipients, context.settings.requiresSignIn],
+    build: async (view, report) =>
+      rows.flatMap((row) => {
+        const id = idOf('history', row.id);
+        return [
+          createDraftEntry('history.updated', { id, nextHid: nextHids[row.id] }),
+          ...(row.purged ? [createDraftEntry('history.purged', { id })] : []),
+          ...buildSharingDrafts(context, view, 'history', row, shares, report),
+        ];
+      }),
+  };
+}
+
+function buildHistory(
+  { idOf }: GalaxyImportContext,
+  view: AccountView,
+  { row, notes, newAccess, hasOtherManagers }: GalaxyHistory,
+  report: (finding: ImportFinding) => void,
+): DraftLogEntry {
+  const id = idOf('history', row.id);
+  const before = view.get('history', id);
+  const genomeBuild = clipText(getText(row.genome_build) ?? '', 255);
+  notes.findings.forEach(report);
+  if (newAccess.isNarrowed || hasOtherManagers) report({ rule: 'permissions-narrowed', table: 'history', row: row.id });
+  return createDraftEntry('history.created', {
+    id,
+    createdAt: getTime(row.create_time, row.update_time),
+    name: clipText(getText(row.name) || 'Unnamed history', 1024),
+    annotation: notes.annotation,
+    tags: notes.tags,
+    deleted: Boolean(row.deleted || row.purged),
+    archived: Boolean(row.archived),
+    ...((genomeBuild !== '' || before?.genomeBuild) && { genomeBuild }),
+    // Even an empty default would mark new datasets as opened on purpose.
+    ...((newAccess.ids.length > 0 || before?.newAccess) && { newAccess: newAccess.ids }),
+  });
+}
+
+function buildUpdateTime({ idOf, now }: GalaxyImportContext, view: AccountView, history: GalaxyHistory) {
+  const id = idOf('history', history.row.id);
+  const time = Math.min(now, history.updatedAt);
+  const record = view.get('history', id);
+  if (record === undefined || view.importedUpdateTime?.(id) === time) return [];
+  const count = (record.importedUpdate?.count ?? 0) + 1;
+  return [createDraftEntry('history.updated', { id, importedUpdate: { time, count } })];
+}

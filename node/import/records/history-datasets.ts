@@ -1,0 +1,169 @@
+/** Yields the units of the datasets in some histories, with their permissions and origins. */
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { GalaxyImportContext, ImportFinding, ImportUnit } from '../context.js';
+import { listRoleDrafts, type TranslatedRoles } from './dataset-access.js';
+import {
+  buildDatasetDrafts,
+  type GalaxyDatasetItem,
+  type GalaxyDatasetTable,
+  hasUnfinishedDatasets,
+  type PlacedGalaxyDataset,
+  readDatasetItems,
+} from './dataset-rows.js';
+import type { HistoryGroup } from './history-group.js';
+import { type ElementCopy, HDA, LDDA, type PlacedRow, selectByIds } from './history-outline.js';
+import { getNumber, groupRows, indexRows, listNumbers, splitIntoPages } from './row-values.js';
+
+const DATASETS_PER_UNIT = 250;
+const COPIED_FROM_LDDA = 'copied_from_library_dataset_dataset_association_id';
+
+/** Everything that the entries of one dataset depend on. */
+interface HistoryDataset {
+  item: GalaxyDatasetItem;
+  history: number;
+  hid: number;
+  /** Set for the hidden copy of a collection's element. */
+  copyId: string | undefined;
+  /** The nearest and the first of the datasets that it was copied from. */
+  originals: number[];
+  /** The `library_dataset` row that it was copied from. */
+  libraryDataset: number | undefined;
+  convertedFrom: number | undefined;
+  producer: { job: string; output?: string } | undefined;
+  access: TranslatedRoles;
+  manage: TranslatedRoles;
+  isUnreadable: boolean;
+  isNarrowed: boolean;
+}
+
+export async function* generateDatasetUnits(group: HistoryGroup): AsyncIterable<ImportUnit> {
+  const { context } = group;
+  const { outline, key } = group.parts;
+  const copies = [...outline.elementCopies.values()];
+  const lists: [string, GalaxyDatasetTable, (PlacedRow | ElementCopy)[]][] = [
+    ['datasets', HDA, outline.datasets],
+    ['elements', HDA, copies.filter(({ table }) => table === HDA)],
+    ['library-elements', LDDA, copies.filter(({ table }) => table === LDDA)],
+  ];
+  for (const [name, table, places] of lists) {
+    for (const [number, page] of splitIntoPages(places, DATASETS_PER_UNIT).entries()) {
+      const datasets = await readDatasets(group, table, page);
+      yield {
+        key: `${key}/${name}/${number}`,
+        source: [datasets, context.isFinal && hasUnfinishedDatasets(datasets.map(({ item }) => item))],
+        build: (view, report) => buildDrafts(context, view, datasets, report),
+      };
+    }
+  }
+}
+
+async function readDatasets(
+  group: HistoryGroup,
+  table: GalaxyDatasetTable,
+  places: readonly (PlacedRow | ElementCopy)[],
+): Promise<HistoryDataset[]> {
+  const { database } = group.context;
+  const { user, access, origins } = group.parts;
+  const areCopies = places.some((place) => 'id' in place);
+  const { items, conversionsOf, libraryRows } = await database.snapshot(async () => {
+    const rows = await database.select(table, { id: [...new Set(places.map(({ row }) => row.id))] });
+    const own = areCopies ? [] : listNumbers(rows, 'id');
+    const conversions = await selectByIds(
+      database,
+      'implicitly_converted_dataset_association',
+      own,
+      undefined,
+      'hda_id',
+    );
+    const fromLibrary = listNumbers(rows, table === LDDA ? 'id' : COPIED_FROM_LDDA);
+    return {
+      items: await readDatasetItems(database, table, rows, areCopies ? undefined : user.row.id),
+      conversionsOf: groupRows(conversions, 'hda_id'),
+      libraryRows: indexRows(await selectByIds(database, LDDA, fromLibrary, ['id', 'library_dataset_id'])),
+    };
+  });
+  const itemsByRow = new Map(items.map((item) => [item.row.id, item]));
+  const datasets: HistoryDataset[] = [];
+  for (const place of places) {
+    const item = itemsByRow.get(place.row.id);
+    if (item === undefined) continue;
+    const { row } = item;
+    const { history, hid } = place;
+    const chain = table === HDA ? origins.datasetChain(row.id).slice(areCopies ? 0 : 1) : [];
+    const libraryRow = libraryRows.get(Number(table === LDDA ? row.id : row[COPIED_FROM_LDDA]));
+    const isUnreadable = !access.mayRead(item.access);
+    const isCopy = areCopies || chain.length > 0 || libraryRow !== undefined;
+    // A manager can open the record here, whereas in Galaxy the role belongs to the file that all copies share.
+    const keepsManagers = !isCopy && !isUnreadable && access.hasAnyRole(item.manage);
+    const roles = await access.translate(isUnreadable ? [] : item.access);
+    const manage = await access.translate(keepsManagers ? item.manage : []);
+    const losesManagers = !keepsManagers && item.manage.length > Number(access.hasAnyRole(item.manage));
+    datasets.push({
+      ...{ item, history, hid, isUnreadable, manage },
+      copyId: 'id' in place ? place.id : undefined,
+      originals: [...new Set([chain[0], chain.at(-1)].flatMap((one) => one?.id ?? []))],
+      libraryDataset: getNumber(libraryRow?.library_dataset_id),
+      convertedFrom: getNumber(conversionsOf(row.id)[0]?.hda_parent_id),
+      producer: table === HDA && !isUnreadable ? group.link(origins.datasetProducer(row.id), history) : undefined,
+      // The name and the notes of an unreadable dataset are for its owner only.
+      access: isUnreadable ? { ids: [user.account], drafts: [] } : roles,
+      // The manager of an original keeps that right on the original, so an ordinary copy is not worth a finding.
+      isNarrowed: Boolean(roles.isNarrowed || manage.isNarrowed || (losesManagers && !isCopy)),
+    });
+  }
+  return datasets;
+}
+
+async function buildDrafts(
+  context: GalaxyImportContext,
+  view: AccountView,
+  datasets: readonly HistoryDataset[],
+  report: (finding: ImportFinding) => void,
+): Promise<DraftLogEntry[]> {
+  const placed = datasets.map((one) => place(context, view, one));
+  for (const { item, hid, copyId, isNarrowed } of datasets) {
+    const about = { table: item.table, row: item.row.id };
+    if (copyId !== undefined) report({ rule: 'element-copied', ...about, detail: `number ${hid}` });
+    else if (hid !== item.row.hid) report({ rule: 'item-renumbered', ...about, detail: `number ${hid}` });
+    if (isNarrowed) report({ rule: 'permissions-narrowed', ...about });
+  }
+  return [
+    ...listRoleDrafts(datasets.flatMap(({ access, manage }) => [access, manage])),
+    ...(await buildDatasetDrafts(context, view, placed, report)),
+    ...placed.flatMap(({ fields }) => buildNumberRepair(view, 'dataset', fields.id, fields.hid)),
+  ];
+}
+
+/** Between two units, a new item can have the number of a renumbered one, and the node may then have renumbered either. */
+export function buildNumberRepair(
+  view: AccountView,
+  kind: 'dataset' | 'collection',
+  id: string,
+  hid: number,
+): DraftLogEntry[] {
+  return (view.get(kind, id)?.settledHid ?? hid) === hid ? [] : [createDraftEntry('item.hid', { kind, id, hid })];
+}
+
+function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: HistoryDataset): PlacedGalaxyDataset {
+  const { item, copyId, libraryDataset, convertedFrom, isUnreadable, manage } = dataset;
+  const id = copyId ?? idOf(HDA, item.row.id);
+  const [nearest, first] = dataset.originals.map((row) => idOf(HDA, row));
+  const isFromLibrary = nearest === undefined && libraryDataset !== undefined;
+  const fields: PlacedGalaxyDataset['fields'] = {
+    id,
+    history: idOf('history', dataset.history),
+    hid: dataset.hid,
+    // Roles in a creation entry only restrict. An update of them would also grant access by id.
+    access: dataset.access.ids,
+    ...((manage.ids.length > 0 || view.get('dataset', id)?.manage) && { manage: manage.ids }),
+    ...(nearest !== undefined && { copiedFrom: nearest }),
+    ...(first !== undefined && { firstOriginal: first }),
+    ...(isFromLibrary && { copiedFrom: idOf('library_dataset', libraryDataset), isFromLibrary }),
+    ...(convertedFrom !== undefined && { derivedFrom: idOf(HDA, convertedFrom) }),
+    ...dataset.producer,
+    ...(copyId !== undefined && { visible: false, annotation: null, ...(isUnreadable && { tags: [] }) }),
+  };
+  return { item, fields, isUnreadable };
+}
