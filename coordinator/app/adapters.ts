@@ -5,6 +5,7 @@
 
 import type { Server } from 'node:http';
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
+import { findOldestSupportedPeerVersion, listStoredImportedServers } from '../../protocol/log/imported-servers.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import { enforceProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
@@ -105,6 +106,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
       locate: core.locationOf,
       firstVisits: options['gateway.timeNodes'] ? firstVisits : undefined,
       ways: page.ways,
+      importedServers: () => listStoredImportedServers(core.store),
     },
     core.live.follow(() => ({
       networkUrl,
@@ -143,6 +145,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
       heads,
       reports,
       erasures,
+      findOldestVersion: () => findOldestSupportedPeerVersion(core.store),
       signer: key,
       clock,
       log,
@@ -246,6 +249,7 @@ async function serveCalls(
     {
       lobby,
       host,
+      findOldestVersion: () => findOldestSupportedPeerVersion(core.store),
       standbyAddresses: () => seat.partner?.addresses ?? [],
       invitations,
       members,

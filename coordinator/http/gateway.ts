@@ -22,6 +22,11 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { SIGN_IN_RETURN_TO_NODE_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
 import { getTunnelPeer, type HttpProxyDeps } from '../../protocol/wire/http-proxy.js';
+import {
+  addImportedServerToLink,
+  isLinkWithoutServer,
+  selectServersAtHost,
+} from '../../protocol/wire/imported-links.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
@@ -70,6 +75,8 @@ export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
   firstVisits?: Pick<BrowserLatencyProbePlanner, 'pageFor'> | undefined;
   /** Records traffic flows from users to nodes, for the dashboard's map. */
   ways?: Pick<GeoTrafficFlowCounter, 'add'>;
+  /** Lists the Galaxy servers that members have imported. Their host names may lead to this gateway. */
+  importedServers?: () => Promise<{ hosts: readonly string[] }[]>;
   clock: Clock;
   log: Logger;
 }
@@ -121,6 +128,7 @@ export class CoordinatorHttpGateway {
       release = await (isJobSubmission(request.raw)
         ? this.clientLimiter.takeForSubmission(client, gone)
         : this.clientLimiter.take(client, gone));
+      if (isPage && isLinkWithoutServer(facts.url)) await this.keepImportedHost(request, facts);
       const visit: RequestContext = {
         facts,
         client,
@@ -148,6 +156,14 @@ export class CoordinatorHttpGateway {
       release?.();
     }
     return reply;
+  }
+
+  /** Moves the host name of an imported server into the link, because a redirect to a node would lose it. */
+  private async keepImportedHost(request: FastifyRequest, facts: GatewayRequestInfo): Promise<void> {
+    const host = request.headers.host ?? '';
+    if (selectServersAtHost((await this.deps.importedServers?.()) ?? [], host).length === 0) return;
+    facts.url = addImportedServerToLink(facts.url, host);
+    request.raw.url = facts.url;
   }
 
   /**

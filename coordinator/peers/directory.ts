@@ -1,6 +1,7 @@
 /** The coordinator's handlers for `/galaxy/directory/1`. Only an account's home node may change the account. */
 
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
+import { IMPORTED_SERVERS_INDEX_KEY } from '../../protocol/account/kinds/imported.js';
 import { type AccountRecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import {
   ACCOUNT_LEASES_PER_PAGE_MAX,
@@ -183,6 +184,14 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
         'library',
         ...SHAREABLE_ITEM_KINDS,
       ]),
+    })),
+    defineRpcHandler(accountDirectoryCalls.importLogs, async () => ({
+      logs: await listSharingOwners(
+        deps.logs(),
+        IMPORTED_SERVERS_INDEX_KEY,
+        ['importedServer'],
+        DIRECTORY_ACCOUNTS_PER_CALL_MAX,
+      ),
     })),
     defineRpcHandler(accountDirectoryCalls.libraryLogs, async ({ libraries }) => {
       const logs = new Set<string>();

@@ -30,6 +30,8 @@ export interface JoinRequestHandlerDeps {
    * yet.
    */
   standbyAddresses?(): string[];
+  /** Returns the oldest version that a member may run, which an import raises. */
+  findOldestVersion?(): Promise<string>;
   invitations: NodeInvitationService;
   members: NodeMembershipList;
   reachability: NodeReachabilityChecker;
@@ -46,7 +48,7 @@ export async function serveJoinRequests(
     // Check the version first, so that a rejection does not use up the invitation.
     const unfit = findVersionIncompatibility(request, {
       version: packageVersion(),
-      oldest: OLDEST_SUPPORTED_PEER_VERSION,
+      oldest: (await deps.findOldestVersion?.()) ?? OLDEST_SUPPORTED_PEER_VERSION,
     });
     if (unfit !== undefined) throw nodeRegistrationErrors(unfit.code, unfit.data);
     const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {

@@ -81,6 +81,8 @@ export interface NodeRegistrationServerDeps {
   heads: Pick<NodeAccountLogPositionTracker, 'observe'>;
   reports?: Pick<NodeToCoordinatorLogWatermarks, 'observe'>;
   erasures: Pick<CoordinatorAccountErasureService, 'news'>;
+  /** Returns the oldest version that a member may run, which an import raises. It replaces `versionMin`. */
+  findOldestVersion?(): Promise<string>;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -309,7 +311,7 @@ export class NodeRegistrationServer {
       {
         nowMs: arrivedAtMs,
         graceMs: MEMBER_CREDENTIAL_GRACE_MS,
-        versionMin: this.options.versionMin,
+        versionMin: (await this.deps.findOldestVersion?.()) ?? this.options.versionMin,
         version: packageVersion(),
         members: getOtherNodeVersions(registry.list(), peer),
         requireReachableUrl: this.options.requireReachableUrl,

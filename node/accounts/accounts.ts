@@ -16,6 +16,7 @@ import {
   isAnonymousAccount,
 } from '../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../protocol/log/account-log.js';
+import { assertAccountWritable } from '../../protocol/log/draft-check.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type DomainError, isDomainError } from '../../protocol/runtime/errors.js';
@@ -345,6 +346,7 @@ export class Accounts implements LifecycleService {
     change: { current?: string; password: string; confirm?: string | null },
   ): Promise<void> {
     const password = validateNewPassword(change.password, change.confirm);
+    assertAccountWritable(await this.deps.accountLog.view(account));
     const known = await retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.byId(account));
     if (!known) throw accountErrors('not-found', { id: account });
     // The current password is omitted only for an authorised reset, which the caller has already checked.
@@ -384,6 +386,7 @@ export class Accounts implements LifecycleService {
     const { username: typed = before.username } = change;
     const username = typed === before.username ? typed : checkUsername(typed);
     if (email === before.email && username === before.username) return;
+    assertAccountWritable(await this.deps.accountLog.view(account));
     if (email !== before.email) this.admission.require({ action: 'change-email', email, source }, account);
     await this.deps.directory
       .update(account, { email, username })

@@ -2,6 +2,7 @@
 
 import { type AccountView, isAnonymousAccount } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { assertAccountWritable } from '../../protocol/log/draft-check.js';
 import { formatGalaxySize } from '../../protocol/runtime/text/amounts.js';
 import { accountErrors } from './errors.js';
 import type { InstitutionRoleGroupQuotaLogs } from './institution/institutions.js';
@@ -32,11 +33,12 @@ export class DiskQuotaChecker {
 
   /**
    * Checks the quota before an operation that uses storage. `more` is the expected size in bytes, if known.
-   * @throws `accounts/over-quota`
+   * @throws `accounts/over-quota`, `log/read-only`
    */
   async requireRoom(account: string, more = 0): Promise<void> {
     await this.deps.institutions?.refresh(account);
     const view = await this.deps.accountLog.view(account);
+    assertAccountWritable(view);
     const limit = this.limitOf(view);
     if (limit === undefined) return;
     const { bytes } = view.usage();

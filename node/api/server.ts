@@ -52,6 +52,7 @@ import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
 import type { ApiRouteDepsAndOptions, ApiServerOptions } from './http/route-file.js';
 import { installJsonStreaming } from './http/streamed-responses.js';
+import { installImportedIdTranslation } from './imported/old-ids.js';
 import { API_ROUTE_MODULES } from './routes.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
@@ -211,6 +212,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     const resource = getApiResourceName(url);
     if (resource !== undefined) served.add(resource);
   });
+  installImportedIdTranslation(app, deps);
   installSignInHandOff(app, context);
   installHomeNodeProxying(app, context);
   installJsonStreaming(app, log);

@@ -9,6 +9,7 @@ import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { prepareBlobFolder } from '../../protocol/blobs/shared-folder.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { listStoredImportedServers } from '../../protocol/log/imported-servers.js';
 import { bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
@@ -49,6 +50,7 @@ import { ApiKeyEncryptionKeys } from '../accounts/auth/key-ring.js';
 import type { PasswordHasher } from '../accounts/auth/passwords.js';
 import type { TrustedSessionTokenIssuers } from '../accounts/auth/session.js';
 import { HeldAccountLeases } from '../accounts/held-leases.js';
+import { ImportedServerRegistry } from '../accounts/institution/imported-servers.js';
 import { InstitutionLogLeaseSource } from '../accounts/institution/institution-lease.js';
 import { InstitutionRoleGroupQuotaLogs } from '../accounts/institution/institutions.js';
 import { LogBackedRoleGroupQuotaStore } from '../accounts/institution/log-rights.js';
@@ -137,6 +139,7 @@ export interface NodeCore {
   unmerged: UnmergedAccountLogEntryTracker;
   origins: AccountOriginNodeCache;
   institutions: InstitutionRoleGroupQuotaLogs;
+  importedServers: ImportedServerRegistry;
   /** The placement rules that decide which nodes may hold each account's log and files, and run its jobs. */
   placement: DataPlacementPolicy;
   evicted: EvictedLocalOnlyAccountLogs;
@@ -312,7 +315,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
 async function openData(
   { options, live, runtime, folder, key, lifecycle }: CoreBase,
   { store, storeFolder, sharedFolder, blobFolder }: Storage,
-  { membership, leases, guests, tombstones, unclaimed, secrets }: Ownership,
+  { membership, leases, guests, tombstones, unclaimed, secrets, neighbours }: Ownership,
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
@@ -364,7 +367,12 @@ async function openData(
     'institutions',
     new InstitutionRoleGroupQuotaLogs({ self: key.peerId, store, log, lease, membership, originOf, clock, logger }),
   );
-  return { origins, unmerged, log, blobs, institutions, placement, evicted, gate };
+  const findLogs = async () => [
+    ...(await listStoredImportedServers(store)).map((server) => server.log),
+    ...((await neighbours.now.findImportLogs?.()) ?? []),
+  ];
+  const importedServers = new ImportedServerRegistry({ institutions, findLogs, clock });
+  return { origins, unmerged, log, blobs, institutions, importedServers, placement, evicted, gate };
 }
 
 function createAccounts(

@@ -7,6 +7,7 @@ import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
+import { getTimeFromId } from '../../protocol/wire/ids.js';
 import { BulkAccountLogWriteService } from '../data/bulk/changes.js';
 import { DatasetCollectionService } from '../data/collections/collections.js';
 import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js';
@@ -15,6 +16,7 @@ import { Datasets } from '../data/datasets/datasets.js';
 import { MetadataRefresher } from '../data/datasets/metadata-refresher.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
+import { ImportedIdResolver } from '../data/imported/id-resolver.js';
 import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
 import type { UserDataAccessSettings } from '../data/sharing/access.js';
@@ -88,7 +90,9 @@ export function createShareableItemDeps(core: NodeCore) {
   const { clock } = core.runtime;
   const community = live.follow(
     (): UserDataAccessSettings => ({
-      rolesOf: (account, owner) => ({ has: (role) => accounts.roles.has(account, role, owner) }),
+      rolesOf: (account, owner) => ({
+        has: (role) => accounts.roles.has(account, role, owner) || core.importedServers.isUserOf(role, account),
+      }),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],
       isLocalOnly: (account) => core.placement.isLocalOnly(account),
@@ -109,6 +113,20 @@ export function createShareableItemDeps(core: NodeCore) {
     otherHomes: () => neighbours.now.otherHomes,
     elsewhere: () => neighbours.now.accountCalls,
   };
+}
+
+export function createImportedIdResolver(core: NodeCore): ImportedIdResolver {
+  const { ids, neighbours, institutions, accounts } = core;
+  const { clock } = core.runtime;
+  return new ImportedIdResolver({
+    ...createShareableItemDeps(core),
+    servers: core.importedServers,
+    isStandalone: () => neighbours.isAlone,
+    looksIssued: (id) =>
+      getTimeFromId(id) < clock.now() + DAY_MS &&
+      (ids.isOwn(id) || institutions.affiliations.creatorOf(id) !== undefined),
+    hasAccount: async (account) => (await accounts.people.addressOf(account)) !== undefined,
+  });
 }
 
 const CONCURRENT_LOG_FETCHES_MAX = 16;

@@ -27,6 +27,7 @@ import type { NodeAdminOverviewService } from '../status/overview.js';
 import type { UserDataLocationDescriber } from '../status/user-copies.js';
 import { createWebFrontend } from '../web/web.js';
 import type { NodeCore } from './core.js';
+import { createImportedIdResolver } from './data-services.js';
 import type { NodeFeatureServices } from './services.js';
 
 export interface NodeHttpServerDeps {
@@ -72,8 +73,23 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
   const effects = new HttpRequestSideEffectTracker(() => networkUrl() !== undefined);
   log.onApplied(({ own }) => own && effects.note());
   core.neighbours.directory.beforeChange(() => effects.note());
+  const importedIds = createImportedIdResolver(core);
   return createApiServer(
-    { ...domain, accounts, blobs, options, clock, random, log: logger, identity, siteUrl, web, effects, userCopies },
+    {
+      ...domain,
+      importedIds,
+      accounts,
+      blobs,
+      options,
+      clock,
+      random,
+      log: logger,
+      identity,
+      siteUrl,
+      web,
+      effects,
+      userCopies,
+    },
     {
       listen: options.listen,
       opening: deps.opening,

@@ -46,13 +46,14 @@ export function createRemoteSharingServices(
     syncAnnouncements: (peer, signal) => detection.compare(peer, signal),
     extent: (account, signal) => calls.extent(account, signal),
   });
+  const owners = new NetworkSharedItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) });
   const otherHomes = new RemoteAccountReader({
     ...base,
     leases: core.guests,
     placement,
-    directory: new NetworkSharedItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
+    directory: owners,
     check: (id) => (isRoleGroupQuotaLogId(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
     named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,
   });
-  return { calls, copies, otherHomes };
+  return { calls, copies, owners, otherHomes };
 }

@@ -12,6 +12,7 @@ import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { COORDINATOR_STORAGE_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
+import { canServeImports, FIRST_VERSION_THAT_SERVES_IMPORTS } from '../../protocol/wire/versions.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import type { TemporaryNodeShutdown } from '../network/away/absence.js';
@@ -199,6 +200,21 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   isUpgraded(): boolean {
     return this.network.peers.isUpgraded(this.network.registration.coordinatorVersion);
+  }
+
+  listPeersUnableToServeImports(): { name: string; version: string | undefined }[] {
+    const { peers, registration } = this.network;
+    const { coordinatorVersion: version } = registration;
+    const isReady = canServeImports(version);
+    return [
+      ...(isReady ? [] : [{ name: 'the coordinator', version }]),
+      ...peers.listOlderThan(FIRST_VERSION_THAT_SERVES_IMPORTS),
+    ];
+  }
+
+  async findImportLogs(): Promise<string[]> {
+    const { coordinatorVersion: version } = this.network.registration;
+    return version === undefined || canServeImports(version) ? this.services.owners.importLogs() : [];
   }
 
   get fetched(): BlobFetchCountsByLookupMethod {

@@ -177,7 +177,7 @@ async function shareStandaloneKeys({ localDirectory, store, log, secrets, runtim
       if (!(await hasUnsharedKey(store, account))) continue;
       // After a failure, the account's next entry brings the key with it.
       await log
-        .append(account, (view) => secrets.buildSharedKeyDrafts(view))
+        .append(account, (view) => secrets.buildSharedKeyDrafts(view), { ignoresReadOnly: true })
         .catch((err: unknown) =>
           runtime.logger.warn({ account, err }, "failed to share the key of an account's secrets"),
         );

@@ -112,6 +112,8 @@ export interface NetworkAccountsClient {
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
   readonly userHomes?: RemoteUserAdministrationClient;
   readonly libraryLinks?: Pick<DataLibraryAccountLogLocator, 'of'>;
+  /** Returns the logs that record an imported Galaxy server at those peers that respond. Absent on a standalone node. */
+  findImportLogs?(): Promise<string[]>;
   /** The host that takes other members' WebSockets. Absent on a standalone node. */
   readonly peerSockets?: Pick<P2pHost, 'acceptWebSocket'>;
   /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
@@ -164,6 +166,11 @@ export interface PeerNetworkStatusReader {
   addresses(): string[];
   /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
   isUpgraded(): boolean;
+  /**
+   * Lists the members, and the coordinator, that cannot serve imported accounts. A peer whose version is unknown counts
+   * too. Absent on a standalone node.
+   */
+  listPeersUnableToServeImports?(): { name: string; version: string | undefined }[];
   facts(): PeerNetworkStatusSnapshot | undefined;
   figures(): NodeNetworkMetrics | undefined;
   /** Number of blobs requested from peers, and how many of them were located through the DHT. */

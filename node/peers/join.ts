@@ -7,6 +7,7 @@
 import { joinCall, ownNodeRevocationStatusCall, type PublicUrlReachability } from '../../protocol/calls/join.js';
 import { listPeerSocketAddresses } from '../../protocol/calls/peer-sockets.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
+import { findOldestSupportedPeerVersion } from '../../protocol/log/imported-servers.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -21,7 +22,6 @@ import { assertInvitationNotExpired, parseInvitation } from '../../protocol/trus
 import { NodeMembershipList } from '../../protocol/trust/members.js';
 import { LIBP2P_PROTOCOL_LIMITS, REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import {
   type JoinedNetworkRecord,
@@ -112,7 +112,7 @@ export async function joinNetwork(
         network: invitation.network,
         secret: invitation.secret,
         version: packageVersion(),
-        oldest: OLDEST_SUPPORTED_PEER_VERSION,
+        oldest: await findOldestSupportedPeerVersion(store),
         addresses: (about.listening ?? lobby.addresses()).slice(0, PEER_ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };

@@ -19,6 +19,7 @@ import {
 } from '../../protocol/calls/register.js';
 import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { findOldestSupportedPeerVersion } from '../../protocol/log/imported-servers.js';
 import { ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
 import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -40,7 +41,6 @@ import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
-import { OLDEST_SUPPORTED_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldAccountLeases } from '../accounts/held-leases.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
@@ -353,8 +353,9 @@ export class NodePeerNetwork implements LifecycleService {
         ],
         checkTerm: (from) => this.coordinators.accept(from),
         hello: async (requestedStart) => {
+          const oldest = await findOldestSupportedPeerVersion(deps.store);
           await lineage.announce();
-          return this.hello(requestedStart);
+          return { ...this.hello(requestedStart), oldest };
         },
         digest: () => ({
           ...withoutAge(deps.digest()),
@@ -463,7 +464,6 @@ export class NodePeerNetwork implements LifecycleService {
       ...(witness === undefined ? {} : { witness }),
       roster: this.coordinators.roster?.token,
       version: packageVersion(),
-      oldest: OLDEST_SUPPORTED_PEER_VERSION,
       publicUrl: options.publicUrl,
       addresses: host.addresses().slice(0, PEER_ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,

@@ -23,6 +23,7 @@ import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
 import {
   acceptsIndirectConnections,
   isAtLeastVersion030,
+  isMemberReadyFor,
   isMemberReadyForVersion030,
 } from '../../protocol/wire/versions.js';
 import type { ReplicaHolder, ReplicaHolderList } from '../network/replication/holders.js';
@@ -194,6 +195,15 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     if (!this.areAllUpgraded) return false;
     if (coordinatorVersion !== undefined) return isAtLeastVersion030(coordinatorVersion);
     return [...this.known.values()].some(({ version }) => version !== undefined);
+  }
+
+  /** Lists the other members that are not known to run at least this version. */
+  listOlderThan(version: string): { name: string; version: string | undefined }[] {
+    const { members, host } = this.deps;
+    return members
+      .list()
+      .filter(({ peerId }) => peerId !== host.peerId && !isMemberReadyFor(version, this.known.get(peerId)))
+      .map(({ peerId }) => ({ name: this.nameOf(peerId), version: this.known.get(peerId)?.version }));
   }
 
   /** Returns every address at which a member can be dialled: its own, its verified web address, and the relays. */

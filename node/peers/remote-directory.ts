@@ -141,6 +141,10 @@ export class AccountDirectoryClient implements UserDirectory {
     return (await this.callDirectory(accountDirectoryCalls.published, {})).owners;
   }
 
+  async importLogs(): Promise<string[]> {
+    return (await this.callDirectory(accountDirectoryCalls.importLogs, {})).logs;
+  }
+
   async libraryLogs(libraries: string[]): Promise<string[]> {
     return (await this.callDirectory(accountDirectoryCalls.libraryLogs, { libraries })).logs;
   }

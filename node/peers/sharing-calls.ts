@@ -1,5 +1,6 @@
 /** A node's client and server of `/galaxy/sharing/1`, which finds the owners of shared items. */
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
+import { IMPORTED_SERVERS_INDEX_KEY } from '../../protocol/account/kinds/imported.js';
 import { SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import { SHARING_OWNERS_LISTED_MAX } from '../../protocol/calls/directory.js';
 import {
@@ -53,6 +54,8 @@ export class SharedItemLookupRpcEndpoint implements LifecycleService {
         ['library', ...SHAREABLE_ITEM_KINDS],
         SHARING_OWNERS_LISTED_MAX,
       );
+    if (query.of === 'imported')
+      return listSharingOwners(accountLog, IMPORTED_SERVERS_INDEX_KEY, ['importedServer'], SHARING_OWNERS_LISTED_MAX);
     const owner = await accountLog.ownerOf(query.id);
     return owner === undefined ? [] : [owner];
   }

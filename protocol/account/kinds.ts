@@ -10,7 +10,7 @@ import { customGenomeBuildRecordKind } from './kinds/genome-build.js';
 import { historyKind } from './kinds/history.js';
 import { openIdIdentityKind } from './kinds/identity.js';
 import { impersonationKind } from './kinds/impersonation.js';
-import { importedAliasKind, importedServerKind } from './kinds/imported.js';
+import { importedAliasKind, importedAliasTableKind, importedServerKind } from './kinds/imported.js';
 import { invocationKind } from './kinds/invocation.js';
 import { jobRecordKind } from './kinds/job.js';
 import { jobEmailRequestRecordKind } from './kinds/job-notice.js';
@@ -65,6 +65,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   quota: quotaRecordKind,
   importedServer: importedServerKind,
   importedAlias: importedAliasKind,
+  importedAliasTable: importedAliasTableKind,
 };
 
 export type AccountRecordKind = keyof typeof ACCOUNT_RECORD_KIND_DEFINITIONS;

@@ -234,6 +234,13 @@ export const accountDirectoryCalls = {
     request: z.object({}),
     response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
   }),
+  /** Lists the institutions' logs that record an imported Galaxy server. Since 0.4.0. */
+  importLogs: defineCall({
+    protocol,
+    name: 'importLogs',
+    request: z.object({}),
+    response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
+  }),
   /** The logs in the repository that hold parts of these libraries. */
   libraryLogs: defineCall({
     protocol,

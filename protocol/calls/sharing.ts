@@ -13,6 +13,8 @@ const ownerQuery = z.discriminatedUnion('of', [
   z.object({ of: z.literal('item'), id: entityId }),
   z.object({ of: z.literal('shared'), with: entityId }),
   z.object({ of: z.literal('published') }),
+  /** Since 0.4.0. */
+  z.object({ of: z.literal('imported') }),
 ]);
 export type SharedItemOwnerQuery = z.output<typeof ownerQuery>;
 

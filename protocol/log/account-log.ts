@@ -68,7 +68,7 @@ export interface AccountViewOptions {
 }
 
 export interface AccountAppendOptions {
-  /** Also writes to an imported account that is still read-only. For the import itself, and for erasure. */
+  /** Also writes to an imported account that is still read-only. For the import itself, erasure and signing in. */
   ignoresReadOnly?: boolean;
 }
 

@@ -1,6 +1,8 @@
 /** Validates draft entries before they are appended, since entries are replicated and permanent. */
 import { getCompiledEntrySchema, isLogEntryType } from '../account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../account/entry.js';
+import { isAccountReadOnly } from '../account/read-only.js';
+import type { AccountView } from '../account/records.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
 import { accountLogErrors } from './errors.js';
@@ -47,4 +49,12 @@ export function validateDraftEntry({ type, payload }: DraftLogEntry): ValidatedD
     });
   }
   return { type, bytes };
+}
+
+/**
+ * Rejects a change to a read-only account before its first effect. The log would reject only the entry that follows.
+ * @throws `log/read-only`
+ */
+export function assertAccountWritable(view: AccountView): void {
+  if (isAccountReadOnly(view)) throw accountLogErrors('read-only');
 }

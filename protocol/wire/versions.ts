@@ -10,12 +10,19 @@ export const OLDEST_SUPPORTED_PEER_VERSION = '0.1.0';
  */
 export const FIRST_RELEASE_VERSION = '0.1.0';
 
+/** The first version that can serve imported accounts. It is the oldest supported one in a network that has any. */
+export const FIRST_VERSION_THAT_SERVES_IMPORTS = '0.4.0';
+
 /** The first version that supports placement rules, institution logs and ranking successful results above failures. */
 const UPGRADED_VERSION = '0.3.0';
 
 /** Whether a version is 0.3.0 or later. An unknown version counts as older. */
 export function isAtLeastVersion030(version: string | undefined): boolean {
   return version !== undefined && compareVersions(version, UPGRADED_VERSION) >= 0;
+}
+
+export function canServeImports(version: string | undefined): boolean {
+  return version !== undefined && compareVersions(version, FIRST_VERSION_THAT_SERVES_IMPORTS) >= 0;
 }
 
 /** Whether a member of this version accepts relayed connections and WebSockets. */
@@ -30,8 +37,17 @@ export function acceptsIndirectConnections(version: string | undefined): boolean
 export function isMemberReadyForVersion030(
   member: { state: string; version?: string | undefined } | undefined,
 ): boolean {
+  return isMemberReadyFor(UPGRADED_VERSION, member);
+}
+
+/** Whether a member runs at least this version, has never registered, or has left. */
+export function isMemberReadyFor(
+  version: string,
+  member: { state: string; version?: string | undefined } | undefined,
+): boolean {
   if (member === undefined) return false;
-  return ['joined', 'drained', 'revoked'].includes(member.state) || isAtLeastVersion030(member.version);
+  if (['joined', 'drained', 'revoked'].includes(member.state)) return true;
+  return member.version !== undefined && compareVersions(member.version, version) >= 0;
 }
 
 export interface SupportedPeerVersionRange {

@@ -85,7 +85,10 @@ export class SignUpAndSignInGuard {
   }
 
   private async save(account: string, action: string, preferences: JsonObject): Promise<void> {
-    await this.deps.accountLog.append(account, () => [preferenceDraft(account, preferences)]);
+    // These steps precede even reading.
+    await this.deps.accountLog.append(account, () => [preferenceDraft(account, preferences)], {
+      ignoresReadOnly: true,
+    });
     await this.deps.audit?.record({ type: 'account', action, owner: account });
   }
 }

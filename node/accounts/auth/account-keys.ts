@@ -5,6 +5,7 @@
 
 import type { AccountView, ApiKeyRecord } from '../../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import { assertAccountWritable } from '../../../protocol/log/draft-check.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
@@ -55,6 +56,7 @@ export class AccountApiKeys {
    */
   create(account: string, authorize?: () => Promise<void>): Promise<string> {
     return this.mutex.take(account, async () => {
+      assertAccountWritable(await this.deps.accountLog.view(account));
       await authorize?.();
       return this.add(account);
     });

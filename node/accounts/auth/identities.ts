@@ -3,10 +3,12 @@
  * hashes alongside those of API keys so that any node can find the account. A revoked hash is never reusable, so
  * relinking an identity uses the next hash in its sequence.
  */
+
 import { createHash } from 'node:crypto';
 import type { OpenIdIdentityRecord } from '../../../protocol/account/kinds/identity.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { assertAccountWritable } from '../../../protocol/log/draft-check.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { retryOnCoordinatorFailover, type UserDirectory } from '../directory.js';
@@ -63,6 +65,7 @@ export class LinkedIdentities {
     const owner = await this.accountOf(identity);
     if (owner === account && (await this.opens(account, identity))) return;
     if (owner !== undefined && owner !== account) throw accountErrors('identity-taken');
+    assertAccountWritable(await this.deps.accountLog.view(account));
     const { provider, issuer, email } = identity;
     for (let link = 0; link < LINKS_MAX; link += 1) {
       const hash = hashOf(identity, link);

@@ -2,6 +2,7 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
@@ -137,8 +138,11 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
     const last = histories.exports.last(view, history.id);
     const name =
       last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
-    const job = await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
-    const isNew = Boolean(body.force) || !last?.isCurrent || last.name !== name;
+    // A read-only account can be exported too, since the archive is built during the download.
+    const job = isAccountReadOnly(view)
+      ? null
+      : await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
+    const isNew = job !== null && (Boolean(body.force) || !last?.isCurrent || last.name !== name);
     if (isNew && deps.options['api.strictGalaxy']) reply.code(202);
     return { ...serializeExport(request, history, name, job), ...(await warnOfOmittedItems(view, name)) };
   });

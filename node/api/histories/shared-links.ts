@@ -2,20 +2,35 @@
  * Sharing links from "Share or publish". /u/NAME/h/…, /p/…, /v/… and /w/… redirect to the item's page in the client.
  */
 
+import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { SharingFields } from '../../../protocol/account/records.js';
 import { getSharingLinkKey } from '../../data/sharing/access.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { rememberSharingLink } from '../http/auth.js';
-import type { ApiRouteRegistrar } from '../http/context.js';
+import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
+import { createIdTranslator } from '../http/id-translator.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const link = z.object({ user: z.string().max(255), slug: z.string().max(255) });
+/** Galaxy's slugs have no limit. */
+const importedLink = link.extend({ slug: z.string() });
 
-type Uses = 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'accounts' | 'options';
+type Uses = 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'accounts' | 'options' | 'importedIds';
 
 export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
+  const open = async <T extends { record: { id: string } }>(
+    request: FastifyRequest,
+    items: { byLink(reader: ApiCaller, user: string, slug: string): Promise<T | undefined> },
+  ) => {
+    const { user, slug } = parseRequestInput(deps.importedIds?.hasServers ? importedLink : link, request.params);
+    const byLink = (name: string, part: string) => items.byLink(request.caller, name, part);
+    const translator = createIdTranslator(deps.importedIds, request);
+    return { user, slug, found: await (translator ? translator.openLink(user, slug, byLink) : byLink(user, slug)) };
+  };
+
   for (const { letter, things, what, page, list } of [
     { letter: 'h', things: () => deps.histories, what: 'history', page: 'history', list: 'histories' },
     { letter: 'p', things: () => deps.pages.shown, what: 'page', page: 'page', list: 'pages' },
@@ -29,8 +44,7 @@ export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     { letter: 'w', things: () => deps.workflows.shown, what: 'workflow', page: 'workflow', list: 'workflows' },
   ]) {
     app.get(`/u/:user/${letter}/:slug`, async (request, reply) => {
-      const { user, slug } = parseRequestInput(link, request.params);
-      const found = await things().byLink(request.caller, user, slug);
+      const { user, slug, found } = await open<{ record: SharingFields & { id: string } }>(request, things());
       if (found) {
         rememberSharingLink(request, reply, deps, getSharingLinkKey(found.record));
         return reply.redirect(`/published/${page}?id=${found.record.id}`, 302);
@@ -49,8 +63,7 @@ export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   // Serves a shared workflow as JSON. The client's "Export" page shows this URL for importing into another Galaxy.
   app.get('/u/:user/w/:slug/json', async (request) => {
-    const { user, slug } = parseRequestInput(link, request.params);
-    const found = await deps.workflows.shown.byLink(request.caller, user, slug);
+    const { user, slug, found } = await open(request, deps.workflows.shown);
     if (found === undefined) throw apiErrors('not-found', { what: 'shared workflow', id: `/u/${user}/w/${slug}` });
     return serializeGaWorkflow(deps.workflows.definition(found.view, found.record.id).definition);
   });

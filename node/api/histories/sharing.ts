@@ -213,7 +213,7 @@ export function getRoleDisplayName(accounts: ApiDeps['accounts'], view: AccountV
     accounts.roles.get(id, view.account)?.name ??
     view.get('role', id)?.name ??
     view.get('account', id)?.email ??
-    'A user'
+    (view.get('importedServer', id) ? "The institution's signed-in users" : 'A user')
   );
 }
 

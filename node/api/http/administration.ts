@@ -28,7 +28,7 @@ const RESOURCES = new Set([
 const OTHER_PATHS = [
   /^\/(admin|data_manager|forms)(\/|$)/,
   /^\/user\/(login|logout|create)$/,
-  /^\/api\/jobs\/[0-9a-f]{16}(\/|$)/,
+  /^\/api\/jobs\/([0-9a-f]{16}){1,2}(\/|$)/,
   /^\/api\/node\/(admin|status)(\/|$)/,
   /^\/api\/notifications(\/broadcast.*)?$/,
   /^\/api\/tools\/.+\/(reload|dependencies|install_dependencies)$/,

@@ -25,6 +25,7 @@ import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../ac
 import { isAdministrationRequest, isDirectClientRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
+import { createIdTranslator } from './id-translator.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
 import { authenticateViewer } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
@@ -66,7 +67,7 @@ declare module 'fastify' {
   }
 }
 
-export type AuthDeps = Pick<ApiDeps, 'accounts' | 'options' | 'random' | 'log'>;
+export type AuthDeps = Pick<ApiDeps, 'accounts' | 'options' | 'random' | 'log' | 'importedIds'>;
 
 export interface AuthOptions {
   /** Returns additional origins that pass the CSRF check, such as the network's address. Called for each request. */
@@ -357,9 +358,13 @@ async function callerByKey(
 
 /** Applies the `run-as` header or `run_as` parameter, with which an administrator acts as another user. */
 async function runAs(deps: AuthDeps, request: FastifyRequest, caller: ApiCaller): Promise<ApiCaller> {
-  const named = request.headers['run-as'] ?? (request.query as Record<string, unknown>).run_as;
-  if (named === undefined || named === '') return caller;
+  const { query, headers } = request;
+  const given = headers['run-as'] ?? (query as Record<string, unknown>).run_as;
+  if (given === undefined || given === '') return caller;
   if (!caller.admin) throw apiErrors('cannot-run-as');
+  const translator = createIdTranslator(deps.importedIds, { query, headers, caller });
+  const isId = typeof given === 'string' && /^([0-9a-f]{16}){1,2}$/.test(given);
+  const named = (isId && (await translator?.translate(given, 'galaxy_user'))) || given;
   if (typeof named !== 'string' || !/^[0-9a-f]{16}$/.test(named))
     throw apiErrors('malformed-id', { id: String(named) });
   const view = await deps.accounts.servedViewOf(named).catch((error: unknown) => {

@@ -28,6 +28,7 @@ import type { DatasetChecksumService } from '../../data/datasets/checksums.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import type { CustomGenomeBuilds } from '../../data/datasets/genome-builds.js';
 import type { Histories } from '../../data/histories/histories.js';
+import type { ImportedIdResolver } from '../../data/imported/id-resolver.js';
 import type { LandingRequests } from '../../data/landings/landings.js';
 import type { DataLibraryService } from '../../data/libraries/libraries.js';
 import type { GalaxyPageService } from '../../data/pages/pages.js';
@@ -65,6 +66,8 @@ export interface ApiDeps {
   namesOfNodesWith?: (needs: readonly ToolOrDataRequirement[], signal: AbortSignal) => Promise<string[]>;
   /** Name and PeerId of this node, sent in the `X-Galaxy-Node` header of every response. */
   identity: { name: string; peerId: string };
+  /** Translates the ids of imported Galaxy servers. Without it, only this network's ids are accepted. */
+  importedIds?: ImportedIdResolver | undefined;
   accounts: Accounts;
   audit?: AuditLog | undefined;
   passwords: PasswordResetLinks;
@@ -140,5 +143,7 @@ export type ApiRouteRegistrar<K extends keyof ApiDeps> = (app: FastifyInstance, 
 declare module 'fastify' {
   interface FastifyRequest {
     caller: ApiCaller;
+    /** Replaces the ids of imported servers in the fields of a multipart form, which no hook sees. */
+    translateFormIds?: (fields: Record<string, unknown>) => Promise<Record<string, unknown>>;
   }
 }

@@ -68,6 +68,7 @@ export async function readForm(
     }
     for (const [name, values] of lists) if (values.length > 1) fields[name] = values.flat();
     await getCallerFairShare(request).turn();
+    Object.assign(fields, await request.translateFormIds?.(fields));
   } catch (error) {
     await releaseUploadedFiles(files.values());
     throw isBrokenForm(error) ? apiErrors('malformed-body', { reason: error.message }) : error;

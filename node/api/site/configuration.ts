@@ -6,6 +6,7 @@
  */
 
 import type { FastifyInstance } from 'fastify';
+import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
 import { getLegacyToolVersions } from '../../toolbox/parameters/former.js';
@@ -155,9 +156,7 @@ export function buildClientConfiguration(
     edam_panel_views: [],
     toolbox_auto_sort: true,
     inactivity_box_content: '',
-    message_box_visible: caller.isActing ?? false,
-    message_box_content: caller.isActing ? impersonationBanner(caller) : null,
-    message_box_class: caller.isActing ? 'warning' : 'info',
+    ...buildMessageBox(caller),
 
     wiki_url: SOURCE_URL,
     helpsite_url: 'https://help.galaxyproject.org/',
@@ -223,6 +222,21 @@ export function buildClientConfiguration(
 }
 
 /** Builds the HTML banner shown during impersonation, with a link back to the administrator's account. */
+const READ_ONLY_BANNER =
+  'Your account is being moved here from your previous Galaxy server. Until the move is finished, you can view and download your data here, but not change it.';
+
+function buildMessageBox(caller: Pick<ApiCaller, 'account' | 'view' | 'isActing'>) {
+  const banners = [
+    ...(caller.isActing ? [impersonationBanner(caller)] : []),
+    ...(caller.view && isAccountReadOnly(caller.view) ? [READ_ONLY_BANNER] : []),
+  ];
+  return {
+    message_box_visible: banners.length > 0,
+    message_box_content: banners.join('<br>') || null,
+    message_box_class: banners.length > 0 ? 'warning' : 'info',
+  };
+}
+
 function impersonationBanner({ account, view }: Pick<ApiCaller, 'account' | 'view'>): string {
   const email = view?.get('account', account ?? '')?.email ?? '';
   return `You are impersonating ${escapeHtml(email)}. <a href="${END_IMPERSONATION_PATH}">Go back to your own account</a>`;

@@ -232,6 +232,6 @@ function idsOf(record: CollectionRecord): readonly string[] {
   return ids;
 }
 
-function deriveElementId(collection: string, index: number): string {
+export function deriveElementId(collection: string, index: number): string {
   return createHash('sha256').update(`element:${collection}:${index}`).digest('hex').slice(0, 16);
 }

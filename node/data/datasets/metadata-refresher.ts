@@ -2,10 +2,12 @@
  * Brings existing datasets up to date when a form or job needs them: it detects the metadata that they lack, and builds
  * their metadata files, such as the index after an edit (decision 106). The user's edits are stored separately and stay.
  */
+
 import { Readable } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { createDraftEntry, type DatasetContent, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonValue } from '../../../protocol/account/entry.js';
+import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -101,6 +103,7 @@ export class MetadataRefresher {
    * @returns Whether any was outdated
    */
   async refreshSelected(view: AccountView, selection: JsonValue): Promise<boolean> {
+    if (isAccountReadOnly(view)) return false;
     const { account } = view;
     const outdated: Subject[] = [];
     await new EventLoopYielder('checking metadata').each(iterateSelectedDatasets(view, selection), (record) => {

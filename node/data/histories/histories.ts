@@ -232,10 +232,14 @@ export class Histories {
     const known = this.pickCurrent(await this.deps.log.view(account));
     if (known !== undefined) return known;
     const id = this.deps.ids.next();
-    const { view } = await this.deps.log.append(account, (now) =>
-      this.pickCurrent(now) === undefined
-        ? [this.creation(now, id, { name: DEFAULT_NAME }), currentDraft(account, id)]
-        : [],
+    const { view } = await this.deps.log.append(
+      account,
+      (now) =>
+        this.pickCurrent(now) === undefined
+          ? [this.creation(now, id, { name: DEFAULT_NAME }), currentDraft(account, id)]
+          : [],
+      // The web client cannot start without a current history.
+      { ignoresReadOnly: true },
     );
     return this.pickCurrent(view) ?? requireOwnHistory(view, id);
   }

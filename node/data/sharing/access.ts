@@ -6,6 +6,7 @@
  * makes that decision for every route. See docs/design/decisions/058-private-unless-shared.md.
  */
 import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
+import { listImportedServers } from '../../../protocol/account/read-only.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -92,9 +93,9 @@ function isAdminInside({ admin, isProxied }: UserRequestingDataAccess): boolean 
   return admin && !isProxied;
 }
 
-/** Whether the record is published or accessible by link. */
+/** Whether the record is published or accessible by link, without a limit on its audience. */
 export function isPublishedOrLinkAccessible(record: Omit<SharingFields, 'sharedWith'>): boolean {
-  return Boolean(record.importable || record.published) && !record.deleted && !record.purged;
+  return Boolean(record.importable || record.published) && !record.audience && !record.deleted && !record.purged;
 }
 
 /**
@@ -109,15 +110,34 @@ export function mayRead(
   reader: UserRequestingDataAccess,
   owner: string,
   record: SharingFields & { id?: string },
-  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
+  policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | 'rolesOf'>,
 ): boolean {
   if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
   const account = getSignedInAccount(reader);
   if (account === undefined && !policy.admitsVisitors) return false;
-  if (record.published || (account !== undefined && Object.hasOwn(record.sharedWith, account))) return true;
+  if (account !== undefined && Object.hasOwn(record.sharedWith, account)) return true;
+  if (!isInAudience(reader, owner, record, policy)) return false;
+  if (record.published) return true;
   return Boolean(record.importable && (reader.links?.has(getSharingLinkKey(record)) || policy.isReadById?.(owner)));
+}
+
+/** Whether the reader is among those for whom an item is published or accessible by link, if it is. */
+export function isInAudience(
+  reader: UserRequestingDataAccess,
+  owner: string,
+  { audience }: Pick<SharingFields, 'audience'>,
+  policy: Pick<UserDataAccessSettings, 'rolesOf'>,
+): boolean {
+  if (!audience) return true;
+  const account = getSignedInAccount(reader);
+  return account !== undefined && (isImportedFrom(reader, audience) || policy.rolesOf(account, owner).has(audience));
+}
+
+/** Whether the reader was a user of the imported server. An account of another institution can be, after a merge. */
+function isImportedFrom({ view }: UserRequestingDataAccess, server: string): boolean {
+  return view !== undefined && listImportedServers(view).includes(server);
 }
 
 /**
@@ -165,7 +185,8 @@ export function findSharingStart(
   embedded?: string,
 ): HybridTimeWriterStamp {
   const hasLink = mayReadShareable(reader, view, { ...record, published: false, sharedWith: {} }, policy, embedded);
-  return getSharingStart(view, kind, record, { account: getSignedInAccount(reader), hasLink });
+  const published = record.published && isInAudience(reader, view.account, record, policy);
+  return getSharingStart(view, kind, { ...record, published }, { account: getSignedInAccount(reader), hasLink });
 }
 
 /** Whether the reader may read the item's history, and already could when the item was deleted, if it is. */
@@ -240,7 +261,9 @@ export function mayReadItem(
   }
   if (reader.admin || reader.view?.account === view.account) return true;
   const hasPathTo = (dataset: DatasetRecord) => {
-    if (policy.isReadById?.(view.account) || mayManagePermissions(reader, view, dataset, policy)) return true;
+    // The ids of an imported server are in papers and scripts, and can be guessed if it had the default secret.
+    if (policy.isReadById?.(view.account) && listImportedServers(view).length === 0) return true;
+    if (mayManagePermissions(reader, view, dataset, policy)) return true;
     if (findContainingLibrary(view, dataset.history)) {
       // Users who may restore a deleted library dataset can still see it.
       return (
@@ -401,7 +424,9 @@ export function mayAccessLibrary(
   const account = getSignedInAccount(reader);
   if (deleted) return false;
   if (!access?.length) return account !== undefined || policy.admitsVisitors;
-  return account !== undefined && access.some((role) => hasRole(account, view, role, policy));
+  return (
+    account !== undefined && access.some((role) => isImportedFrom(reader, role) || hasRole(account, view, role, policy))
+  );
 }
 
 /** Whether an account other than the owner's has all the roles of a dataset's restriction. */

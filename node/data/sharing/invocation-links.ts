@@ -8,7 +8,7 @@ import type {
   WorkflowRecord,
 } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { getSharingStart } from './sharing-start.js';
+import { buildShareableUpdate, getSharingStart } from './sharing-start.js';
 
 /** An outermost invocation, with the two items that are shared along with it. */
 export interface ShareableRun {
@@ -49,11 +49,11 @@ export function buildRunSharingDrafts(
 ): DraftLogEntry[] {
   if (isRunShared(view, run)) return [];
   const opened = (['history', 'workflow'] as const).flatMap((kind) => {
-    const { id, importable, published, slug } = run[kind];
+    const { importable, published, slug } = run[kind];
     // A slug from the title, or that of a withdrawn link, would lead others to the run's data.
     const keepsSlug = slug && (importable || published);
     const fields = { ...(!importable && { importable: true }), ...(!keepsSlug && { slug: createSecret() }) };
-    return importable && slug ? [] : [{ type: `${kind}.updated`, payload: { id, ...fields } }];
+    return importable && slug ? [] : buildShareableUpdate(kind, run[kind], fields);
   });
   return [...opened, { type: 'invocation.shared', payload: { id: run.root.id, linkSecret: createSecret() } }];
 }

@@ -3,7 +3,9 @@
  * library is in another account's log. It runs once for each account that may need it, and again when the log has gained
  * entries of another home, which may run an older version.
  */
+
 import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
+import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { HostedAccountSweep, type HostedAccountSweepDeps } from '../../../protocol/log/hosted-sweep.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
@@ -59,6 +61,7 @@ export class MissedRoleRepair implements LifecycleService {
           const mark = await this.getRepairMark(account);
           const stored = await store.get(REPAIRED, account);
           if ((stored && Buffer.from(stored).toString()) === mark || !this.isDue(account)) return;
+          if (isAccountReadOnly(await this.deps.log.view(account, { inPassing: true }))) return;
           libraries ??= await new DataLibraryFinder(this.deps).allHeld();
           if (await this.repair(account, libraries)) {
             await store.commit([{ ns: REPAIRED, key: account, value: mark }]);

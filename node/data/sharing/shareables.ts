@@ -4,6 +4,7 @@
  */
 
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import { listImportedServers } from '../../../protocol/account/read-only.js';
 import {
   type AccountRecordsByKind,
   type AccountView,
@@ -16,6 +17,7 @@ import { historyErrors } from '../histories/errors.js';
 import {
   getSharingLinkKey,
   getSignedInAccount,
+  isInAudience,
   isReadBlockedByDataPlacement,
   mayRead,
   mayReadShareable,
@@ -121,8 +123,11 @@ export class ItemSharingService<K extends ShareableItemKind> {
   ): Promise<ShareableItemWithOwner<K>[]> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
-    if (reader === undefined) return this.filterLocalOnly(found, undefined);
+    if (reader === undefined) return this.filterLocalOnly(found, undefined).filter(({ record }) => !record.audience);
+    const isAdmitted = ({ account, record }: ShareableItemWithOwner<K>) =>
+      reader.admin || reader.view?.account === account || isInAudience(reader, account, record, this.deps.community);
     return found
+      .filter(isAdmitted)
       .filter(({ account }) => !isReadBlockedByDataPlacement(reader, account, this.deps.community))
       .map((one) => this.showTo(reader, one));
   }
@@ -162,7 +167,11 @@ export class ItemSharingService<K extends ShareableItemKind> {
     needsSlug = false,
   ): JsonObject {
     this.checkSlug(now, id, requested);
-    const isMissing = requested === undefined && !slug && (needsSlug || published || importable);
+    // Galaxy keeps slugs unique only among accessible items, so an imported item may have that of another.
+    const isOpened = Boolean(published || importable) && !now.get(this.kind, id)?.importable;
+    const isImported = isOpened && listImportedServers(now).length > 0;
+    const isUsable = slug && !(isImported && createSlugLookup(now, this.kind, id).has(slug));
+    const isMissing = requested === undefined && !isUsable && (needsSlug || published || importable);
     // As in Galaxy, publishing an item also makes it accessible by link.
     const opens = importable ?? (published || undefined);
     return {

@@ -4,6 +4,7 @@
  */
 
 import type { DraftLogEntry, HybridTimeWriterStamp, JsonObject } from '../../../protocol/account/entry.js';
+import { buildLimitedShareDraft } from '../../../protocol/account/kinds/imported.js';
 import type { AccountView, ShareableItemKind, SharingFields } from '../../../protocol/account/records.js';
 import { findContentSources } from './content-sources.js';
 
@@ -44,7 +45,13 @@ export function buildShareableUpdate(
   if (record.importable && fields.importable === true) delete fields.importable;
   if (record.slug && fields.slug === record.slug) delete fields.slug;
   if (!record.deleted && fields.deleted === false) delete fields.deleted;
-  return Object.keys(fields).length === 0 ? [] : [{ type: `${kind}.updated`, payload: { ...fields, id: record.id } }];
+  if (Object.keys(fields).length === 0) return [];
+  // An owner who opens an imported item anew shares it under this network's rules, as older versions would too.
+  const isSharedAnew = fields.published === true || (fields.importable === true && !record.published);
+  return [
+    ...(record.audience && isSharedAnew ? [buildLimitedShareDraft(kind, record.id, { audience: null })] : []),
+    { type: `${kind}.updated`, payload: { ...fields, id: record.id } },
+  ];
 }
 
 /**

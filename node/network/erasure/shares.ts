@@ -9,7 +9,8 @@ export async function removeErasedAccountFromShares(
   for (const kind of SHAREABLE_ITEM_KINDS) {
     for await (const { id, account } of log.listedFor(erased, kind)) {
       if (leases.current(account) === undefined) continue;
-      await log.append(account, () => [{ type: `${kind}.shared`, payload: { id, with: { [erased]: null } } }]);
+      const draft = { type: `${kind}.shared`, payload: { id, with: { [erased]: null } } };
+      await log.append(account, () => [draft], { ignoresReadOnly: true });
     }
   }
 }

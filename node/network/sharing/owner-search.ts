@@ -18,7 +18,7 @@ type OwnerDirectory = RemoteAccountReaderDeps['directory'];
 export interface NetworkSharedItemOwnerSearchDeps {
   self: string;
   registration: { readonly registered: boolean };
-  directory: OwnerDirectory;
+  directory: OwnerDirectory & { importLogs?(): Promise<string[]> };
   ask(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<string[]>;
   holders: ReplicaHolderList;
   followersOf(home: string): readonly string[] | undefined;
@@ -61,6 +61,13 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
 
   published(): Promise<string[]> {
     return this.list({ of: 'published' }, () => this.deps.directory.published());
+  }
+
+  /** Returns the logs that record an imported Galaxy server. Unlike the other lookups, it accepts having no response. */
+  async importLogs(): Promise<string[]> {
+    const listed = await this.askDirectory(async () => this.deps.directory.importLogs?.());
+    // Every institution's log is in the repository, so members know no more than the coordinator.
+    return listed ?? [...(await this.askMembers({ of: 'imported' }, false)).values()].flat();
   }
 
   private async list(query: SharedItemOwnerQuery, atDirectory: () => Promise<string[]>): Promise<string[]> {

@@ -3,6 +3,7 @@
  * them all. See docs/design/decisions/110-importing-galaxy.md.
  */
 import { z } from 'zod';
+import { deriveEntityId } from '../../wire/ids.js';
 import type { DraftLogEntry } from '../entry.js';
 import { deriveImportedId, type ImportedIdKind } from '../imported-ids.js';
 import {
@@ -87,6 +88,37 @@ export const importedAliasKind = defineRecordKind<ImportedAliasRecord, AliasCrea
     }),
   },
 });
+
+const ALIASES_PER_TABLE_MAX = 1000;
+const aliasTableCreated = z.object({ id: entityId, targets: z.record(entityId, entityId) });
+type AliasTableCreated = Omit<z.output<typeof aliasTableCreated>, 'id'>;
+
+/** The aliases of the parts of a collection. No index has them, so they cost little, but only their log finds them. */
+export interface ImportedAliasTableRecord extends AccountLogRecordBase, AliasTableCreated {}
+
+export const importedAliasTableKind = defineRecordKind<ImportedAliasTableRecord, AliasTableCreated>()({
+  defaults: {},
+  entries: {
+    'alias_table.created': defineLogEntryType({
+      said: "makes the ids that an imported server gave a collection's elements and inner collections lead to them",
+      schema: aliasTableCreated,
+      patches: (payload) => [createUpsertPatch('importedAliasTable', payload, { creates: true })],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+  },
+});
+
+/** Builds the aliases for the parts of a collection. Each pair is an id from `deriveImportedId` and its target. */
+export function buildImportedAliasTableDrafts(
+  collection: string,
+  aliases: readonly (readonly [string, string])[],
+): DraftLogEntry[] {
+  return Array.from({ length: Math.ceil(aliases.length / ALIASES_PER_TABLE_MAX) }, (_, part) => {
+    const targets = Object.fromEntries(aliases.slice(part * ALIASES_PER_TABLE_MAX, (part + 1) * ALIASES_PER_TABLE_MAX));
+    return { type: 'alias_table.created', payload: { id: deriveEntityId(collection, 'aliases', part), targets } };
+  });
+}
 
 /** Builds the entry for the institution's log. Write it before the first account, since it keeps older nodes out. */
 export function buildImportedServerDraft(server: string, hosts: readonly string[]): DraftLogEntry {

@@ -166,6 +166,10 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'server.imported': fc.record({ id: id(15), hosts: tags }),
   'account.imported': fc.record({ id: account, server: id(15), isReadOnly: fc.boolean() }),
   'alias.created': fc.record({ id: id(15), target: dataset }),
+  'alias_table.created': fc.record({
+    id: id(15),
+    targets: fc.dictionary(id(15), collection, { noNullPrototype: true }),
+  }),
   'share.limited': fc.record({
     kind: fc.constant('history' as const),
     id: history,

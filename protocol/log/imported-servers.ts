@@ -1,0 +1,32 @@
+/**
+ * Reads the imported Galaxy servers from the logs in a store. It uses the stored rows directly, so that it neither loads
+ * a log nor waits for the rebuild after an upgrade.
+ */
+import { IMPORTED_SERVERS_INDEX_KEY } from '../account/kinds/imported.js';
+import type { StampedAccountRecord } from '../account/patch.js';
+import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
+import { FIRST_VERSION_THAT_SERVES_IMPORTS, OLDEST_SUPPORTED_PEER_VERSION } from '../wire/versions.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder } from './namespaces.js';
+
+type Store = Pick<KeyValueStore, 'get' | 'iterate'>;
+
+const SERVERS_MAX = 10_000;
+
+/** Lists the imported servers, each with the id of the institution's log that records it. */
+export async function listStoredImportedServers(store: Store): Promise<{ log: string; hosts: string[] }[]> {
+  const range = keyRangeUnder(`${IMPORTED_SERVERS_INDEX_KEY}/importedServer`);
+  const servers = [];
+  for await (const [key, value] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, { ...range, limit: SERVERS_MAX })) {
+    const log = Buffer.from(value).toString('latin1');
+    const row = getAccountRecordDbKey(log, 'importedServer', key.slice(range.gte.length));
+    const record = parseStoredJson<StampedAccountRecord>(await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, row));
+    servers.push({ log, hosts: (record?.last.hosts?.[1] ?? []) as string[] });
+  }
+  return servers;
+}
+
+/** Returns the oldest version that a peer may run. Versions that cannot serve imported accounts are out after an import. */
+export async function findOldestSupportedPeerVersion(store: Store): Promise<string> {
+  const servers = await listStoredImportedServers(store);
+  return servers.length > 0 ? FIRST_VERSION_THAT_SERVES_IMPORTS : OLDEST_SUPPORTED_PEER_VERSION;
+}
