@@ -8,7 +8,7 @@ import { join } from 'node:path';
  * the `dependencies` of package.json.
  */
 export const EXTERNAL_PACKAGES =
-  /^(@duckdb\/node-bindings|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
+  /^(@duckdb\/node-bindings|@napi-rs|@node-rs|@jitl|level|classic-level|libsql|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 
 /** Returns the licence texts of all packages in the chunks, which must be distributed with the bundle. */
 export function collectLicenses(chunks) {

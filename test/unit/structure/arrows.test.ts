@@ -150,6 +150,8 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['pino', ['protocol/runtime/logging/logger.ts']],
   ['prom-client', ['protocol/ops/monitor/metrics.ts']],
   ['@duckdb/*', ['protocol/ops/usage/engine-']],
+  ['pg', ['node/import/source/postgres.ts']],
+  ['libsql', ['node/import/source/sqlite.ts']],
   ['tar-stream', ['node/formats/archives/tar.ts']],
   // Users' documents go through the readers that enforce docs/reference/limits.md.
   ['sax', ['node/data/workbooks/xlsx-parts.ts']],

@@ -1,0 +1,227 @@
+/**
+ * Reads PostgreSQL through one connection. Every query runs in a read-only transaction, and every setting is local to
+ * it: behind a pooler such as PgBouncer, a session's settings would pass to Galaxy's own connections.
+ */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { userInfo } from 'node:os';
+import type { ConnectionOptions } from 'node:tls';
+import pg from 'pg';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { type GalaxyConnection, groupColumnsByTable, readUtcTime, withoutHexEncoding } from './connection.js';
+import type { GalaxyColumnValue, GalaxyRow } from './database.js';
+import { galaxySourceErrors } from './errors.js';
+
+const CONNECT_TIMEOUT_MS = 30_000;
+/** Totals over a hundred million rows take minutes. */
+const STATEMENT_TIMEOUT_MS = 3_600_000;
+/** The folders in which Linux distributions and PostgreSQL's own builds put the socket. */
+const SOCKET_FOLDERS = ['/var/run/postgresql', '/tmp'];
+const ENVIRONMENT_NAMES = {
+  host: 'PGHOST',
+  port: 'PGPORT',
+  user: 'PGUSER',
+  password: 'PGPASSWORD',
+  dbname: 'PGDATABASE',
+  sslmode: 'PGSSLMODE',
+  sslrootcert: 'PGSSLROOTCERT',
+};
+
+const { BOOL, BYTEA, INT2, INT4, INT8, FLOAT4, FLOAT8, NUMERIC, TIMESTAMP, TIMESTAMPTZ } = pg.types.builtins;
+/** Any other type stays text, JSON included. */
+const VALUE_READERS = new Map<number, (text: string) => GalaxyColumnValue>([
+  [BOOL, (text) => text === 't'],
+  [BYTEA, (text) => withoutHexEncoding(Buffer.from(text.slice(2), 'hex').toString())],
+  [TIMESTAMP, readUtcTime],
+  [TIMESTAMPTZ, (text) => readUtcTime(text.replace(/\+00$/, ''))],
+  ...[INT2, INT4, INT8, FLOAT4, FLOAT8, NUMERIC].map((type) => [type, Number] as const),
+]);
+
+const BEGIN = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = ${STATEMENT_TIMEOUT_MS};
+  SET LOCAL datestyle = ISO; SET LOCAL timezone = UTC; SET LOCAL bytea_output = hex`;
+/** A database without an encoding accepts any bytes, but fails the query that would send invalid ones as UTF-8. */
+const SEND_BYTES_UNCHECKED = '; SET LOCAL client_encoding = SQL_ASCII';
+const COLUMNS = `SELECT relname AS table_name, attname AS column_name, typname AS type
+  FROM pg_class JOIN pg_attribute ON attrelid = pg_class.oid JOIN pg_type ON pg_type.oid = atttypid
+  WHERE relkind IN ('r', 'p', 'v') AND attnum > 0 AND NOT attisdropped AND pg_table_is_visible(pg_class.oid)
+    AND relname NOT LIKE 'pg\\_%' ORDER BY attnum`;
+
+type Parameters = Record<string, string | undefined>;
+
+export async function connectToPostgres(
+  written: Parameters,
+  options: { environment: Parameters; signal: AbortSignal | undefined },
+): Promise<GalaxyConnection> {
+  const inherited = Object.entries(ENVIRONMENT_NAMES).map(([name, variable]) => [name, options.environment[variable]]);
+  const connection = new PostgresConnection({ ...Object.fromEntries(inherited), ...written }, options.signal);
+  try {
+    await connection.readCatalogue();
+    return connection;
+  } catch (error) {
+    await connection.close();
+    throw error;
+  }
+}
+
+interface Transaction {
+  started: Promise<pg.Client>;
+  readers: number;
+}
+
+class PostgresConnection implements GalaxyConnection {
+  tables: GalaxyConnection['tables'] = new Map();
+  private readonly name: string;
+  private readonly statements = new Semaphore(1);
+  private client: pg.Client | undefined;
+  private transaction: Transaction | undefined;
+  private begin = BEGIN;
+  private isClosed = false;
+  private readonly onAbort = () => void this.close();
+
+  constructor(
+    private readonly parameters: Parameters,
+    private readonly signal: AbortSignal | undefined,
+  ) {
+    this.name = `"${parameters.dbname ?? parameters.user ?? ''}" at ${parameters.host ?? 'the local socket'}`;
+    signal?.addEventListener('abort', this.onAbort);
+  }
+
+  async readCatalogue(): Promise<void> {
+    const [settings] = await this.query('SHOW server_encoding', []);
+    if (settings?.server_encoding === 'SQL_ASCII') this.begin += SEND_BYTES_UNCHECKED;
+    this.tables = groupColumnsByTable(await this.query(COLUMNS, []));
+  }
+
+  matchAny(column: string, values: readonly (string | number)[]): [string, string] {
+    const items = values.map((value) => (typeof value === 'number' ? value : `"${value.replace(/["\\]/g, '\\$&')}"`));
+    return [`${column} = ANY(?)`, `{${items.join(',')}}`];
+  }
+
+  query(sql: string, parameters: readonly GalaxyColumnValue[]): Promise<GalaxyRow[]> {
+    let count = 0;
+    const text = sql.replace(/'[^']*'|"[^"]*"|\?/g, (token) => (token === '?' ? `$${++count}` : token));
+    // The extended protocol takes one statement only, so no query can end the read-only transaction and go on.
+    const query = { text, values: [...parameters], queryMode: 'extended' };
+    return this.inTransaction(async (client) => (await this.send(() => client.query<GalaxyRow>(query))).rows);
+  }
+
+  snapshot<T>(read: () => Promise<T>): Promise<T> {
+    return this.inTransaction(() => read());
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    this.signal?.removeEventListener('abort', this.onAbort);
+    await this.disconnect(this.client);
+  }
+
+  /** Calls that overlap in time share one transaction. */
+  private async inTransaction<T>(read: (client: pg.Client) => Promise<T>): Promise<T> {
+    this.transaction ??= { started: this.start(), readers: 0 };
+    const transaction = this.transaction;
+    transaction.readers++;
+    let client: pg.Client | undefined;
+    try {
+      client = await transaction.started;
+      return await read(client);
+    } finally {
+      if (--transaction.readers === 0) {
+        this.transaction = undefined;
+        await this.statements.run(async () => client?.query('ROLLBACK').catch(() => this.disconnect(client)));
+      }
+    }
+  }
+
+  /** An import runs for days, so a connection that was lost between two transactions is replaced. */
+  private start(): Promise<pg.Client> {
+    return this.send(async () => {
+      const idle = this.client;
+      if (idle !== undefined) {
+        try {
+          await idle.query(this.begin);
+          return idle;
+        } catch {
+          await this.disconnect(idle);
+        }
+      }
+      const client = await this.connect();
+      await client.query(this.begin);
+      return client;
+    });
+  }
+
+  private async send<T>(request: () => Promise<T>): Promise<T> {
+    try {
+      return await this.statements.run(request);
+    } catch (cause) {
+      this.signal?.throwIfAborted();
+      const code = this.tables.size === 0 ? 'unreachable' : 'query-failed';
+      // A refused connection to a name with several addresses has no message.
+      const { message, code: reason } = cause as NodeJS.ErrnoException;
+      throw galaxySourceErrors(code, { database: this.name, reason: message || reason }, { cause });
+    }
+  }
+
+  private async connect(): Promise<pg.Client> {
+    const {
+      port = '5432',
+      user = userInfo().username,
+      password,
+      dbname,
+      options,
+      sslmode = 'prefer',
+    } = this.parameters;
+    const host =
+      this.parameters.host ?? SOCKET_FOLDERS.find((folder) => existsSync(`${folder}/.s.PGSQL.${port}`)) ?? 'localhost';
+    const attempt = async (ssl: ConnectionOptions | false) => {
+      if (this.isClosed || this.signal?.aborted) throw new Error('the connection is closed');
+      const client = new pg.Client({
+        ...{ host, port: Number(port), user, password, database: dbname ?? user, options, ssl },
+        application_name: 'galaxy-node import',
+        keepAlive: true,
+        connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
+        query_timeout: STATEMENT_TIMEOUT_MS + CONNECT_TIMEOUT_MS,
+        types: { getTypeParser: (type: number) => VALUE_READERS.get(type) ?? String } as pg.CustomTypesConfig,
+      });
+      // The next query reports a lost connection.
+      client.on('error', () => {});
+      this.client = client;
+      await client.connect().catch(async (error: unknown) => {
+        await this.disconnect(client);
+        throw error;
+      });
+      return client;
+    };
+    if (host.startsWith('/') || sslmode === 'disable') return attempt(false);
+    const ssl = await readTlsOptions(sslmode, this.parameters);
+    if (sslmode !== 'prefer' && sslmode !== 'allow') return attempt(ssl);
+    // Like libpq, these modes go without TLS if the server has none, or no rule for it (28000).
+    return attempt(ssl).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === '28000' || /does not support SSL/.test(error.message)) return attempt(false);
+      throw error;
+    });
+  }
+
+  private async disconnect(client: pg.Client | undefined): Promise<void> {
+    if (this.client === client) this.client = undefined;
+    const ended = client?.end();
+    // Do not wait for a server that no longer answers.
+    client?.connection.stream.destroy();
+    await ended;
+  }
+}
+
+/** Verifies the server as far as libpq does in that `sslmode`. */
+async function readTlsOptions(sslmode: string, parameters: Parameters): Promise<ConnectionOptions> {
+  const read = (path: string | undefined) => (path === undefined || path === 'system' ? undefined : readFile(path));
+  const [ca, cert, key] = await Promise.all([parameters.sslrootcert, parameters.sslcert, parameters.sslkey].map(read));
+  const isUnverified = ['allow', 'prefer'].includes(sslmode) || (sslmode === 'require' && ca === undefined);
+  const ignoresName = sslmode === 'require' || sslmode === 'verify-ca';
+  return {
+    ca,
+    cert,
+    key,
+    rejectUnauthorized: !isUnverified,
+    ...(ignoresName && { checkServerIdentity: () => undefined }),
+  };
+}

@@ -1,0 +1,111 @@
+/** Reads real SQLite and PostgreSQL databases, which must give the same values. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { GalaxyRow } from '../../../node/import/source/database.js';
+import {
+  createGalaxyServerFixture,
+  type GalaxyServerFixture,
+  skipsPostgres,
+} from '../../support/galaxy-server/fixture.js';
+
+async function listPages(pages: AsyncIterable<GalaxyRow[]>): Promise<number[][]> {
+  const ids = [];
+  for await (const page of pages) ids.push(page.map(({ id }) => id));
+  return ids;
+}
+
+for (const system of ['sqlite', 'postgres'] as const) {
+  describe.skipIf(system === 'postgres' && skipsPostgres)(`Galaxy's database in ${system}`, () => {
+    let galaxy: GalaxyServerFixture;
+    beforeAll(async () => {
+      galaxy = await createGalaxyServerFixture({ system, without: ['workflow_comment', 'api_keys.deleted'] });
+    });
+    afterAll(() => galaxy.close());
+
+    it('gives flags, UTC times, large numbers and JSON in one form', async () => {
+      const job = await galaxy.insert('job', {
+        create_time: '2021-03-28 02:30:00.123456',
+        update_time: '2021-03-28 02:30:00',
+        imported: true,
+        job_messages: [{ desc: 'Größe "1"' }],
+        dependencies: '\\x5b315d',
+        info: "it's 2021-03-28 \\ ?",
+      });
+      await galaxy.insert('job_metric_numeric', { job_id: job, metric_value: 1.25 });
+      await galaxy.insert('dataset', { file_size: 999_999_999_999_999 });
+      await galaxy.insert('quota', { bytes: 2 ** 50 });
+      const database = await galaxy.open();
+      expect(await database.select('job', { id: job })).toMatchObject([
+        {
+          create_time: Date.UTC(2021, 2, 28, 2, 30, 0, 123),
+          update_time: Date.UTC(2021, 2, 28, 2, 30),
+          imported: true,
+          job_messages: '[{"desc":"Größe \\"1\\""}]',
+          dependencies: '[1]',
+          info: "it's 2021-03-28 \\ ?",
+          exit_code: null,
+        },
+      ]);
+      expect(await database.select('job_metric_numeric', {}, ['metric_value'])).toEqual([
+        { id: 1, metric_value: 1.25 },
+      ]);
+      expect(await database.select('quota', { deleted: false }, ['bytes'])).toEqual([{ id: 1, bytes: 2 ** 50 }]);
+      const totals = `SELECT count(*) AS count, sum(file_size) AS bytes, max(job.create_time) AS last, '?' AS mark
+        FROM dataset, job WHERE job.id = ? AND imported = ?`;
+      expect(await database.query(totals, [job, true])).toEqual([
+        { count: 1, bytes: 999_999_999_999_999, last: Date.UTC(2021, 2, 28, 2, 30, 0, 123), mark: '?' },
+      ]);
+    });
+
+    it('filters by lists of any length, and takes every value as data', async () => {
+      const names = ["'); DROP TABLE role; --", 'a"b\\,{c}', 'NULL', ''];
+      for (const name of [...names, null]) await galaxy.insert('role', { name });
+      const database = await galaxy.open();
+      const find = async (filter: Parameters<typeof database.select>[1]) =>
+        (await database.select('role', filter)).map(({ id }) => id);
+      expect(await find({ name: [...names, 'a\0'] })).toEqual([1, 2, 3, 4]);
+      expect(await find({ name: null })).toEqual([5]);
+      expect(await find({ id: Array.from({ length: 70_000 }, (_, at) => 70_002 - at) })).toEqual([3, 4, 5]);
+      expect(await find({ id: [2, 1, 2 ** 40, Number.NaN, 1.5, '1 OR 1 = 1'] })).toEqual([1, 2]);
+      expect(await find({ id: [] })).toEqual([]);
+    });
+
+    it('tolerates what an older release lacks, except in a filter', async () => {
+      await galaxy.insert('api_keys', { key: 'k' });
+      const database = await galaxy.open();
+      expect([database.has('api_keys', 'key'), database.has('api_keys', 'deleted')]).toEqual([true, false]);
+      expect(await database.select('workflow_comment', { workflow_id: 1 })).toEqual([]);
+      expect(await database.select('api_keys', {}, ['key', 'deleted'])).toEqual([{ id: 1, key: 'k' }]);
+      await expect(database.select('api_keys', { deleted: false })).rejects.toThrow('has no column deleted');
+    });
+
+    it('scans in pages, in the order of ids', async () => {
+      for (const id of [7, 2, 5, 1, 3, 6, 4]) await galaxy.addHistory(id === 3 ? 2 : 1, { id });
+      const database = await galaxy.open();
+      expect(await listPages(database.scan('history', {}, 3))).toEqual([[1, 2, 3], [4, 5, 6], [7]]);
+      expect(await listPages(database.scan('history', { user_id: 1 }, 4))).toEqual([
+        [1, 2, 4, 5],
+        [6, 7],
+      ]);
+      expect(await listPages(database.scan('history', { user_id: 1 }, 6))).toEqual([[1, 2, 4, 5, 6, 7]]);
+      expect(await listPages(database.scan('history', { user_id: 9 }, 3))).toEqual([]);
+    });
+
+    it('shows one moment in a snapshot, while Galaxy goes on writing', async () => {
+      const database = await galaxy.open();
+      await database.snapshot(async () => {
+        await database.snapshot(() => database.select('page', {}));
+        await galaxy.insert('page');
+        expect(await database.select('page', {})).toEqual([]);
+      });
+      expect(await (await galaxy.open()).select('page', {})).toHaveLength(1);
+    });
+
+    it('cannot write, and answers again after a failed query', async () => {
+      await galaxy.insert('tag');
+      const database = await galaxy.open();
+      for (const sql of ['DELETE FROM tag', 'DELETE FROM tag RETURNING id'])
+        await expect(database.query(sql)).rejects.toMatchObject({ code: 'galaxy-source/query-failed' });
+      expect(await database.select('tag', {})).toHaveLength(1);
+    });
+  });
+}
