@@ -39,6 +39,8 @@ export const NODE_DATABASE_NAMESPACES = {
   dynamicTools: 'dynamic-tools',
   /** The hashes of reference files, by path. */
   referenceHashes: 'reference-hashes',
+  /** The blobs of the files that an unfinished import of a Galaxy server has stored. */
+  importedFiles: 'imported-files',
   /** Jobs whose completion is to be announced by e-mail. */
   jobNotices: 'job-notices',
   /** Batches of bulk changes that have not been written to the account log yet. */

@@ -2,7 +2,7 @@
  * Implements `service install` and `uninstall` as a plan (shown by `--print`) and its execution. All validation happens
  * before the first write, and both commands can be re-run.
  */
-import { chmodSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import {
   assertNoUnexpectedFiles,
@@ -145,13 +145,29 @@ export function installService(plan: ServiceInstallPlan): void {
       });
     mkdirSync(dirname(folder), { recursive: true });
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    // The folder itself may be a link to another disk; links in it are not followed.
-    runSystemCommand(['chown', '-R', '-P', '-h', `+${account.uid}:+${account.gid}`, '--', `${folder}/.`], {
-      timeout: CHOWN_MS,
-    });
+    chownDataFolder(folder, account);
     for (const file of files) writeServiceFile(root, file);
   });
   if (isSystemdRunning(root)) runSystemCommand(['systemctl', 'daemon-reload']);
+}
+
+/**
+ * Gives a data folder to a user, except for blobs with several hard links: an import in place shares those with the old
+ * server. The folder itself may be a link to another disk; links in it are not followed.
+ */
+export function chownDataFolder(folder: string, { uid, gid }: { uid: number; gid: number }): void {
+  const chown = ['chown', '-h', `+${uid}:+${gid}`];
+  const names = readdirSync(folder);
+  const others = names.filter((name) => name !== 'blobs').map((name) => join(folder, name));
+  runSystemCommand([...chown, '--', `${folder}/.`]);
+  if (others.length > 0) runSystemCommand([...chown, '-R', '-P', '--', ...others], { timeout: CHOWN_MS });
+  if (!names.includes('blobs')) return;
+  const skipLinked = ['-type', 'f', '-links', '+1', '-o'];
+  // `-execdir` cannot be diverted by a folder that is replaced with a link, and refuses a PATH with relative entries.
+  runSystemCommand(['find', '-P', join(folder, 'blobs'), ...skipLinked, '-execdir', ...chown, '--', '{}', '+'], {
+    timeout: CHOWN_MS,
+    env: { PATH: SYSTEMD_DEFAULT_PATH },
+  });
 }
 
 /**

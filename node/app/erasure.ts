@@ -44,7 +44,13 @@ export function createNodeAccountErasureServices(core: NodeCore, domain: NodeFea
       isPaused() ? null : authorityFor(account).unsharedFiles(account, ...rest),
     isNeeded: (blob) => domain.judges.isNeeded(blob),
     busySince: () => domain.jobs.busySince(),
-    finish: (account) => files.drop(account),
+    finish: async (account) => {
+      // An import's file cache has no owners, but holds the names and checksums of the files that are now gone.
+      await deleteRows(store, NODE_DATABASE_NAMESPACES.importedFiles, {}, (_file, value) =>
+        (JSON.parse(value) as { blobs: string[] }).blobs.some((blob) => !blobs.has(blob)),
+      );
+      await files.drop(account);
+    },
   };
   const eraser = lifecycle.add(
     'eraser',

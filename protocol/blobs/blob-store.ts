@@ -26,10 +26,14 @@ import type {
   BlobRefWithLastKeptTime,
   BlobStore,
   DamagedBlob,
+  ForeignFile,
+  ForeignFileMethod,
+  ForeignFileOptions,
   IncomingBlobOptions,
   InFlightBlobReaderCallback,
   OwnFileFacts,
   PartialBlob,
+  StoredForeignFile,
 } from './blob.js';
 import { BlobCommitter } from './blob-committer.js';
 import { BlobIndex, type BlobIndexDeps, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
@@ -38,6 +42,7 @@ import { BlobDeletionLock } from './deletion-lock.js';
 import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
 import { type DiskOperations, getErrnoCode, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
+import { ForeignFileWriter } from './foreign-files.js';
 import { FileAndStreamBlobWriter } from './intake.js';
 import { BlobIntegrityChecker } from './integrity.js';
 import { parseManifest, verifyManifest } from './manifest.js';
@@ -130,6 +135,7 @@ class FileBlobStore implements BlobStore {
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
   private readonly direct: DirectIoWriter | undefined;
   private readonly intake: FileAndStreamBlobWriter;
+  private readonly foreign: ForeignFileWriter;
   readonly open?: (id: BlobId) => Promise<BlobReadHandle>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
@@ -189,6 +195,7 @@ class FileBlobStore implements BlobStore {
       options,
     );
     this.intake = new FileAndStreamBlobWriter({ ...deps, space: this.space, writes: this.writes }, options.folder);
+    this.foreign = new ForeignFileWriter({ ...deps, space: this.space, intake: this.intake });
   }
 
   has(id: BlobId): boolean {
@@ -272,6 +279,14 @@ class FileBlobStore implements BlobStore {
 
   adopt(file: string, signal?: AbortSignal, onNamed?: BlobHashedCallback, own?: OwnFileFacts): Promise<BlobRef> {
     return this.track(this.intake.adopt(file, signal, onNamed, own));
+  }
+
+  storeForeignFile(file: ForeignFile, options: ForeignFileOptions): Promise<StoredForeignFile> {
+    return this.stopped ? Promise.reject(blobErrors('stopped')) : this.track(this.foreign.store(file, options));
+  }
+
+  tryForeignFileMethod(file: ForeignFile, mayLink: boolean): Promise<ForeignFileMethod> {
+    return this.track(this.foreign.tryMethod(file, mayLink));
   }
 
   partial(id: BlobId, manifestBytes: Uint8Array, options: IncomingBlobOptions = {}): Promise<PartialBlob> {

@@ -1,4 +1,5 @@
 /** Public types for blobs: immutable files identified by the hash of their manifest. */
+import type { Stats } from 'node:fs';
 import type { LifecycleService } from '../runtime/lifecycle.js';
 
 /** A blob's content address: the base32 CIDv1 of its manifest, with the raw codec and BLAKE3 (0x1e). */
@@ -94,7 +95,8 @@ export interface BlobStore extends LifecycleService {
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
   /**
-   * Returns the absolute path of the blob's read-only (0444) file. Never hard-link it into a writable location.
+   * Returns the absolute path of the blob's file. Never hard-link it into a writable location, or change its mode or
+   * owner. It is read-only (0444), unless it is a hard link to another program's file.
    * @throws `blobs/not-found`
    */
   path(id: BlobId): string;
@@ -127,6 +129,16 @@ export interface BlobStore extends LifecycleService {
    * @throws `blobs/not-a-file` (a symbolic link or folder), `blobs/changed`
    */
   adopt(file: string, signal?: AbortSignal, onHashed?: BlobHashedCallback, own?: OwnFileFacts): Promise<BlobRef>;
+  /**
+   * Stores another program's file, and leaves that file as it is (foreign-files.ts).
+   * @throws `blobs/changed`, `blobs/unreadable`, `blobs/no-space`
+   */
+  storeForeignFile?(file: ForeignFile, options: ForeignFileOptions): Promise<StoredForeignFile>;
+  /**
+   * Returns the method that `storeForeignFile` would use, without storing the file.
+   * @throws `blobs/changed`, `blobs/unreadable`
+   */
+  tryForeignFileMethod?(file: ForeignFile, mayLink: boolean): Promise<ForeignFileMethod>;
   /**
    * Reads a blob, or the range from `start` to `end` (exclusive).
    * @throws `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`
@@ -189,4 +201,25 @@ export interface OwnFileFacts {
   hashed?: StampedManifest | undefined;
   /** A path that may be a hard link to the file. Nothing writes through it, and the caller removes it later. */
   otherName?: string | undefined;
+}
+
+/** A regular file of another program, as the caller found it. */
+export interface ForeignFile {
+  /** The absolute path, without symbolic links. */
+  path: string;
+  stats: Stats;
+}
+
+export type ForeignFileMethod = 'copy' | 'clone' | 'link';
+
+export interface ForeignFileOptions {
+  /** Whether the blob may be a hard link to the file. It is then damaged if the other program rewrites the file. */
+  mayLink: boolean;
+  signal: AbortSignal;
+  /** Receives the stored content in order. The bytes are valid only during the call. */
+  onBytes?: (bytes: Uint8Array) => void;
+}
+
+export interface StoredForeignFile extends BlobRef {
+  method: ForeignFileMethod;
 }

@@ -20,6 +20,8 @@ export interface DiskOperations {
   create?(path: string, bytes: Uint8Array): Promise<void>;
   /** Creates a hard link. Defaults to the system call. */
   link?(file: string, name: string): Promise<void>;
+  /** Creates a file that shares the blocks of another until one is written. Defaults to the system call. */
+  clone?(file: string, name: string): Promise<void>;
 }
 
 export const systemDisk: DiskOperations & Required<Pick<DiskOperations, 'create'>> = {

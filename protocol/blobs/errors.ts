@@ -67,6 +67,11 @@ export const blobErrors = defineErrors('blobs', {
     say: '{file} is not a regular file: {reason}.',
     mend: 'Give the path of a regular file.',
   },
+  unreadable: {
+    kind: 'unavailable',
+    say: '{file} cannot be read ({reason}).',
+    mend: "Check the file's disk, and that the node's user may read the file.",
+  },
   changed: {
     kind: 'conflict',
     say: '{file} was modified while it was being stored.',

@@ -90,10 +90,13 @@ export class FileAndStreamBlobWriter {
   async copyAside(from: FileHandle, to: string, signal: AbortSignal): Promise<HashedFile> {
     const { size } = await from.stat();
     if (size > this.deps.space.room()) throw blobErrors('no-space', { needed: size });
+    return this.writeAside(to, splitIntoChunks(makeIterableAbortable(readContent(from), signal)));
+  }
+
+  /** Writes chunks, of which only the last may be short, to a new synced file within the free space limit. */
+  async writeAside(to: string, chunks: AsyncIterable<Uint8Array>): Promise<HashedFile> {
     const reservation = this.deps.space.reserve(0, 'own');
-    return this.writeTemp(to, splitIntoChunks(makeIterableAbortable(readContent(from), signal)), reservation).finally(
-      () => reservation.release(),
-    );
+    return this.writeTemp(to, chunks, reservation).finally(() => reservation.release());
   }
 
   /**

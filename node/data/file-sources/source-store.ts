@@ -24,7 +24,7 @@ import {
   type FileSourceLocation,
   formatFileSourceUri,
 } from './file-sources.js';
-import { encodeS3UriComponent, signS3Request } from './signature.js';
+import { encodeS3UriComponent, type S3AccessKey, signS3Request } from './signature.js';
 
 /** Maximum number of pages fetched for one listing. Each page has up to 1,000 keys. */
 const PAGES_MAX = 20;
@@ -32,6 +32,26 @@ const PAGE_BYTES_MAX = 8 * 2 ** 20;
 const LIST_MS = 60_000;
 
 type Deps = UrlDownloadDeps & { clock: Clock };
+
+/** A bucket to read. Its key is in `keyFile` or `accessKey`; without either, requests are anonymous. */
+export type ReadableBucket = Pick<BucketFileSource, 'bucket' | 'prefix' | 'region' | 'keyFile'> & {
+  accessKey?: S3AccessKey | undefined;
+};
+
+export interface ListedBucketObject {
+  key: string;
+  size: number;
+  changedAt: Date;
+  etag: string;
+}
+
+export interface BucketListingPage {
+  objects: ListedBucketObject[];
+  /** The key prefixes that end in a slash, unless the listing is recursive. */
+  folders: string[];
+  /** The value of `after` for the next page, if there is one. */
+  next: string | undefined;
+}
 
 /**
  * Lists one page of the entries under a path in a bucket.
@@ -75,27 +95,51 @@ async function allEntries(
   let after: string | undefined;
   for (let pages = 0; ; pages++) {
     if (pages >= PAGES_MAX) throw fileSourceErrors('too-many', { uri, max: PAGES_MAX * 1000 });
-    const query = Object.entries({
-      ...(after === undefined ? {} : { 'continuation-token': after }),
-      ...(options.recursive ? {} : { delimiter: '/' }),
-      'encoding-type': 'url',
-      'list-type': '2',
-      prefix,
+    const page = await readBucketListingPage(deps, source, { ...options, prefix, after }, signal).catch((cause) => {
+      throw fileSourceErrors('unreadable', { uri, reason: describeError(cause).replace(/\.$/, '') }, { cause });
     });
-    const url = `${source.bucket}?${query.map(([name, value]) => `${name}=${encodeS3UriComponent(value)}`).join('&')}`;
-    let response: XmlElement;
-    try {
-      const chunks: Buffer[] = [];
-      for await (const chunk of downloadSigned(deps, source, url, { bytesMax: PAGE_BYTES_MAX, signal }))
-        chunks.push(chunk);
-      response = parseXml(Buffer.concat(chunks), 'the bucket listing');
-    } catch (error) {
-      throw fileSourceErrors('unreadable', { uri, reason: describeError(error).replace(/\.$/, '') }, { cause: error });
-    }
-    for (const entry of entriesOf(response, own)) if (entry.path !== path) found.set(entry.path, entry);
-    after = elementText(childElement(response, 'NextContinuationToken'));
-    if (elementText(childElement(response, 'IsTruncated')) !== 'true' || after === '') return [...found.values()];
+    for (const entry of entriesOf(page, own)) if (entry.path !== path) found.set(entry.path, entry);
+    after = page.next;
+    if (after === undefined) return [...found.values()];
   }
+}
+
+/**
+ * Fetches up to 1,000 of the keys that start with `prefix`.
+ * @throws The plain `Error`s of `download`, or `toolbox/wrapper` if the response is not XML
+ */
+export async function readBucketListingPage(
+  deps: UrlDownloadDeps,
+  source: ReadableBucket,
+  { prefix, after, recursive }: { prefix: string; after?: string | undefined; recursive?: boolean | undefined },
+  signal: AbortSignal,
+): Promise<BucketListingPage> {
+  const query = Object.entries({
+    ...(after === undefined ? {} : { 'continuation-token': after }),
+    ...(recursive ? {} : { delimiter: '/' }),
+    'encoding-type': 'url',
+    'list-type': '2',
+    prefix,
+  });
+  const url = `${source.bucket}?${query.map(([name, value]) => `${name}=${encodeS3UriComponent(value)}`).join('&')}`;
+  const chunks: Buffer[] = [];
+  for await (const chunk of downloadSigned(deps, source, url, { bytesMax: PAGE_BYTES_MAX, signal })) chunks.push(chunk);
+  const response = parseXml(Buffer.concat(chunks), 'the bucket listing');
+  const textIn = (one: XmlElement, name: string) => elementText(childElement(one, name));
+  const nameIn = (one: XmlElement, name: string) => decodeURIComponent(textIn(one, name).replace(/\+/g, ' '));
+  const objects = childElements(response, 'Contents').map((one) => ({
+    key: nameIn(one, 'Key'),
+    size: Number(textIn(one, 'Size')) || 0,
+    changedAt: new Date(textIn(one, 'LastModified')),
+    etag: textIn(one, 'ETag'),
+  }));
+  const next = textIn(response, 'NextContinuationToken');
+  return {
+    // Some S3 clients create an empty object to represent a folder.
+    objects: objects.filter(({ key }) => !key.endsWith('/')),
+    folders: childElements(response, 'CommonPrefixes').map((one) => nameIn(one, 'Prefix')),
+    next: textIn(response, 'IsTruncated') === 'true' && next !== '' ? next : undefined,
+  };
 }
 
 /**
@@ -104,7 +148,7 @@ async function allEntries(
  */
 export function readFromBucket(
   deps: UrlDownloadDeps,
-  { source, path }: FileSourceLocation<BucketFileSource>,
+  { source, path }: { source: ReadableBucket; path: string },
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   const url = `${source.bucket}/${keyOf(source, path).split('/').map(encodeS3UriComponent).join('/')}`;
@@ -113,7 +157,7 @@ export function readFromBucket(
 
 async function* downloadSigned(
   deps: UrlDownloadDeps,
-  source: BucketFileSource,
+  source: ReadableBucket,
   url: string,
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
@@ -123,38 +167,26 @@ async function* downloadSigned(
   if (source.keyFile !== null && (!id || !secret))
     throw new Error('This node cannot read the access key and secret for the bucket.');
   const { clock } = deps;
+  const accessKey = id && secret ? { id, secret } : source.accessKey;
   const sign = (target: URL) =>
-    id && secret ? signS3Request(target, { id, secret }, source.region, new Date(clock.now())) : {};
+    accessKey ? signS3Request(target, accessKey, source.region, new Date(clock.now())) : {};
   // The administrator configured this host, so it may be on a private network.
   yield* download(deps, { url }, { ...options, privateHosts: [getBareHostname(new URL(url))], sign, keepsGzip: true });
 }
 
-function keyOf({ prefix }: BucketFileSource, path: string): string {
+function keyOf({ prefix }: ReadableBucket, path: string): string {
   return prefix + path;
 }
 
-function entriesOf(response: XmlElement, own: string): FileSourceEntry[] {
-  const nameIn = (one: XmlElement, name: string) =>
-    decodeURIComponent(elementText(childElement(one, name)).replace(/\+/g, ' '));
-  const folders = childElements(response, 'CommonPrefixes').map((one) => ({
-    path: nameIn(one, 'Prefix').slice(own.length).replace(/\/$/, ''),
+function entriesOf(page: BucketListingPage, own: string): FileSourceEntry[] {
+  const folders = page.folders.map((prefix) => ({
+    path: prefix.slice(own.length).replace(/\/$/, ''),
     isFolder: true,
     size: 0,
     changedAt: new Date(0),
   }));
-  const files = childElements(response, 'Contents').flatMap((one) => {
-    const key = nameIn(one, 'Key');
-    const changedAt = new Date(elementText(childElement(one, 'LastModified')));
-    // Some S3 clients create an empty object to represent a folder.
-    if (key.endsWith('/') || Number.isNaN(changedAt.getTime())) return [];
-    return [
-      {
-        path: key.slice(own.length),
-        isFolder: false,
-        size: Number(elementText(childElement(one, 'Size'))) || 0,
-        changedAt,
-      },
-    ];
-  });
+  const files = page.objects
+    .filter(({ changedAt }) => !Number.isNaN(changedAt.getTime()))
+    .map(({ key, size, changedAt }) => ({ path: key.slice(own.length), isFolder: false, size, changedAt }));
   return [...folders, ...files].filter(({ path }) => path !== '');
 }

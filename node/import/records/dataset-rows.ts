@@ -202,6 +202,7 @@ export async function buildDatasetDrafts(
     const note: Note = (rule, detail, isTemporary) =>
       report({ rule, table, row: row.id, ...(detail && { detail }), ...(isTemporary && { isTemporary }) });
     notes.findings.forEach(report);
+    for (const finding of brought.get(placed)?.findings ?? []) report({ ...finding, table, row: row.id });
     const record = view.get('dataset', placed.fields.id);
     const earlier = (record && getOriginalDatasetContent(record, () => undefined))?.files ?? [];
     const held = decideContent(placed, brought.get(placed) ?? NO_FILES, earlier, context.isFinal, note);

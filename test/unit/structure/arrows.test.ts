@@ -179,6 +179,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'bin/',
       'node/data/tours/tour.ts',
       'node/import/accounts/user-mapping.ts',
+      'node/import/files/store-config.ts',
       'node/jobs/routing/source.ts',
       'node/toolbox/shed/tool-list-file.ts',
       'node/toolbox/wrapper/',
