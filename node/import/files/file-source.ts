@@ -133,6 +133,10 @@ class ObjectStoreFileSource implements GalaxyFileSource {
     return (await this.blobs.keep(blobs)).size === blobs.length ? results : this.bring(requests);
   }
 
+  storeText(text: string): Promise<string> {
+    return this.transfers.storeBytes(Buffer.from(text));
+  }
+
   private getSamples(): Promise<SampledFile[]> {
     this.samples ??= sampleFiles({ ...this.deps, blobs: this.blobs, locator: this.locator }, this.options.isInPlace);
     return this.samples;

@@ -1,9 +1,11 @@
 /** Brings one file into the blob store, unless the cache shows that it is there. A dry run only measures it. */
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
 import type { BlobStore, ForeignFile, ForeignFileMethod } from '../../../protocol/blobs/blob.js';
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import { blobErrors } from '../../../protocol/blobs/errors.js';
-import { hashSmallBlob } from '../../../protocol/blobs/manifest.js';
+import { computeBlobId, hashSmallBlob } from '../../../protocol/blobs/manifest.js';
+import { ManifestHasher } from '../../../protocol/blobs/manifest-hasher.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
@@ -102,6 +104,20 @@ export class FileTransfers {
     });
   }
 
+  /** Stores content from the database. A dry run returns the id that it would have. */
+  async storeBytes(bytes: Uint8Array): Promise<string> {
+    const { blobs, signal } = this.deps;
+    if (this.options.isDryRun) {
+      const hasher = new ManifestHasher();
+      hasher.add(bytes);
+      return computeBlobId(hasher.end());
+    }
+    const stored = await blobs.put(Readable.from([bytes]), { signal }).catch((error: unknown) => {
+      throw explainFullDisk(error, bytes.length);
+    });
+    return stored.blob;
+  }
+
   private async bringCurrent(request: FileTransferRequest, reach: (bytes: number) => void) {
     const { cache, blobs, signal } = this.deps;
     const row = await cache.get(request.key);
@@ -190,9 +206,8 @@ export class FileTransfers {
         : blobs.put(readObject(found.read), { signal }));
       if (hashes.length === 0) return { blob, method };
       return { blob, method, digests: Object.fromEntries(hashes.map(([name, hash]) => [name, hash.digest('hex')])) };
-    } catch (cause) {
-      if (!isDomainError(cause, 'blobs/no-space')) throw cause;
-      throw importFileErrors('no-space', { size: formatBytes(found.size) }, { cause });
+    } catch (error) {
+      throw explainFullDisk(error, found.size);
     }
   }
 
@@ -216,4 +231,9 @@ export class FileTransfers {
     this.methods.set(kind, trial);
     return trial;
   }
+}
+
+function explainFullDisk(cause: unknown, size: number): unknown {
+  if (!isDomainError(cause, 'blobs/no-space')) return cause;
+  return importFileErrors('no-space', { size: formatBytes(size) }, { cause });
 }
