@@ -31,6 +31,14 @@ export function sendInMemoryRequest(server: Server, options: RequestOptions, bod
   });
 }
 
+interface SimRequestOptions {
+  key: string;
+  body?: object;
+  headers?: Record<string, string>;
+  at?: NodeMachine;
+  onNode?: (header: string) => void;
+}
+
 export interface SimApiResponse {
   /** The request's method and path. */
   request: string;
@@ -106,11 +114,11 @@ export class SimHttpServers {
   async call(
     method: string,
     path: string,
-    { key, body, at, onNode }: { key: string; body?: object; at?: NodeMachine; onNode?: (header: string) => void },
-  ): Promise<{ status: number; body: unknown }> {
+    { key, body, at, onNode, headers: more }: SimRequestOptions,
+  ): Promise<{ status: number; body: unknown; location?: string }> {
     const server = at === undefined ? this.gateway : this.servers.get(at);
     if (server === undefined) throw new Error(`${at?.name ?? 'the coordinator'} has not started`);
-    const headers = { 'x-api-key': key, ...(body && { 'content-type': 'application/json' }) };
+    const headers = { 'x-api-key': key, ...(body && { 'content-type': 'application/json' }), ...more };
     const connection = new AbortController();
     const send = async () => {
       const response = await sendInMemoryRequest(
@@ -121,7 +129,12 @@ export class SimHttpServers {
       onNode?.(String(response.headers['x-galaxy-node']));
       const content = await text(response);
       const isJson = content !== '' && response.headers['content-type']?.includes('json');
-      return { status: response.statusCode ?? 0, body: isJson ? JSON.parse(content) : content };
+      const { location } = response.headers;
+      return {
+        status: response.statusCode ?? 0,
+        body: isJson ? JSON.parse(content) : content,
+        ...(location && { location }),
+      };
     };
     try {
       return await (at === undefined ? send() : at.ask(send));

@@ -215,6 +215,9 @@ function mapFields(fields: Fields, map: (value: unknown, name: string) => unknow
   return result;
 }
 
+/** Whether a value is a parsed object, as opposed to a list, a buffer or a stream. */
 export function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !Buffer.isBuffer(value);
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }

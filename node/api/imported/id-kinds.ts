@@ -43,7 +43,7 @@ const BY_SEGMENT: Kinds = {
 const WITHOUT_IDS = new Set(
   (
     'access archive authnz broadcast container_resolvers converted credentials custom_builds datatypes decode ' +
-    'disconnect display display_data dynamic_tools encode entry_points ep exports favorites fields files genomes h ' +
+    'disconnect display display_data dynamic_tools encode entry_points ep exports favorites fields files genomes h interactivetool ' +
     'licenses link notifications p plugins raw resumable_upload short_term_storage tags tasks theme tool_data ' +
     'tool_landings tool_panels tool_requests tool_shed_repositories tools tours trs_consume u unprivileged_tools v ' +
     'versions w workflow_landings'
@@ -80,7 +80,7 @@ export const ID_FIELD_KINDS: Kinds = {
 
 /** The values of `src`, `source`, `type` and similar fields, which give the kind of the id beside them. */
 const BY_SOURCE: Kinds = {
-  ...named(HDA, 'hda dataset HistoryDatasetAssociation'),
+  ...named(HDA, 'hda dataset fasta HistoryDatasetAssociation'),
   ...named(HDCA, 'hdca dataset_collection collection HistoryDatasetCollectionAssociation'),
   ...named('dataset_collection_element', 'dce'),
   ...named(LDDA, 'ldda LibraryDatasetDatasetAssociation'),
@@ -100,6 +100,7 @@ export const SOURCE_FIELDS: Readonly<Record<string, readonly string[]>> = {
   id: ['src', 'history_content_type', 'type'],
   content: ['source'],
   item_id: ['item_class'],
+  'len|value': ['len|type'],
   seed_id: ['seed_src'],
   seed_scope_id: ['seed_scope_src'],
 };

@@ -49,10 +49,12 @@ export function installImportedIdTranslation(
   });
 
   app.addHook('preValidation', (request, reply, done) => {
-    const translator = request.routeOptions.config?.public ? undefined : createIdTranslator(resolver, request);
+    const { url: route, config } = request.routeOptions;
+    // The requests to an interactive tool are the tool's own.
+    const isExempt = config?.public || route?.startsWith('/interactivetool/');
+    const translator = isExempt ? undefined : createIdTranslator(resolver, request);
     if (translator === undefined) return done();
     const translate = <T>(build: (replace: IdReplacer) => T) => withTranslatedIds(translator, resolver, build);
-    const { url: route } = request.routeOptions;
     const work =
       route === undefined || route === '/'
         ? redirectPage(request, reply, resolver, translate)

@@ -1,11 +1,13 @@
 /** Yields the units of the collections in some histories, with the builder of the archive importer. */
 import { createDraftEntry, sampleSheetSchema } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { deriveImportedId } from '../../../protocol/account/imported-ids.js';
+import { buildImportedAliasTableDrafts } from '../../../protocol/account/kinds/imported.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { deriveNestedCollectionId } from '../../data/collections/collection-drafts.js';
 import { checkSheetSize } from '../../data/collections/sample-sheet.js';
-import { COLLECTION_NESTING_MAX } from '../../data/collections/traversal.js';
+import { COLLECTION_NESTING_MAX, deriveElementId } from '../../data/collections/traversal.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import type { ModelStoreCollectionElement, ModelStoreCollectionTree } from '../../data/model-store/attributes.js';
 import { generateCollectionImport } from '../../data/model-store/import-collections.js';
@@ -74,7 +76,7 @@ function adaptToView(view: AccountView, draft: DraftLogEntry): DraftLogEntry[] {
 
 /** Returns the nested collections first, so that a collection is complete when it appears. */
 function buildCollection(group: HistoryGroup, place: PlacedRow, notes: RowNotes): CollectionRecordDrafts[] {
-  const { idOf } = group.context;
+  const { idOf, server, encodeId } = group.context;
   const { origins, outline } = group.parts;
   const { row, history, hid } = place;
   const id = idOf(HDCA, row.id);
@@ -110,7 +112,15 @@ function buildCollection(group: HistoryGroup, place: PlacedRow, notes: RowNotes)
     (nested.get(record) ?? own).drafts.push(draft);
   }
   own.drafts.push(createDraftEntry('collection.updated', { id, deleted: Boolean(row.deleted) }));
-  return [...nested.values(), own];
+  if (typeof row.implicit_collection_jobs_id === 'number' && chain[1] === undefined) {
+    walk.aliases.push([
+      deriveImportedId(server, 'implicit_collection_jobs', encodeId(row.implicit_collection_jobs_id)),
+      id,
+    ]);
+  }
+  // The positions of an incomplete collection's elements may differ from those on the old server.
+  const aliases = walk.failure === '' ? buildImportedAliasTableDrafts(id, walk.aliases) : [];
+  return [...nested.values(), own, ...aliases.map((draft) => ({ drafts: [draft], findings: [] }))];
 }
 
 /** Brings one collection into the shape that it has in an archive. */
@@ -121,6 +131,8 @@ class CollectionWalk {
   readonly damages = new Set<string>();
   /** The `columns` of the outermost elements, by identifier. */
   readonly cells = new Map<string, GalaxyRow[string]>();
+  /** The ids that the rows of the collections and elements derive, with the ids that they have here. */
+  readonly aliases: [string, string][] = [];
   failure = '';
 
   constructor(
@@ -138,6 +150,8 @@ class CollectionWalk {
       return { type };
     }
     this.failure ||= describeFailure(collection);
+    const { idOf } = this.group.context;
+    this.aliases.push([idOf('dataset_collection', row), id]);
     const originals = type.includes(':') ? (structure.elements.get(Number(original)) ?? []) : [];
     const originalOf = new Map(originals.map((one) => [one.element_identifier, one.child_collection_id]));
     const identifiers = new Set<string>();
@@ -145,6 +159,7 @@ class CollectionWalk {
       let identifier = clipText(getText(element.element_identifier) ?? String(index), 1000);
       while (identifiers.has(identifier)) identifier += ` (${index + 1})`;
       identifiers.add(identifier);
+      this.aliases.push([idOf('dataset_collection_element', element.id), deriveElementId(id, index)]);
       if (identifier !== element.element_identifier) this.damages.add('element names');
       if (outer.length === 0 && element.columns != null) this.cells.set(identifier, element.columns);
       if (element.child_collection_id == null) {

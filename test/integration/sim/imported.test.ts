@@ -1,0 +1,91 @@
+/** An imported server whose node joins a network and leaves it again. */
+import { expect, it } from 'vitest';
+import { buildImportedAliasDraft } from '../../../protocol/account/kinds/imported.js';
+import { findOldestSupportedPeerVersion } from '../../../protocol/log/imported-servers.js';
+import { ImportedTestServer, OLD_ID } from '../../fixtures/node/api/imported-server.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import type { SimHttpServers } from '../../sim/web.js';
+
+it('old ids, links and audiences hold at every node after the importing node has left', () =>
+  runSimScenario({
+    nodes: 3,
+    hasWeb: true,
+    async play(scene) {
+      const { world } = scene;
+      const createUser = (at: NodeMachine, name: string) =>
+        world.until(
+          at.ask(async ({ accounts }) => {
+            const { account } = await accounts.signUp({
+              email: `${name}@example.org`,
+              username: name,
+              password: 'long enough',
+            });
+            return { account, key: await accounts.keys.create(account) };
+          }),
+        );
+      const get = (path: string, key: string, at?: NodeMachine, headers: Record<string, string> = {}) =>
+        world.until((scene.web as SimHttpServers).call('GET', path, { key, headers, ...(at && { at }) }));
+      const members = [...world.nodes];
+      const outsiders = [];
+      for (const at of members) outsiders.push({ at, ...(await createUser(at, at.name.toLowerCase())) });
+
+      const importer = world.addNode();
+      await world.until(importer.start());
+      const [owner, colleague] = [await createUser(importer, 'anna-2'), await createUser(importer, 'colleague')];
+      const closed = new ImportedTestServer(importer.services.core, 'closed.example', { requiresSignIn: true });
+      const open = new ImportedTestServer(importer.services.core, 'open.example');
+      await world.until(
+        importer.ask(async () => {
+          for (const server of [closed, open]) {
+            await server.record();
+            await server.addHistory(owner.account);
+            await server.share(owner.account, 'history', { importable: true, published: true, slug: 'reads' });
+            await server.write(owner.account, () => [
+              buildImportedAliasDraft(server.id, 'username', 'anna', owner.account),
+            ]);
+          }
+          await closed.setReadOnly(owner.account, true);
+        }),
+      );
+      const oldestAtCoordinator = () => world.until(findOldestSupportedPeerVersion(world.coordinator.parts.store));
+      expect(await oldestAtCoordinator()).toBe('0.1.0');
+      await world.until(world.join(importer));
+      await world.pass(5000);
+      expect(importer.parts.neighbours.now.listPeersUnableToServeImports?.()).toEqual([]);
+      expect(world.coordinator.parts.registry.get(importer.key.peerId)?.record.oldest).toBe('0.4.0');
+      await scene.drain(importer);
+      expect(await oldestAtCoordinator()).toBe('0.4.0');
+
+      const history = `/api/histories/${OLD_ID}`;
+      const [limited, free] = [closed.idOf('history'), open.idOf('history')];
+      const expectServed = async (entrance?: NodeMachine) => {
+        expect(await get(history, owner.key, entrance)).toMatchObject({ body: { id: limited } });
+        expect(await get(history, colleague.key, entrance, { host: closed.host })).toMatchObject({
+          body: { id: limited },
+        });
+        expect(await get('/api/histories/published', colleague.key, entrance)).toMatchObject({ body: { length: 2 } });
+        for (const { at, key } of outsiders) {
+          expect(await get(history, key, at), at.name).toMatchObject({ status: 409 });
+          expect(await get(history, key, at, { host: closed.host })).toMatchObject({ status: 403 });
+          expect(await get('/api/histories/published', key, at)).toMatchObject({ body: [{ id: free }] });
+          const link = await get('/u/anna/h/reads', '', at, { host: open.host });
+          expect(link.location).toBe(`/published/history?id=${free}`);
+        }
+      };
+      await expectServed();
+      const rename = (scene.web as SimHttpServers).call('PUT', history, { key: owner.key, body: { name: 'Renamed' } });
+      expect(await world.until(rename)).toMatchObject({ status: 403 });
+      // The gateway sends a browser on to a node's own address.
+      const page = await get('/u/anna/h/reads', '', undefined, {
+        host: open.host,
+        accept: 'text/html',
+      });
+      expect(page.location).toMatch(/^http.*\/u\/anna\/h\/reads\?old_server=open.example$/);
+
+      world.coordinator.kill();
+      await world.pass(15_000);
+      await expectServed(members[0]);
+      await scene.restart(world.coordinator);
+    },
+  }));
