@@ -14,7 +14,7 @@ import {
 } from './dataset-rows.js';
 import type { HistoryGroup } from './history-group.js';
 import { type ElementCopy, HDA, LDDA, type PlacedRow, selectByIds } from './history-outline.js';
-import { getNumber, groupRows, indexRows, listNumbers, splitIntoPages } from './row-values.js';
+import { getNumber, groupRows, listNumbers, splitIntoPages } from './row-values.js';
 
 const DATASETS_PER_UNIT = 250;
 const COPIED_FROM_LDDA = 'copied_from_library_dataset_dataset_association_id';
@@ -28,7 +28,7 @@ interface HistoryDataset {
   copyId: string | undefined;
   /** The nearest and the first of the datasets that it was copied from. */
   originals: number[];
-  /** The `library_dataset` row that it was copied from. */
+  /** The library's dataset that it was copied from. */
   libraryDataset: number | undefined;
   convertedFrom: number | undefined;
   producer: { job: string; output?: string } | undefined;
@@ -67,7 +67,7 @@ async function readDatasets(
   const { database } = group.context;
   const { user, access, origins } = group.parts;
   const areCopies = places.some((place) => 'id' in place);
-  const { items, conversionsOf, libraryRows } = await database.snapshot(async () => {
+  const { items, conversionsOf } = await database.snapshot(async () => {
     const rows = await database.select(table, { id: [...new Set(places.map(({ row }) => row.id))] });
     const own = areCopies ? [] : listNumbers(rows, 'id');
     const conversions = await selectByIds(
@@ -77,11 +77,9 @@ async function readDatasets(
       undefined,
       'hda_id',
     );
-    const fromLibrary = listNumbers(rows, table === LDDA ? 'id' : COPIED_FROM_LDDA);
     return {
       items: await readDatasetItems(database, table, rows, areCopies ? undefined : user.row.id),
       conversionsOf: groupRows(conversions, 'hda_id'),
-      libraryRows: indexRows(await selectByIds(database, LDDA, fromLibrary, ['id', 'library_dataset_id'])),
     };
   });
   const itemsByRow = new Map(items.map((item) => [item.row.id, item]));
@@ -92,19 +90,18 @@ async function readDatasets(
     const { row } = item;
     const { history, hid } = place;
     const chain = table === HDA ? origins.datasetChain(row.id).slice(areCopies ? 0 : 1) : [];
-    const libraryRow = libraryRows.get(Number(table === LDDA ? row.id : row[COPIED_FROM_LDDA]));
+    const libraryDataset = table === LDDA ? row.id : getNumber(row[COPIED_FROM_LDDA]);
     const isUnreadable = !access.mayRead(item.access);
-    const isCopy = areCopies || chain.length > 0 || libraryRow !== undefined;
+    const isCopy = areCopies || chain.length > 0 || libraryDataset !== undefined;
     // A manager can open the record here, whereas in Galaxy the role belongs to the file that all copies share.
     const keepsManagers = !isCopy && !isUnreadable && access.hasAnyRole(item.manage);
     const roles = await access.translate(isUnreadable ? [] : item.access);
     const manage = await access.translate(keepsManagers ? item.manage : []);
     const losesManagers = !keepsManagers && item.manage.length > Number(access.hasAnyRole(item.manage));
     datasets.push({
-      ...{ item, history, hid, isUnreadable, manage },
+      ...{ item, history, hid, isUnreadable, manage, libraryDataset },
       copyId: 'id' in place ? place.id : undefined,
       originals: [...new Set([chain[0], chain.at(-1)].flatMap((one) => one?.id ?? []))],
-      libraryDataset: getNumber(libraryRow?.library_dataset_id),
       convertedFrom: getNumber(conversionsOf(row.id)[0]?.hda_parent_id),
       producer: table === HDA && !isUnreadable ? group.link(origins.datasetProducer(row.id), history) : undefined,
       // The name and the notes of an unreadable dataset are for its owner only.
@@ -160,7 +157,7 @@ function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: Histor
     ...((manage.ids.length > 0 || view.get('dataset', id)?.manage) && { manage: manage.ids }),
     ...(nearest !== undefined && { copiedFrom: nearest }),
     ...(first !== undefined && { firstOriginal: first }),
-    ...(isFromLibrary && { copiedFrom: idOf('library_dataset', libraryDataset), isFromLibrary }),
+    ...(isFromLibrary && { copiedFrom: idOf(LDDA, libraryDataset), isFromLibrary }),
     ...(convertedFrom !== undefined && { derivedFrom: idOf(HDA, convertedFrom) }),
     ...dataset.producer,
     ...(copyId !== undefined && { visible: false, annotation: null, ...(isUnreadable && { tags: [] }) }),

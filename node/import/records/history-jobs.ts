@@ -171,23 +171,16 @@ function decodeState(context: GalaxyImportContext, { job, copy }: PlacedJob): Js
 }
 
 /** An item of another account keeps its id, which is checked whenever somebody uses it. */
-function createOwnIdLookup({ context: { idOf }, parts }: HistoryGroup, { job, history }: PlacedJob): ImportedIdLookup {
-  const ifRow = (key: string, toId: (row: number) => string | undefined) =>
-    /^[1-9]\d{0,14}$/.test(key) ? toId(Number(key)) : undefined;
-  const findCopy = (table: typeof HDA | typeof LDDA, row: number) =>
-    parts.outline.elementCopies.get(getElementCopyKey(history, table, row))?.id;
-  const fromLibrary = (row: number) => {
-    const [, dataset] = job.libraryDatasets.find(([version]) => version === row) ?? [];
-    return findCopy(LDDA, row) ?? (dataset === undefined ? undefined : idOf('library_dataset', dataset));
+function createOwnIdLookup({ context: { idOf }, parts }: HistoryGroup, { history }: PlacedJob): ImportedIdLookup {
+  const isRow = (key: string) => /^[1-9]\d{0,14}$/.test(key);
+  const findDataset = (key: string) => {
+    const [table, row] = key.startsWith(LIBRARY_KEY_PREFIX) ? ([LDDA, key.slice(LIBRARY_KEY_PREFIX.length)] as const) : ([HDA, key] as const);
+    const copy = parts.outline.elementCopies.get(getElementCopyKey(history, table, row));
+    return copy?.id ?? (isRow(row) ? idOf(table, Number(row)) : undefined);
   };
   return {
-    datasets: {
-      get: (key) =>
-        key.startsWith(LIBRARY_KEY_PREFIX)
-          ? ifRow(key.slice(LIBRARY_KEY_PREFIX.length), fromLibrary)
-          : ifRow(key, (row) => findCopy(HDA, row) ?? idOf(HDA, row)),
-    },
-    collections: { get: (key) => ifRow(key, (row) => idOf(HDCA, row)) },
+    datasets: { get: findDataset },
+    collections: { get: (key) => (isRow(key) ? idOf(HDCA, Number(key)) : undefined) },
   };
 }
 

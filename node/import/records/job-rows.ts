@@ -1,7 +1,7 @@
 /** Reads jobs with everything that belongs to them, with the same few queries for any number of jobs. */
 import { DISCOVERED_OUTPUT_PREFIX } from '../../data/model-store/attributes.js';
 import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
-import { HDA, LDDA, selectByIds } from './history-outline.js';
+import { HDA, selectByIds } from './history-outline.js';
 import { getNumber, getText, groupRows, indexRows, listNumbers } from './row-values.js';
 
 /** The other columns are Galaxy's bookkeeping, or describe its cluster. */
@@ -22,8 +22,6 @@ export interface GalaxyJob {
   outputs: NamedRow[];
   /** Pairs of an input that Galaxy converted for the job, and the dataset that the user had chosen. */
   conversions: [converted: number, source: number][];
-  /** For each input from a library, its `library_dataset` row. */
-  libraryDatasets: [version: number, dataset: number][];
   metrics: GalaxyRow[];
   /** The version that the tool's program reported. */
   programVersion: string | undefined;
@@ -43,12 +41,11 @@ export async function readJobs(
   };
   const parametersOf = byJob(await read('job_parameter'));
   const datasets = await read('job_to_input_dataset');
-  const fromLibrary = await read('job_to_input_library_dataset');
   const inputsOf = {
     hda: named(datasets, 'dataset_id'),
     hdca: named(await read('job_to_input_dataset_collection'), 'dataset_collection_id'),
     dce: named(await read('job_to_input_dataset_collection_element'), 'dataset_collection_element_id'),
-    ldda: named(fromLibrary, 'ldda_id'),
+    ldda: named(await read('job_to_input_library_dataset'), 'ldda_id'),
   };
   const outputs = (await read('job_to_output_dataset')).filter(
     ({ name }) => !String(name).startsWith(DISCOVERED_OUTPUT_PREFIX),
@@ -66,24 +63,19 @@ export async function readJobs(
     ),
     'hda_id',
   );
-  const libraryRows = indexRows(
-    await selectByIds(database, LDDA, listNumbers(fromLibrary, 'ldda_id'), ['id', 'library_dataset_id']),
-  );
   // The other plugins' texts are the job's environment and machine, which Galaxy shows only to administrators.
   const texts = await database.select('job_metric_text', { job_id: ids, plugin: 'core' });
   const metricsOf = byJob([...texts, ...(await read('job_metric_numeric')).filter(({ plugin }) => plugin !== 'env')]);
-  const pair = (row: number, other: GalaxyRow[string]): [number, number][] => {
-    const number = getNumber(other);
-    return number === undefined ? [] : [[row, number]];
-  };
   return new Map(
     rows.map((row) => {
       const { id } = row;
       const inputs = { hda: inputsOf.hda(id), hdca: inputsOf.hdca(id), dce: inputsOf.dce(id), ldda: inputsOf.ldda(id) };
       const job: GalaxyJob = {
         ...{ row, inputs, parameters: parametersOf(id), outputs: outputsOf(id), metrics: metricsOf(id) },
-        conversions: inputs.hda.flatMap(([, input]) => pair(input, conversionsOf(input)[0]?.hda_parent_id)),
-        libraryDatasets: inputs.ldda.flatMap(([, input]) => pair(input, libraryRows.get(input)?.library_dataset_id)),
+        conversions: inputs.hda.flatMap(([, input]): [number, number][] => {
+          const source = getNumber(conversionsOf(input)[0]?.hda_parent_id);
+          return source === undefined ? [] : [[input, source]];
+        }),
         programVersion: getText(versions.get(outputsOf(id)[0]?.[1] ?? 0)?.tool_version),
       };
       return [id, job];
