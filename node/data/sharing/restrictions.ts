@@ -42,11 +42,12 @@ function listRoleOriginals(view: AccountView, record: Partial<DatasetRecord>): D
  * were inherited from an input or an original, or added when the history was shared, restrict access but never grant
  * it.
  */
-export function isExplicitAccessGrant(view: AccountView, { access, grants, history: id }: DatasetRecord): boolean {
+export function isExplicitAccessGrant(view: AccountView, record: DatasetRecord): boolean {
+  const { access, grants, history: id, hasImportedRoles } = record;
   if (access === undefined) return false;
   if (grants === true) return true;
   const history = view.get('history', id);
-  if (access.length > 0 && isSameRoles(access, history?.newAccess ?? [])) return true;
+  if (access.length > 0 && !hasImportedRoles && isSameRoles(access, history?.newAccess ?? [])) return true;
   if (grants !== 'unknown') return false;
   // Version 0.2.0 did not record why roles changed. Treat a change as an explicit grant unless sharing the history
   // could have caused it.

@@ -152,8 +152,8 @@ function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: Histor
     id,
     history: idOf('history', dataset.history),
     hid: dataset.hid,
-    // Roles in a creation entry only restrict. An update of them would also grant access by id.
     access: dataset.access.ids,
+    ...(dataset.access.ids.length > 0 && { hasImportedRoles: true as const }),
     ...((manage.ids.length > 0 || view.get('dataset', id)?.manage) && { manage: manage.ids }),
     ...(nearest !== undefined && { copiedFrom: nearest }),
     ...(first !== undefined && { firstOriginal: first }),

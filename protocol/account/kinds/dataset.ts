@@ -72,6 +72,11 @@ const created = z.object({
   /** Whether `copiedFrom` is a library dataset. */
   isFromLibrary: z.boolean().optional(),
   /**
+   * Set if the roles came from a Galaxy server, where they open a dataset only to those who know its id. They then grant
+   * nothing, even if they are the history's defaults. Absent up to 0.3.0.
+   */
+  hasImportedRoles: z.literal(true).optional(),
+  /**
    * The content of a copy or a discovered dataset, which no job outcome records. `made` identifies the discovering run.
    */
   content: datasetContentSchema.optional(),
