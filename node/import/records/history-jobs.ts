@@ -174,7 +174,9 @@ function decodeState(context: GalaxyImportContext, { job, copy }: PlacedJob): Js
 function createOwnIdLookup({ context: { idOf }, parts }: HistoryGroup, { history }: PlacedJob): ImportedIdLookup {
   const isRow = (key: string) => /^[1-9]\d{0,14}$/.test(key);
   const findDataset = (key: string) => {
-    const [table, row] = key.startsWith(LIBRARY_KEY_PREFIX) ? ([LDDA, key.slice(LIBRARY_KEY_PREFIX.length)] as const) : ([HDA, key] as const);
+    const [table, row] = key.startsWith(LIBRARY_KEY_PREFIX)
+      ? ([LDDA, key.slice(LIBRARY_KEY_PREFIX.length)] as const)
+      : ([HDA, key] as const);
     const copy = parts.outline.elementCopies.get(getElementCopyKey(history, table, row));
     return copy?.id ?? (isRow(row) ? idOf(table, Number(row)) : undefined);
   };

@@ -1,10 +1,16 @@
 /** Checks how the histories, datasets and collections of a Galaxy server arrive, and who may then read them. */
 import { rmSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
-import { findHistoriesWithoutOwner } from '../../../../node/import/records/histories.js';
 import { readDatasetItems } from '../../../../node/import/records/dataset-rows.js';
+import { findHistoriesWithoutOwner } from '../../../../node/import/records/histories.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
-import { HDA, HDCA, type HistoryServer, LDDA, openHistoryServer } from '../../../fixtures/node/import/history-server.js';
+import {
+  HDA,
+  HDCA,
+  type HistoryServer,
+  LDDA,
+  openHistoryServer,
+} from '../../../fixtures/node/import/history-server.js';
 import type { PartRun } from '../../../fixtures/node/import/part-harness.js';
 import { type GalaxyServerFixtureOptions, getFixtureUuid } from '../../../support/galaxy-server/fixture.js';
 
@@ -57,7 +63,8 @@ describe('histories', () => {
     });
     const [second, third] = [await galaxy.addHistory(ada.id), await galaxy.addHistory(ada.id)];
     const item = await galaxy.addDataset(second, { content: null, dataset: { file_size: 2 } });
-    for (const day of [9, 5]) await galaxy.insert('history_audit', { history_id: history, update_time: Date.UTC(2024, 5, day) });
+    for (const day of [9, 5])
+      await galaxy.insert('history_audit', { history_id: history, update_time: Date.UTC(2024, 5, day) });
     const list = async () => (await as(ada).get('/api/histories?order=update_time-dsc')).body;
     const order = async () => (await list()).map((one) => one.id);
     await run();
@@ -127,7 +134,10 @@ describe('datasets', () => {
       ...{ uuid: getFixtureUuid('dataset', table.dataset), created_from_basename: 'counts.tsv', file_size: 4 },
       ...{ hashes: [{ hash_function: 'MD5', hash_value: 'abc' }], annotation: expect.stringMatching(/^é{20000}/) },
     });
-    expect([(await download(ada, table.id)).text, (await download(ada, pickled.id)).text]).toEqual(['a\t1\n', 'a line\n']);
+    expect([(await download(ada, table.id)).text, (await download(ada, pickled.id)).text]).toEqual([
+      'a\t1\n',
+      'a line\n',
+    ]);
     expect((await show(ada, rowless)).body.state).toBe('discarded');
   });
 
@@ -225,7 +235,8 @@ describe('access', () => {
     await permit(teams, team);
     await permit(both, team);
     await permit(both, ada.role);
-    for (const { id } of [ben, cy]) await galaxy.insert('history_user_share_association', { history_id: history, user_id: id });
+    for (const { id } of [ben, cy])
+      await galaxy.insert('history_user_share_association', { history_id: history, user_id: id });
     const readable = async (user: { id: number }) =>
       Promise.all([plain, teams, both, deleted].map(async ({ id }) => (await download(user, id)).status === 200));
     await run();
@@ -265,7 +276,10 @@ describe('collections', () => {
     const rows = await addElements('list:paired', { zebra: pair, ant: pair });
     const items = [await addCollection(history, 2, rows), await addCollection(other, 2, rows, { deleted: true })];
     expect(rulesOf(await run())).toEqual([]);
-    const inner = { collection_type: 'paired', elements: [forward, reverse].map((one) => ({ object: { id: id(HDA, one.id) } })) };
+    const inner = {
+      collection_type: 'paired',
+      elements: [forward, reverse].map((one) => ({ object: { id: id(HDA, one.id) } })),
+    };
     for (const [index, item] of items.entries()) {
       expect((await showCollection(ada, item)).body).toMatchObject({
         ...{ name: 'Samples', hid: 2, populated_state: 'ok', deleted: index === 1 },
@@ -280,7 +294,11 @@ describe('collections', () => {
     const [plain, closed] = [await galaxy.addDataset(bens), await galaxy.addDataset(bens, { content: 'SECRET' })];
     await permit(closed, ben.role);
     const inLibrary = { row: { ldda_id: await galaxy.insert(LDDA, { dataset_id: plain.dataset }) } };
-    const item = await addCollection(history, 1, await addElements('list', { a: plain.id, b: closed.id, c: inLibrary }));
+    const item = await addCollection(
+      history,
+      1,
+      await addElements('list', { a: plain.id, b: closed.id, c: inLibrary }),
+    );
     expect(rulesOf(await run())).toEqual(['dataset-unreadable', 'element-copied', 'element-copied', 'element-copied']);
     const elements = (await showCollection(ada, item)).body.elements.map(({ object }) => object);
     expect(elements.map(({ state, hid, visible }) => [state, hid, visible])).toEqual([
@@ -298,10 +316,15 @@ describe('collections', () => {
     const item = await addCollection(history, 5, rows);
     const holed = await addCollection(history, 6, await addElements('list', { a: first, b: { row: {} } }));
     const cyclic = await addElements('list:list', {});
-    await galaxy.insert('dataset_collection_element', { dataset_collection_id: cyclic, child_collection_id: cyclic, element_identifier: 'a' });
+    await galaxy.insert('dataset_collection_element', {
+      dataset_collection_id: cyclic,
+      child_collection_id: cyclic,
+      element_identifier: 'a',
+    });
     await addCollection(history, 7, cyclic);
     expect(rulesOf(await run())).toEqual(Array(3).fill('collection-incomplete'));
-    for (const row of [item, holed]) expect((await showCollection(ada, row)).body).toMatchObject({ populated_state: 'failed' });
+    for (const row of [item, holed])
+      expect((await showCollection(ada, row)).body).toMatchObject({ populated_state: 'failed' });
     await galaxy.update('dataset_collection', rows, { populated_state: 'ok' });
     const element = { dataset_collection_id: rows, hda_id: first, element_index: 1, element_identifier: 'a' };
     await galaxy.insert('dataset_collection_element', element);
@@ -318,7 +341,9 @@ describe('collections', () => {
     const { id: dataset } = await galaxy.addDataset(history);
     const columns = [{ name: 'replicate', type: 'int', optional: false }];
     const names = Array.from({ length: 2500 }, (_, index) => `sample ${index}`);
-    const elements = Object.fromEntries(names.map((name, index) => [name, { row: { hda_id: dataset, columns: [index] } }]));
+    const elements = Object.fromEntries(
+      names.map((name, index) => [name, { row: { hda_id: dataset, columns: [index] } }]),
+    );
     const rows = await galaxy.batch(() => addElements('sample_sheet', elements, { column_definitions: columns }));
     const item = await addCollection(history, 2, rows);
     expect(rulesOf(await run())).toEqual([]);

@@ -2,7 +2,14 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
-import { HDA, HDCA, type HistoryServer, LDDA, openHistoryServer, storedInput } from '../../../fixtures/node/import/history-server.js';
+import {
+  HDA,
+  HDCA,
+  type HistoryServer,
+  LDDA,
+  openHistoryServer,
+  storedInput,
+} from '../../../fixtures/node/import/history-server.js';
 
 let server: HistoryServer;
 let history: number;
@@ -104,13 +111,20 @@ it('row numbers are translated in every form and at every depth, and other numbe
 it('a mapped run is extracted as one step that reads its collection', async () => {
   const { galaxy, ada, run, id, addJob, addElements, addCollection } = server;
   const add = async () => (await galaxy.addDataset(history, { visible: false })).id;
-  const [inputs, outputs] = [{ a: await add(), b: await add() }, { a: await add(), b: await add() }];
+  const [inputs, outputs] = [
+    { a: await add(), b: await add() },
+    { a: await add(), b: await add() },
+  ];
   await addCollection(history, 7, await addElements('list', inputs));
   const mapped = await addCollection(history, 8, await addElements('list', outputs), { implicit_output_name: 'out' });
   for (const [index, name] of (['a', 'b'] as const).entries()) {
     const params = { first: storedInput('dce', index + 1), more: [], lines: '1', label: '' };
     const job = await addJob(history, { params, inputs: { first: inputs[name] }, outputs: { out: outputs[name] } });
-    await galaxy.insert('job_to_output_dataset_collection', { job_id: job, name: 'out', dataset_collection_id: mapped });
+    await galaxy.insert('job_to_output_dataset_collection', {
+      job_id: job,
+      name: 'out',
+      dataset_collection_id: mapped,
+    });
   }
   await run();
   const selection = { from_history_id: id('history', history), job_ids: [id('job', 1)], dataset_collection_ids: [7] };
@@ -129,7 +143,11 @@ it('discovered datasets and output collections belong to their job, and a conver
     ...{ params: { first: storedInput('hda', converted.id) }, inputs: { first: converted.id } },
     outputs: { '__new_primary_file_parts|a__': output.id },
   });
-  await galaxy.insert('job_to_output_dataset_collection', { job_id: job, name: 'parts', dataset_collection_id: collection });
+  await galaxy.insert('job_to_output_dataset_collection', {
+    job_id: job,
+    name: 'parts',
+    dataset_collection_id: collection,
+  });
   await run();
   expect((await get(job)).body).toMatchObject({
     inputs: { first: reference(input.id) },
@@ -145,7 +163,8 @@ it("a copy gets its own record of another user's job, which names the copied inp
   const [copiedInput, copiedOutput] = [await addCopy(bens, 1, input), await addCopy(bens, 2, output)];
   const alone = await addCopy(cys, 1, { id: copiedOutput, dataset: output.dataset });
   await run();
-  const jobOf = async (user: { id: number }, row: number) => (await as(user).get(`/api/datasets/${id(HDA, row)}`)).body.creating_job;
+  const jobOf = async (user: { id: number }, row: number) =>
+    (await as(user).get(`/api/datasets/${id(HDA, row)}`)).body.creating_job;
   const job = await jobOf(ben, copiedOutput);
   const shown = await as(ben).get(`/api/jobs/${job}?full=true`);
   expect(shown.body).toMatchObject({ tool_stdout: 'CONSOLE', inputs: { first: reference(copiedInput) } });
@@ -181,13 +200,19 @@ it('an unfinished job is never open, takes its real outcome later, and fails at 
   const types = entries.filter(({ payload }) => payload.id === id('job', stuck)).map(({ type }) => type);
   expect(types).toEqual(['job.outcome', 'job.submitted']);
   expect((await harness.view(ada.id)).openJobs()).toEqual([]);
-  expect((await as(ada).get(`/api/datasets/${id(HDA, output.id)}`)).body).toMatchObject({ state: 'error', file_size: 0 });
+  expect((await as(ada).get(`/api/datasets/${id(HDA, output.id)}`)).body).toMatchObject({
+    state: 'error',
+    file_size: 0,
+  });
   await galaxy.update('job', finishing, { state: 'ok' });
   await galaxy.update('dataset', output.dataset, { state: 'ok' });
   await run({ isFinal: true });
   expect((await get(finishing)).body.state).toBe('ok');
   expect((await as(ada).get(`/api/datasets/${id(HDA, output.id)}/display`)).text).toBe('a line\n');
-  expect((await recordOf(stuck))?.outcome).toMatchObject({ state: 'error', message: expect.stringContaining('Run it again') });
+  expect((await recordOf(stuck))?.outcome).toMatchObject({
+    state: 'error',
+    message: expect.stringContaining('Run it again'),
+  });
 });
 
 it('uploads lose the secrets of their requests, and internal jobs are left out', async () => {
@@ -197,7 +222,9 @@ it('uploads lose the secrets of their requests, and internal jobs are left out',
   const upload = await addJob(history, { params, outputs: { output0: input.id }, row: { tool_id: '__DATA_FETCH__' } });
   const internal = await addJob(history, { row: { tool_id: '__SET_METADATA__' } });
   expect((await run()).findings).toMatchObject([{ rule: 'job-internal', row: internal }]);
-  expect((await recordOf(upload))?.params).toEqual({ files: [{ url_paste: 'https://data.example/a.txt', NAME: 'Reads' }] });
+  expect((await recordOf(upload))?.params).toEqual({
+    files: [{ url_paste: 'https://data.example/a.txt', NAME: 'Reads' }],
+  });
   expect(await recordOf(internal)).toBeUndefined();
 });
 
@@ -208,7 +235,12 @@ it('a parameter that is too large is reported, and a rerun does not fall back on
   expect((await run()).findings).toMatchObject([{ rule: 'job-parameters-too-large', detail: 'label' }]);
   const record = await recordOf(job);
   expect(record).toMatchObject({ params: { lines: '7' }, outcome: { message: expect.stringContaining('label') } });
-  const request = { tool_id: 'join', history_id: id('history', history), input_format: '21.01', inputs: record?.params };
+  const request = {
+    tool_id: 'join',
+    history_id: id('history', history),
+    input_format: '21.01',
+    inputs: record?.params,
+  };
   expect((await as(ada).post('/api/tools', request)).status).toBe(400);
   const form = await get(job, '/build_for_rerun');
   expect(form.body).toMatchObject({ errors: { label: expect.any(String) } });
