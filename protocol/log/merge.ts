@@ -172,16 +172,23 @@ export function toPartialPlainRecord(record: StampedAccountRecord): JsonObject {
   plain.id = record.id;
   plain.applied = record.applied;
   plain.writtenAt = getLastWriteTime(record);
+  // A history also changes with its items, which only the view knows.
+  const imported = record.kind === 'history' ? undefined : last.importedUpdate;
+  if (imported && imported[0] === getNewestStamp(record)) plain.finalUpdateTime = (imported[1] as JsonObject).time ?? 0;
   return plain;
 }
 
 /** Returns the time of the newest write to a record, by its writer's clock. */
-export function getLastWriteTime({ created, last, keys, best }: StampedAccountRecord): number {
+export function getLastWriteTime(record: StampedAccountRecord): number {
+  return parseHybridTime(getStampTime(getNewestStamp(record)))?.ms ?? 0;
+}
+
+function getNewestStamp({ created, last, keys, best }: StampedAccountRecord): HybridTimeWriterStamp {
   let newest = created ?? '';
   newest = newestIn(last, newest);
   for (const fields of Object.values(keys)) newest = newestIn(fields, newest);
   for (const { stamp } of Object.values(best)) if (stamp > newest) newest = stamp;
-  return parseHybridTime(getStampTime(newest))?.ms ?? 0;
+  return newest;
 }
 
 function newestIn(fields: Stamped, known: HybridTimeWriterStamp): HybridTimeWriterStamp {

@@ -89,7 +89,7 @@ export function toSharedInvocation(
   outer?: InvocationRecord,
 ): InvocationRecord {
   const { id, createdAt, applied, writtenAt, workflow, version, history, steps, reviews, tidied } = record;
-  const { parent, skipped, runs, forks, ended, replacements, uuid, jobIds } = record;
+  const { parent, skipped, runs, forks, ended, replacements, uuid, jobIds, finalUpdateTime } = record;
   const inputs = Object.entries(record.inputs).flatMap(([step, input]): [string, InvocationInput][] => {
     if (input.kind !== 'value') return mayRead(input.kind, input.id) ? [[step, input]] : [];
     // Imports and release 0.3.0 do not record that a subworkflow's value was read from a dataset.
@@ -103,7 +103,7 @@ export function toSharedInvocation(
   return {
     ...{ id, createdAt, applied, writtenAt, workflow, version, history, steps, reviews, tidied },
     ...{ parent, skipped, runs, ...(forks && { forks }), ...(ended && { ended: { ...ended, messages } }) },
-    ...{ ...(uuid && { uuid }), ...(jobIds && { jobIds }) },
+    ...{ ...(uuid && { uuid }), ...(jobIds && { jobIds }), ...(finalUpdateTime && { finalUpdateTime }) },
     inputs: Object.fromEntries(inputs),
     replacements: withholdSecretParameters(replacements),
   };

@@ -82,6 +82,7 @@ export class InvocationDraftBuilder {
     const created: Created = {
       id,
       createdAt: getTime(row.create_time),
+      finalUpdateTime: getTime(row.update_time, row.create_time),
       workflow,
       version,
       history: this.deps.ids.idOf('history', Number(row.history_id)),

@@ -95,7 +95,13 @@ export async function* importRevisedItems<Details>(
       build: async (view, report) =>
         items.flatMap((item) => {
           const sharing = limitSharing(kind, item, shares, createRowReporter(report, kind.table, item.row.id));
-          return buildSharingDrafts(context, view, kind.kind, sharing.row, sharing.shares, report);
+          const drafts = buildSharingDrafts(context, view, kind.kind, sharing.row, sharing.shares, report);
+          const id = context.idOf(kind.table, item.row.id);
+          const time = getTime(item.row.update_time, item.row.create_time);
+          const before = view.get(kind.kind, id);
+          if (drafts.length === 0 && before?.finalUpdateTime === time) return [];
+          const importedUpdate = { time, count: (before?.importedUpdate?.count ?? 0) + 1 };
+          return [...drafts, { type: `${kind.kind}.updated`, payload: { id, importedUpdate } }];
         }),
     };
   }
@@ -159,7 +165,11 @@ function createRevisionUnit<Details>(
           () => build(row, { id, item: context.idOf(kind.table, item) }, reportRow),
           (reason) => reportRow('document-damaged', reason),
         );
-        return drafts ?? [];
+        const finalUpdateTime = getTime(row.create_time);
+        return (drafts ?? []).map(({ type, payload }) => ({
+          type,
+          payload: type.endsWith('.revised') ? { ...payload, finalUpdateTime } : payload,
+        }));
       });
     },
   };

@@ -36,8 +36,9 @@ const created = z.object({
   /** The workflow version. Its definition is stored in the same log. */
   version: entityId,
   history: entityId,
-  /** The UUID that an imported server gave the invocation. */
+  /** The UUID and the update time that the invocation had on an imported server. */
   uuid: z.guid().optional(),
+  finalUpdateTime: timestampSchema.optional(),
   /** The workflow's inputs, keyed by step index. */
   inputs: z.record(index, invocationInput),
   /** Parameter overrides given at invocation, keyed by step index, with flat names as in the tool form. */

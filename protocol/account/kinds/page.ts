@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, importedUpdateSchema, type SharingFields } from './shareable.js';
 
 const fields = {
   title: accountRecordNameSchema.optional(),
@@ -22,6 +22,7 @@ const fields = {
   published: z.boolean().optional(),
   importable: z.boolean().optional(),
   slug: z.string().max(255).nullable().optional(),
+  importedUpdate: importedUpdateSchema.optional(),
 };
 
 export const PAGE_UNSHARED_IDS_MAX = 1000;
@@ -39,7 +40,9 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface PageRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'audience'> {}
+export interface PageRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'audience'> {
+  finalUpdateTime?: number;
+}
 
 export const galaxyPageRecordKind = defineRecordKind<PageRecord, Created>()({
   defaults: { sharedWith: {} },
@@ -68,6 +71,8 @@ const revised = z.object({
   id: entityId,
   page: entityId,
   createdAt: timestampSchema,
+  /** Set by an import, whose own time is not shown. */
+  finalUpdateTime: timestampSchema.optional(),
   title: accountRecordNameSchema,
   format: z.enum(['markdown', 'html']),
   /** The source of the edit, in Galaxy's terms: user, restore, … */

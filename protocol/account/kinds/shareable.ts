@@ -6,11 +6,18 @@ import {
   entityId,
   LIMITED_RECORDS_INDEX_KEY,
   PUBLISHED_RECORDS_INDEX_KEY,
+  timestampSchema,
 } from '../kind.js';
 import type { AccountRecordPatch } from '../patch.js';
 
 export const SHAREABLE_ITEM_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
 export type ShareableItemKind = (typeof SHAREABLE_ITEM_KINDS)[number];
+
+/**
+ * The update time of a workflow, page or visualisation on the Galaxy server that it came from. While no other field is
+ * newer, the record has it as `finalUpdateTime`. `count` makes each write differ from the last.
+ */
+export const importedUpdateSchema = z.object({ time: timestampSchema, count: z.number().int() });
 
 export interface SharingFields {
   deleted?: boolean | undefined;

@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, importedUpdateSchema, type SharingFields } from './shareable.js';
 
 const fields = {
   title: accountRecordNameSchema.optional(),
@@ -23,6 +23,7 @@ const fields = {
   published: z.boolean().optional(),
   importable: z.boolean().optional(),
   slug: z.string().max(255).nullable().optional(),
+  importedUpdate: importedUpdateSchema.optional(),
 };
 
 const created = z.object({
@@ -38,7 +39,9 @@ type Created = Omit<z.output<typeof created>, 'id'>;
 export interface VisualizationRecord
   extends AccountLogRecordBase,
     Created,
-    Pick<SharingFields, 'sharedWith' | 'audience'> {}
+    Pick<SharingFields, 'sharedWith' | 'audience'> {
+  finalUpdateTime?: number;
+}
 
 export const visualizationRecordKind = defineRecordKind<VisualizationRecord, Created>()({
   defaults: { sharedWith: {} },
@@ -67,6 +70,8 @@ const revised = z.object({
   id: entityId,
   visualization: entityId,
   createdAt: timestampSchema,
+  /** Set by an import, whose own time is not shown. */
+  finalUpdateTime: timestampSchema.optional(),
   title: accountRecordNameSchema,
   genomeBuild: z.string().max(255).nullable().optional(),
   /** Datasets, settings and tracks, in the visualisation plugin's own format. */

@@ -12,7 +12,7 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudienceIndexKeys, type SharingFields } from './shareable.js';
+import { defineSharingLogEntryType, getSharingAudienceIndexKeys, importedUpdateSchema, type SharingFields } from './shareable.js';
 
 const fields = {
   name: accountRecordNameSchema.optional(),
@@ -23,6 +23,7 @@ const fields = {
   published: z.boolean().optional(),
   importable: z.boolean().optional(),
   slug: z.string().max(255).nullable().optional(),
+  importedUpdate: importedUpdateSchema.optional(),
   showInToolPanel: z.boolean().optional(),
 };
 
@@ -36,7 +37,9 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface WorkflowRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'audience'> {}
+export interface WorkflowRecord extends AccountLogRecordBase, Created, Pick<SharingFields, 'sharedWith' | 'audience'> {
+  finalUpdateTime?: number;
+}
 
 export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
   defaults: { sharedWith: {} },
@@ -71,6 +74,8 @@ const revised = z.object({
   id: entityId,
   workflow: entityId,
   createdAt: timestampSchema,
+  /** Set by an import, whose own time is not shown. */
+  finalUpdateTime: timestampSchema.optional(),
   steps: z.number().int().nonnegative(),
   /** The number of `workflow.definition` entries that hold the definition. */
   parts: z.number().int().positive(),
