@@ -12,7 +12,12 @@ import {
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
-import { defineSharingLogEntryType, getSharingAudienceIndexKeys, importedUpdateSchema, type SharingFields } from './shareable.js';
+import {
+  defineSharingLogEntryType,
+  getSharingAudienceIndexKeys,
+  importedUpdateSchema,
+  type SharingFields,
+} from './shareable.js';
 
 const fields = {
   title: accountRecordNameSchema.optional(),
