@@ -68,6 +68,8 @@ export interface ImportedUser {
   /** The `galaxy_user` row. */
   row: GalaxyRow;
   account: string;
+  /** Set if the account existed before the import. Its own settings then stay as they are. */
+  isMerged?: boolean;
 }
 
 /** Something that did not arrive as it was. The report lists every one, under its rule. */

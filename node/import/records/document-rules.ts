@@ -31,6 +31,8 @@ export const DOCUMENT_IMPORT_RULES = {
     'The chromosome lengths of a custom build cannot be read. The build is left out, and a later run tries again.',
   'preference-left-out':
     'A preference has no counterpart here, and is left out. This includes the extra preferences, which may contain passwords.',
+  'preference-kept':
+    'An account that existed before the import has its own value of a preference, or a custom build with that key. It keeps it.',
   'user-data-left-out':
     "A user's ratings, notifications, addresses, forms, tool tags, chats, stored credentials, and own file sources and object stores are left out.",
 };

@@ -41,10 +41,15 @@ export async function readGenomeBuildUnit(
         return [];
       }
       const ids = new Set(builds.map(({ key, item }) => deriveId(key, getTime(item?.create_time))));
-      const drafts: DraftLogEntry[] = listCustomBuilds(view)
+      const known = listCustomBuilds(view);
+      const drafts: DraftLogEntry[] = known
         .filter(({ id, key, createdAt }) => id === deriveId(key, createdAt) && !ids.has(id))
         .map(({ id }) => createDraftEntry('genome_build.deleted', { id }));
       for (const { key, build, item, dataset } of builds) {
+        if (known.some((one) => one.key === key && one.id !== deriveId(key, one.createdAt))) {
+          report({ rule: 'preference-kept', ...place, detail: `the custom build ${key}` });
+          continue;
+        }
         const isStored = dataset?.state === 'ok' && !dataset.purged;
         const [result] = isStored ? await context.files.bring([{ dataset, indexes: {} }]) : [];
         for (const finding of result?.findings ?? []) report({ ...finding, ...place });

@@ -1,8 +1,10 @@
 /** Imports a user's settings, custom builds and own tools, and counts the user's data that has no counterpart. */
+import { isDeepStrictEqual } from 'node:util';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { NOTIFICATION_CATEGORIES, notificationPreferencesSchema } from '../../accounts/notifications/schemas.js';
+import { isSameRoles } from '../../data/sharing/restrictions.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { assertCompiledRegexSizeWithinLimit } from '../../toolbox/parameters/pattern-limit.js';
 import type { GalaxyImportContext, ImportedUser, ImportUnit, UserImportPart } from '../context.js';
@@ -80,18 +82,25 @@ async function readSettingsUnit(
       const update = (name: string, value: JsonObject[string]) =>
         createDraftEntry('account.updated', { id, preferences: { [name]: value } });
       const removed = [...PREFERENCES.keys()].filter(
-        (name) => before?.preferences[name] != null && !preferences.some((one) => one.name === name),
+        (name) => !user.isMerged && before?.preferences[name] != null && !preferences.some((one) => one.name === name),
       );
       const stated = preferences.flatMap(({ row, name, text }) => {
         const reportRow = createRowReporter(report, 'user_preference', row);
         const convert = PREFERENCES.get(name);
         if (convert === undefined) reportRow('preference-left-out', name);
         const onDamage = (reason: string) => reportRow('document-damaged', `${name}: ${reason}`);
-        return (convert && tryBuildDrafts(() => [update(name, convert(text))], onDamage)) ?? [];
+        const drafts = (convert && tryBuildDrafts(() => [update(name, convert(text))], onDamage)) ?? [];
+        const own = user.isMerged ? before?.preferences[name] : undefined;
+        if (own == null || drafts.length === 0) return drafts;
+        if (!isDeepStrictEqual(drafts, [update(name, own)])) reportRow('preference-kept', name);
+        return [];
       });
+      const ownAccess = before?.newAccess ?? [];
+      const keepsAccess = user.isMerged && ownAccess.length > 0;
+      if (keepsAccess && !isSameRoles(ownAccess, access.ids)) reportUser('preference-kept', 'default access roles');
       const fields = {
-        ...((access.ids.length > 0 || before?.newAccess) && { newAccess: access.ids }),
-        ...(history !== undefined && { currentHistory: context.idOf('history', history) }),
+        ...(!keepsAccess && access.ids.length + ownAccess.length > 0 && { newAccess: access.ids }),
+        ...(history !== undefined && !user.isMerged && { currentHistory: context.idOf('history', history) }),
       };
       return [
         ...access.drafts,

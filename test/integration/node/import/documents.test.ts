@@ -1,5 +1,6 @@
 /** Tests the import of pages, visualisations and preferences from a Galaxy database. */
 import { afterEach, describe, expect, it } from 'vitest';
+import { importPreferences } from '../../../../node/import/records/preferences.js';
 import type { TestUser } from '../../../fixtures/node/api/data-api.js';
 import { closeDocumentServers, openDocumentServer } from '../../../fixtures/node/import/document-server.js';
 import { getFixtureUuid } from '../../../support/galaxy-server/fixture.js';
@@ -177,13 +178,27 @@ describe('imported preferences', () => {
     expect([...view.list('userTool')]).toMatchObject([{ uuid: getFixtureUuid('dynamic_tool', tool), active: true }]);
     const url = `/api/users/${owner.account}`;
     expect((await owner.get(`${url}/favorites`)).body.tools).toEqual(['cat1']);
-    expect((await owner.get(`${url}/custom_builds`)).body).toMatchObject([{ id: 'yeast', name: 'Yeast', count: 2 }]);
+    expect((await owner.get(`${url}/custom_builds`)).body).toMatchObject([{ id: 'yeast', name: 'Yeast', count: '2' }]);
     expect((await run({ rebuilds: true })).entries).toEqual([]);
     for (const table of ['user_preference', 'default_user_permissions']) await galaxy.remove(table, {});
     await run();
     const { preferences, newAccess } = view.get('account', owner.account) ?? {};
     expect([preferences, newAccess]).toEqual([{}, []]);
     expect((await owner.get(`${url}/custom_builds`)).body).toEqual([]);
+  });
+
+  it('do not replace those of an account that existed before', async () => {
+    const { galaxy, harness, ana, owner, run } = await openDocumentServer();
+    const own = { newAccess: [owner.account], preferences: { theme: 'pride', favorites: '{"tools":["sort1"]}' } };
+    await harness.api.core.log.append(owner.account, () => [
+      { type: 'account.updated', payload: { id: owner.account, ...own } },
+    ]);
+    await galaxy.insert('user_preference', { user_id: ana.id, name: 'theme', value: 'lightblue' });
+    const { entries, findings } = await run({}, [
+      (context, user) => importPreferences(context, { ...user, isMerged: true }),
+    ]);
+    expect(entries).toEqual([]);
+    expect(findings.map(({ detail }) => detail)).toEqual(['theme', 'default access roles']);
   });
 });
 
