@@ -29,7 +29,7 @@ export const galaxySourceErrors = defineErrors('galaxy-source', {
   },
   'unknown-schema': {
     kind: 'not-implemented',
-    say: "Galaxy's database has the schema {schema}, which this version cannot import.",
+    say: "The schema of Galaxy's database is unknown to this version: {schema}.",
     mend: '{remedy}',
   },
 });
