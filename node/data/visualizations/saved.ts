@@ -73,7 +73,7 @@ export interface SavedVisualization {
 export type SavedVisualizationChange = Omit<LogEntryPayload<'visualization.updated'>, 'id'>;
 
 /** Maximum size of a visualisation's configuration, leaving space for the rest of the log entry. */
-export const VISUALIZATION_CONFIG_BYTES_MAX = 60 * 1024;
+const CONFIG_BYTES_MAX = 60 * 1024;
 const SAVED_MAX = 10_000;
 const ACTIVE: RecordGrouping<'visualization'> = {
   kind: 'visualization',
@@ -176,8 +176,7 @@ export class SavedVisualizations {
     config: JsonObject,
   ): DraftLogEntry {
     const bytes = Buffer.byteLength(JSON.stringify(config));
-    if (bytes > VISUALIZATION_CONFIG_BYTES_MAX)
-      throw savedVisualizationErrors('too-large', { bytes, max: VISUALIZATION_CONFIG_BYTES_MAX });
+    if (bytes > CONFIG_BYTES_MAX) throw savedVisualizationErrors('too-large', { bytes, max: CONFIG_BYTES_MAX });
     const payload = {
       id: this.deps.ids.next(),
       visualization,

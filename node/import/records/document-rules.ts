@@ -1,13 +1,14 @@
 /** The rules for workflows, invocations, pages, visualisations and preferences that cannot arrive as they were. */
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { validateDraftEntry } from '../../../protocol/log/draft-check.js';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
 import type { ImportFinding } from '../context.js';
 import type { NOTES_IMPORT_RULES } from './row-notes.js';
 
 export const DOCUMENT_IMPORT_RULES = {
   'document-damaged':
-    'An invocation, a revision, a setting or a user-defined tool cannot be read, or is too large. It is left out.',
+    'An invocation, a setting or a user-defined tool cannot be read, or is too large. It is left out.',
+  'document-name-clipped': 'The name of a workflow, page or visualisation keeps its first 1024 characters.',
   'document-without-content': 'A workflow, page or visualisation has no version or revision. It is not listed.',
   'document-current-revision':
     'The current version or revision was not the newest. It is repeated as the newest, so that it stays current.',
@@ -21,12 +22,12 @@ export const DOCUMENT_IMPORT_RULES = {
   'invocation-unfinished':
     'An invocation was still being scheduled. It arrives as cancelled with the jobs that it has, and is never continued here. A later run replaces it if Galaxy has finished it.',
   'invocation-details':
-    'Some of the parameters or messages of an invocation have no counterpart, or are too large. They are left out; its jobs keep their own parameters.',
+    'Some of the parameters or messages of an invocation have no counterpart, or are too large. They are left out or shortened; its jobs keep their own parameters.',
   'page-hidden-item':
     "A shared page embeds an invocation, an earlier workflow version or another user's item. Readers see an item only if its owner has shared it, and no earlier versions.",
   'page-not-shared': 'A page embeds too many private collections to keep them all private. The page is not shared.',
-  'visualization-too-large':
-    'The settings of a visualisation do not fit into a log entry. That revision keeps only the dataset that it shows.',
+  'visualization-unreadable':
+    'The settings of a visualisation cannot be read, or are too large. That revision keeps at most the dataset that it shows.',
   'genome-build-unreadable':
     'The chromosome lengths of a custom build cannot be read. The build is left out, and a later run tries again.',
   'preference-left-out':
@@ -57,9 +58,7 @@ export function tryBuildDrafts(
     return drafts;
   } catch (error) {
     // The parser's own message quotes the text, which may contain a secret.
-    if (error instanceof SyntaxError) onDamage('a column does not contain valid JSON');
-    else if (isDomainError(error) || error instanceof RangeError) onDamage(describeError(error));
-    else throw error;
+    onDamage(error instanceof SyntaxError ? 'a column does not contain valid JSON' : describeError(error));
     return undefined;
   }
 }

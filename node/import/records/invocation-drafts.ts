@@ -177,6 +177,13 @@ export class InvocationDraftBuilder {
       ({ name, value, type }) => type === 'meta' && name === 'use_cached_job' && value === 'true',
     );
     if (given.some(({ type }) => type === 'resource')) run.report('invocation-details', 'its resource parameters');
+    if (
+      given.some(
+        ({ type, name, value }) =>
+          type === 'replacements' && created.replacements?.[String(name)] !== String(value ?? ''),
+      )
+    )
+      run.report('invocation-details', 'a replacement for the names of outputs');
     const base = isCached ? { ...created, useCached: true } : created;
     if (Object.keys(parameters).length === 0) return base;
     if (measure([base, parameters]) <= FIELDS_BYTES_MAX) return { ...base, parameters };

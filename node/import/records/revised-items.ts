@@ -15,6 +15,7 @@ import { getTime, groupRows, listNumbers, splitIntoPages } from './row-values.js
 
 const ITEMS_PER_UNIT = 50;
 const REVISIONS_PER_UNIT = 10;
+const NAME_CHARS_MAX = 1024;
 
 interface CommonFields extends Pick<RowNotes, 'tags' | 'annotation'> {
   id: string;
@@ -53,58 +54,82 @@ interface PlannedRevision {
   after?: number;
 }
 
+/**
+ * Yields the units of a user's items. Revisions are numbered in the order of the log, so after a unit has failed, the
+ * following ones fail too, until a later run has filled the gap.
+ */
 export async function* importRevisedItems<Details>(
   context: GalaxyImportContext,
   user: ImportedUser,
   kind: RevisedItemKind<Details>,
 ): AsyncIterable<ImportUnit> {
-  const { database } = context;
-  for await (const page of database.scan(kind.table, { user_id: user.row.id }, ITEMS_PER_UNIT, ['id'])) {
-    const { items, revisions, shares } = await database.snapshot(() => readItems(context, user, kind, page));
-    const recipients = Object.values(shares).flatMap((users) => users.map((one) => context.accountOf(one) ?? null));
-    const source = { items, shares, recipients };
-    yield {
-      key: `${kind.table}/${page[0]?.id}`,
-      source,
-      build: async (view, report) =>
-        items.flatMap((item) => {
-          const { row, notes, details } = item;
-          const reportRow = createRowReporter(report, kind.table, row.id);
-          for (const finding of notes.findings) report(finding);
-          if (!item.hasRevisions) reportRow('document-without-content');
-          const common = {
-            id: context.idOf(kind.table, row.id),
-            createdAt: getTime(row.create_time),
-            tags: notes.tags,
-            annotation: notes.annotation,
-            deleted: Boolean(row.deleted),
-          };
-          const record = tryBuildDrafts(
-            () => [kind.buildRecord(row, common, details)],
-            (reason) => reportRow('document-damaged', reason),
-          );
-          const sharing = limitSharing(kind, item, shares, () => {});
-          return [...buildWithdrawals(context, view, kind, sharing), ...(record ?? [])];
-        }),
-    };
-    for (const planned of splitIntoPages(revisions, REVISIONS_PER_UNIT))
-      yield createRevisionUnit(context, kind, planned);
-    yield {
-      key: `${kind.table}-sharing/${page[0]?.id}`,
-      source,
-      build: async (view, report) =>
-        items.flatMap((item) => {
-          const sharing = limitSharing(kind, item, shares, createRowReporter(report, kind.table, item.row.id));
-          const drafts = buildSharingDrafts(context, view, kind.kind, sharing.row, sharing.shares, report);
-          const id = context.idOf(kind.table, item.row.id);
-          const time = getTime(item.row.update_time, item.row.create_time);
-          const before = view.get(kind.kind, id);
-          if (drafts.length === 0 && before?.finalUpdateTime === time) return [];
-          const importedUpdate = { time, count: (before?.importedUpdate?.count ?? 0) + 1 };
-          return [...drafts, { type: `${kind.kind}.updated`, payload: { id, importedUpdate } }];
-        }),
-    };
+  for await (const page of context.database.scan(kind.table, { user_id: user.row.id }, ITEMS_PER_UNIT, ['id'])) {
+    let isIncomplete = false;
+    for (const unit of await readUnits(context, user, kind, page)) {
+      yield {
+        ...unit,
+        async build(view, report) {
+          if (isIncomplete) throw new Error('An earlier part of the same items could not be read.');
+          isIncomplete = true;
+          const drafts = await unit.build(view, report);
+          isIncomplete = false;
+          return drafts;
+        },
+      };
+    }
   }
+}
+
+async function readUnits<Details>(
+  context: GalaxyImportContext,
+  user: ImportedUser,
+  kind: RevisedItemKind<Details>,
+  page: readonly GalaxyRow[],
+): Promise<ImportUnit[]> {
+  const { items, revisions, shares } = await context.database.snapshot(() => readItems(context, user, kind, page));
+  const recipients = Object.values(shares).flatMap((users) => users.map((one) => context.accountOf(one) ?? null));
+  const source = { items, shares, recipients };
+  const records: ImportUnit = {
+    key: `${kind.table}/${page[0]?.id}`,
+    source,
+    build: async (view, report) =>
+      items.flatMap((item) => {
+        const { row, notes, details } = item;
+        const reportRow = createRowReporter(report, kind.table, row.id);
+        for (const finding of notes.findings) report(finding);
+        if (!item.hasRevisions) reportRow('document-without-content');
+        const common = {
+          id: context.idOf(kind.table, row.id),
+          createdAt: getTime(row.create_time),
+          tags: notes.tags,
+          annotation: notes.annotation,
+          deleted: Boolean(row.deleted),
+        };
+        const record = tryBuildDrafts(
+          () => [kind.buildRecord(clipName(row, reportRow), common, details)],
+          (reason) => reportRow('document-damaged', reason),
+        );
+        const sharing = limitSharing(kind, item, shares, () => {});
+        return [...buildWithdrawals(context, view, kind, sharing), ...(record ?? [])];
+      }),
+  };
+  const shared: ImportUnit = {
+    key: `${kind.table}-sharing/${page[0]?.id}`,
+    source,
+    build: async (view, report) =>
+      items.flatMap((item) => {
+        const sharing = limitSharing(kind, item, shares, createRowReporter(report, kind.table, item.row.id));
+        const drafts = buildSharingDrafts(context, view, kind.kind, sharing.row, sharing.shares, report);
+        const id = context.idOf(kind.table, item.row.id);
+        const time = getTime(item.row.update_time, item.row.create_time);
+        const before = view.get(kind.kind, id);
+        if (drafts.length === 0 && before?.finalUpdateTime === time) return [];
+        const importedUpdate = { time, count: (before?.importedUpdate?.count ?? 0) + 1 };
+        return [...drafts, { type: `${kind.kind}.updated`, payload: { id, importedUpdate } }];
+      }),
+  };
+  const parts = splitIntoPages(revisions, REVISIONS_PER_UNIT);
+  return [records, ...parts.map((planned) => createRevisionUnit(context, kind, planned)), shared];
 }
 
 async function readItems<Details>(
@@ -162,7 +187,12 @@ function createRevisionUnit<Details>(
         const own = context.idOf(table, number);
         const id = after === undefined ? own : deriveEntityId(own, 'repeated', after);
         const drafts = tryBuildDrafts(
-          () => build(row, { id, item: context.idOf(kind.table, item) }, reportRow),
+          () =>
+            build(
+              'title' in row ? clipName(row, reportRow) : row,
+              { id, item: context.idOf(kind.table, item) },
+              reportRow,
+            ),
           (reason) => reportRow('document-damaged', reason),
         );
         const finalUpdateTime = getTime(row.create_time);
@@ -173,6 +203,14 @@ function createRevisionUnit<Details>(
       });
     },
   };
+}
+
+function clipName(row: GalaxyRow, report: DocumentReporter): GalaxyRow {
+  const column = 'title' in row ? 'title' : 'name';
+  const name = String(row[column] ?? '');
+  if (name.length <= NAME_CHARS_MAX) return row;
+  report('document-name-clipped');
+  return { ...row, [column]: name.slice(0, NAME_CHARS_MAX) };
 }
 
 interface Sharing {

@@ -4,11 +4,12 @@
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { VISUALIZATION_CONFIG_BYTES_MAX } from '../../data/visualizations/saved.js';
+import { entityId } from '../../../protocol/account/kind.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { UserImportPart } from '../context.js';
 import { translateVisualizationConfig } from './document-ids.js';
 import { readText, readUserJson } from './document-rows.js';
+import { tryBuildDrafts } from './document-rules.js';
 import { importRevisedItems } from './revised-items.js';
 import { getTime } from './row-values.js';
 
@@ -29,15 +30,23 @@ export const importVisualizations: UserImportPart = (context, user) =>
     prepareRevisions:
       async () =>
       (row, { id, item }, report) => {
-        const translated = translateVisualizationConfig(context, readUserJson(row.config)) ?? {};
-        if (!isObject(translated)) throw new RangeError('the settings are not a JSON object');
-        let config: JsonObject = translated;
-        if (Buffer.byteLength(JSON.stringify(config)) > VISUALIZATION_CONFIG_BYTES_MAX) {
-          report('visualization-too-large');
-          config = config.dataset_id === undefined ? {} : { dataset_id: config.dataset_id };
-        }
-        const revision = { id, visualization: item, createdAt: getTime(row.create_time), config };
+        const revision = { id, visualization: item, createdAt: getTime(row.create_time) };
         const names = { title: readText(row.title) ?? '', genomeBuild: readText(row.dbkey) ?? null };
-        return [createDraftEntry('visualization.revised', { ...revision, ...names })];
+        const build = (config: JsonObject) => [
+          createDraftEntry('visualization.revised', { ...revision, ...names, config }),
+        ];
+        let minimal: JsonObject = {};
+        const whole = tryBuildDrafts(
+          () => {
+            const config = translateVisualizationConfig(context, readUserJson(row.config)) ?? {};
+            if (!isObject(config)) throw new RangeError('the settings are not a JSON object');
+            const dataset = entityId.safeParse(config.dataset_id).data;
+            if (dataset !== undefined) minimal = { dataset_id: dataset };
+            return build(config);
+          },
+          (reason) => report('visualization-unreadable', reason),
+        );
+        // Without the revision, readers would get the one before it.
+        return whole ?? build(minimal);
       },
   });

@@ -22,11 +22,11 @@ describe('an imported page', () => {
     const write = (ids: (number | string)[], link: string) =>
       `${display(ids[0] ?? '')}Set history_id=1 by hand. \${galaxy job_metrics(job_id=${ids[1]})}\n` +
       `![plot](/datasets/${link}/display) https://galaxy.example.org/api/datasets/${link} https://other.example.org/datasets/${old}`;
-    const markdown = await addPage(['first', write([1, 2], old)]);
+    const markdown = await addPage(['first', write([1, 2], old)], { title: 'x'.repeat(2000) });
     const embed = (history: number | string, dataset: string) =>
       `<div class="embedded-item" id="History-${history}"></div><div class="embedded-item" id="HistoryDatasetAssociation-${dataset}"></div>`;
     const html = await addPage([`${embed(1, old)}<script>alert(1)</script>`], {}, 'html');
-    expect((await run()).findings).toEqual([]);
+    expect((await run()).findings).toMatchObject([{ rule: 'document-name-clipped' }]);
     expect((await owner.get(`/api/pages/${idOf('page', markdown)}`)).body).toMatchObject({
       revision_ids: [idOf('page_revision', 1), idOf('page_revision', 2)],
       content: write([idOf(HDA, 1), idOf('job', 2)], idOf(HDA, 3)),
@@ -116,13 +116,14 @@ describe('an imported visualisation', () => {
       { dataset_id: harness.context.encodeId(current.id), tree: 'x'.repeat(70_000) },
     ])
       await galaxy.insert('visualization_revision', { visualization_id: saved, title: 'Plot', config });
-    expect((await run()).findings).toMatchObject([{ rule: 'document-damaged' }, { rule: 'visualization-too-large' }]);
+    expect((await run()).findings).toMatchObject([2, 3].map((row) => ({ rule: 'visualization-unreadable', row })));
     const drawables = [
       { dataset_id: idOf(HDA, before.id) },
       { dataset_id: idOf('library_dataset_dataset_association', 1) },
     ];
     expect([...(await harness.view(ana.id)).list('visualizationRevision')]).toMatchObject([
       { config: { view: { drawables } } },
+      { config: {} },
       { config: { dataset_id: idOf(HDA, current.id) } },
     ]);
     const urls = [before, current].map(({ id }) => `/api/datasets/${idOf(HDA, id)}`);
@@ -177,7 +178,7 @@ describe('imported preferences', () => {
     });
     expect([...view.list('userTool')]).toMatchObject([{ uuid: getFixtureUuid('dynamic_tool', tool), active: true }]);
     const url = `/api/users/${owner.account}`;
-    expect((await owner.get(`${url}/favorites`)).body.tools).toEqual(['cat1']);
+    expect((await owner.get(`${url}/favorites`)).body).toMatchObject({ tools: ['cat1'] });
     expect((await owner.get(`${url}/custom_builds`)).body).toMatchObject([{ id: 'yeast', name: 'Yeast', count: '2' }]);
     expect((await run({ rebuilds: true })).entries).toEqual([]);
     for (const table of ['user_preference', 'default_user_permissions']) await galaxy.remove(table, {});

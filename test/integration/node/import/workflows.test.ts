@@ -1,5 +1,5 @@
 /** Tests the import of workflows and their invocations from a Galaxy database. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { UserImportPart } from '../../../../node/import/context.js';
 import { importInvocations } from '../../../../node/import/records/invocations.js';
 import { importWorkflows } from '../../../../node/import/records/workflows.js';
@@ -127,10 +127,13 @@ describe('an imported workflow', () => {
     const download = async (query: string) =>
       (await owner.get(`/api/workflows/${idOf('stored_workflow', stored)}/download${query}`)).body;
     expect((await download('?version=0')).steps).toEqual({});
-    expect((await download('?version=2')).steps[1].input_connections).toEqual({});
-    for (const { steps, has_foreign_ids: isForeign } of [await download('?version=1'), await download('')]) {
-      expect([steps[0].label, steps[1].label, isForeign]).toEqual(['reads', 'reads (2)', true]);
-      expect(JSON.parse(steps[2].tool_state)).toEqual({
+    expect(await download('?version=2')).toHaveProperty('steps.1.input_connections', {});
+    for (const file of [await download('?version=1'), await download('')]) {
+      expect(file).toMatchObject({
+        steps: { 0: { label: 'reads' }, 1: { label: 'reads (2)' } },
+        has_foreign_ids: true,
+      });
+      expect(JSON.parse((file.steps[2] as unknown as { tool_state: string }).tool_state)).toEqual({
         input1: { values: [{ src: 'hda', id: idOf(HDA, 7) }] },
         lines: '5',
       });
@@ -147,8 +150,8 @@ describe('an imported workflow', () => {
     expect(entries.find(({ type }) => type === 'workflow.revised')?.payload.hasSecrets).toBe(true);
     expect(JSON.stringify(entries)).not.toContain('hunter2');
     const file = (await owner.get(`/api/workflows/${idOf('stored_workflow', 1)}/download`)).body;
-    expect(file.steps[0].in.input.default.location).toBe(location);
-    expect(JSON.stringify(file.source_metadata)).not.toContain('hunter2');
+    expect(file).toHaveProperty('steps.0.in.input.default.location', location);
+    expect(file).toHaveProperty('source_metadata', { url: 'https://data.example.org/reads' });
     expect((await run({ rebuilds: true })).entries).toEqual([]);
   });
 
@@ -172,6 +175,27 @@ describe('an imported workflow', () => {
     };
     expect((await run({}, [interrupted])).entries.at(-1)?.type).toBe('workflow.revised');
     expect((await other.get(url)).status).toBe(403);
+  });
+
+  it('gets no later version and is not shared while earlier versions cannot be read', async () => {
+    const { harness, ana, addWorkflow, addVersion, galaxy } = await openDocumentServer();
+    const stored = await addWorkflow({ importable: true });
+    for (let version = 0; version < 11; version++) await addVersion(stored, []);
+    const database = await galaxy.open();
+    const [view, outcomes] = [await harness.view(ana.id), [] as string[]];
+    const user = { row: { id: ana.id }, account: view.account };
+    for await (const unit of importWorkflows({ ...harness.context, database }, user)) {
+      if (outcomes.length === 1) vi.spyOn(database, 'select').mockRejectedValueOnce(new Error('timed out'));
+      outcomes.push(
+        await unit
+          .build(view, () => {})
+          .then(
+            () => 'built',
+            () => 'failed',
+          ),
+      );
+    }
+    expect(outcomes).toEqual(['built', 'failed', 'failed', 'failed']);
   });
 });
 
@@ -256,18 +280,21 @@ describe('an imported invocation', () => {
       output_collections: { all: { id: idOf(HDCA, collection) } },
       output_values: { count: 5 },
     });
-    expect(body.steps[3].subworkflow_invocation_id).toBe(idOf('workflow_invocation', child));
+    expect(body).toHaveProperty('steps.3.subworkflow_invocation_id', idOf('workflow_invocation', child));
     const step = await owner.get(`/api/invocations/steps/${idOf('workflow_invocation_step', single)}`);
     expect(step.body).toMatchObject({ order_index: 2, job_id: idOf('job', 1) });
     const inner = (await owner.get(`/api/invocations/${idOf('workflow_invocation', child)}?step_details=true`)).body;
     expect(inner.steps[1].jobs.map(({ id }: { id: string }) => id)).toEqual([idOf('job', 3), idOf('job', 2)]);
-    expect(inner.steps[1].implicit_collection_jobs_id).toBe(idOf(HDCA, collection));
-    expect((await owner.get(`${url}/jobs_summary`)).body.states).toEqual({ ok: 3 });
+    expect(inner).toHaveProperty('steps.1.implicit_collection_jobs_id', idOf(HDCA, collection));
+    expect((await owner.get(`${url}/jobs_summary`)).body).toHaveProperty('states', { ok: 3 });
     expect((await owner.get(`${url}/request`)).body).toMatchObject({
       replacement_params: { sample: 'liver' },
       parameters: { 2: { input2: { src: 'hda', id: idOf(HDA, 1) } }, 3: { '1|lines': 3 } },
     });
-    expect((await owner.get(`${url}/report`)).body.markdown).toContain(`invocation_id=${body.id}`);
+    expect((await owner.get(`${url}/report`)).body).toHaveProperty(
+      'markdown',
+      expect.stringContaining(`invocation_id=${body.id}`),
+    );
     expect((await other.get(url)).status).toBe(404);
     expect((await run({ rebuilds: true })).entries).toEqual([]);
   });
@@ -297,7 +324,7 @@ describe('an imported invocation', () => {
   it("of another user's workflow opens without granting that workflow", async () => {
     const { owner, idOf, run, url, stored } = await setUp({ isOwn: false });
     await run();
-    expect((await owner.get(url)).body.outputs.joined.id).toBe(idOf(HDA, 2));
+    expect((await owner.get(url)).body).toHaveProperty('outputs.joined.id', idOf(HDA, 2));
     expect((await owner.get(`/api/workflows/${idOf('stored_workflow', stored)}`)).status).toBe(403);
     expect((await owner.get('/api/workflows?show_hidden=true')).body).toEqual([]);
     expect((await run({ rebuilds: true })).entries).toEqual([]);
