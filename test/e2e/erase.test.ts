@@ -6,7 +6,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { NODE_DATABASE_NAMESPACES } from '../../node/namespaces.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { openStore } from '../../protocol/runtime/store/store.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import {
   createErasureTestUser,
@@ -76,6 +78,17 @@ describe('on a standalone node', () => {
     const { visitor, history } = await createErasureTestUser(node.ready.url, ERASURE_MARKERS.user);
     expect(await visitor.contents(history)).toEqual([]);
     await node.program.stop();
+  });
+
+  it("erases the names of files from an import's cache", async () => {
+    const store = await openStore(join(folder, 'store'));
+    const value = JSON.stringify({ blobs: ['a blob that is gone'], path: ERASURE_MARKERS.name });
+    await store.commit([{ ns: NODE_DATABASE_NAMESPACES.importedFiles, key: 'server/d/1/file', value }]);
+    await store.close();
+    const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
+    await runProgramToExit('galaxy-node', ['user', 'erase', ERASED_USER_EMAIL, '--yes', '--data', folder]);
+    await node.program.killGroup();
+    expect(await findTextsInDataFolder(folder, TEXTS)).toEqual([]);
   });
 });
 

@@ -1,11 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { linkSync, lstatSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEB_MAINTAINER_SCRIPTS, STOP_NODE_SHELL_FUNCTION } from '../../../../bin/build/deb-scripts.js';
 import { shouldUseSystemServiceDataFolder } from '../../../../bin/install/before-command.js';
 import { planContainerSetup } from '../../../../bin/install/containers.js';
 import { findInstalledService } from '../../../../bin/install/find-service.js';
+import { chownDataFolder } from '../../../../bin/install/service.js';
 import {
   getServiceDefaults,
   parseSystemdUnit,
@@ -121,3 +122,23 @@ it('allowing containers adds a home folder and unused id ranges, unless the user
   expect(commands).toEqual([]);
   expect(file.text).toContain('\nReadWritePaths=-/srv/galaxy -/run/user/990 ');
 });
+
+it.skipIf(process.getuid?.() !== 0)(
+  'a data folder changes its owner, except for blobs shared with another program',
+  () => {
+    const scratch = scratchFolder('galaxy-chown-');
+    onTestFinished(() => scratch.remove());
+    const root = scratch.path;
+    for (const folder of ['data/blobs/aa', 'data/store']) mkdirSync(join(root, folder), { recursive: true });
+    for (const file of ['theirs', 'data/blobs/aa/own', 'data/store/table']) writeFileSync(join(root, file), '');
+    linkSync(join(root, 'theirs'), join(root, 'data/blobs/aa/adopted'));
+    linkSync(join(root, 'data/store/table'), join(root, 'data/store/copy'));
+    for (const link of ['data/link', 'data/blobs/link']) symlinkSync(join(root, 'theirs'), join(root, link));
+    chownDataFolder(join(root, 'data'), { uid: 900, gid: 901 });
+    const names = readdirSync(root, { recursive: true, encoding: 'utf8' });
+    expect(names.filter((name) => lstatSync(join(root, name)).uid !== 900).sort()).toEqual([
+      'data/blobs/aa/adopted',
+      'theirs',
+    ]);
+  },
+);
