@@ -29,6 +29,12 @@ const ACTIONS = {
   modify: 'modify library item',
   manage: 'manage library permissions',
 };
+const TABLES_WITHOUT_COUNTERPART = [
+  'library_info_association',
+  'library_folder_info_association',
+  'library_dataset_dataset_info_association',
+  'library_dataset_collection_association',
+];
 /** A unit has the rows whose numbers are in one range, so a new row changes no other unit. */
 const ROWS_PER_UNIT = 200;
 const NAME_BYTES_MAX = 1024;
@@ -53,6 +59,12 @@ export async function* importLibraries(
       yield { account, unit: unit.finish(`${table}/${range}`) };
     }
   }
+  const rest = new LibraryUnit(context, account, folders);
+  for (const { id } of await database.select(VERSION_TABLE, { library_dataset_id: null }, ['id']))
+    rest.report('library-damaged', VERSION_TABLE, id);
+  for (const table of TABLES_WITHOUT_COUNTERPART)
+    for (const { id } of await database.select(table, {}, ['id'])) rest.report('library-left-out', table, id);
+  yield { account, unit: rest.finish('library-rest') };
 }
 
 async function readFolderLibraries({ database }: GalaxyImportContext): Promise<FolderLibraries> {
@@ -216,6 +228,7 @@ async function addDatasets(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promi
       if (version === current)
         unit.aliases.push(buildImportedAliasDraft(server, 'library_dataset', encodeId(row.id), id));
       else unit.report('library-version', VERSION_TABLE, version.id);
+      if (version.extended_metadata_id) unit.report('library-left-out', VERSION_TABLE, version.id);
       const fields = {
         ...{ id, history: idOf('library_folder', Number(row.folder_id)), hid: version.id },
         // Galaxy lists a library dataset whatever the flags of its current version are.

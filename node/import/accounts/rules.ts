@@ -44,6 +44,8 @@ export const ACCOUNT_IMPORT_RULES = {
   'library-damaged': 'A library, folder or library dataset whose parent or content row is missing is not imported.',
   'library-clipped':
     'A text or a list of over 100 roles was shortened. Shortening these roles never admits anybody else.',
+  'library-left-out':
+    'Library templates, extended metadata and collections in libraries have no counterpart. The datasets arrive.',
   'library-version': 'An earlier version of a library dataset arrives as a deleted dataset in the same folder.',
 } as const;
 
