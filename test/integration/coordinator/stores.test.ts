@@ -222,6 +222,15 @@ describe('signing in', () => {
     await expect(signIn.check('nobody', 'secret', 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
   });
 
+  it('accepts the password of a wrapped hash from an imported server', async () => {
+    const directory = await openDirectory(store);
+    const sha1 = 'e5e9fa1ba31ecd1ae84f75caaa474f3a663f05f4';
+    await directory.claim(claim(1, { passwordHash: `$galaxy$sha1${await hash(sha1, CHEAP)}` }), 'a');
+    const signIn = new SignInPasswordVerifier({ directory, clock });
+    expect((await signIn.check('user1', 'secret', 'node')).account).toBe(id(1));
+    await expect(signIn.check('user1', sha1, 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
+  });
+
   it('blocks attempts for a minute after too many failures', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
