@@ -65,7 +65,7 @@ export class LinkedIdentities {
     const owner = await this.accountOf(identity);
     if (owner === account && (await this.opens(account, identity))) return;
     if (owner !== undefined && owner !== account) throw accountErrors('identity-taken');
-    assertAccountWritable(await this.deps.accountLog.view(account));
+    if (imported === undefined) assertAccountWritable(await this.deps.accountLog.view(account));
     const { provider, issuer, email } = identity;
     for (let link = 0; link < LINKS_MAX; link += 1) {
       const hash = hashOf(identity, link);

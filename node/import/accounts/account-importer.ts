@@ -95,6 +95,9 @@ export class GalaxyAccountImporter {
       }
     };
     for (const closed of plan.closed) await attempt(closed.row, () => this.close(closed));
+    // A new user may have a name that another has given up.
+    for (const [row, { account, email, username, isRenamed }] of plan.users)
+      if (isRenamed) await attempt(row, () => this.deps.directory.update(account, { email, username }));
     const unseen = new Set(plan.users.keys());
     for await (const page of readGalaxyUsers(context)) {
       const users = page.filter(({ row }) => unseen.delete(row));
@@ -156,7 +159,7 @@ export class GalaxyAccountImporter {
     const passwordHash = isSamePassword ? record.passwordHash : await this.wrapPassword(user);
     const names = { email, username, passwordHash };
     if (isNew) await this.register({ account: id, ...names });
-    else if (planned.isRenamed || !isSamePassword) await this.deps.directory.update(id, names);
+    else if (!isSamePassword) await this.deps.directory.update(id, { passwordHash });
     const change: LogEntryPayload<'account.updated'> = { id, ...names };
     if (user.isDeleted !== (state.isDeleted ?? false)) change.deleted = user.isDeleted;
     if (record !== undefined && (!isSamePassword || change.deleted)) change.sessionsNotBefore = await this.cutoffOf(id);

@@ -19,6 +19,7 @@ import {
 } from '../records/dataset-rows.js';
 import { getText, getTime, groupRows, listNumbers } from '../records/row-values.js';
 import type { GalaxyRow } from '../source/database.js';
+import { GalaxyIdCipher } from '../source/id-cipher.js';
 import { createFinding } from './rules.js';
 import type { ImportedUserPlan } from './user-plan.js';
 
@@ -212,7 +213,8 @@ async function addFolders(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promis
 }
 
 async function addDatasets(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promise<void> {
-  const { database, idOf, server, encodeId } = unit.context;
+  const { database, idOf, server, encodeId, settings } = unit.context;
+  const drs = new GalaxyIdCipher(settings.idSecret, 'drs');
   const rolesOf = await unit.readPermissions('library_dataset', rows);
   const versionRows = await database.select(VERSION_TABLE, { library_dataset_id: listNumbers(rows, 'id') });
   const versionsOf = groupRows(versionRows, 'library_dataset_id');
@@ -228,6 +230,7 @@ async function addDatasets(unit: LibraryUnit, rows: readonly GalaxyRow[]): Promi
       if (version === current)
         unit.aliases.push(buildImportedAliasDraft(server, 'library_dataset', encodeId(row.id), id));
       else unit.report('library-version', VERSION_TABLE, version.id);
+      unit.aliases.push(buildImportedAliasDraft(server, 'drs_ldda', drs.encode(version.id), id));
       if (version.extended_metadata_id) unit.report('library-left-out', VERSION_TABLE, version.id);
       const fields = {
         ...{ id, history: idOf('library_folder', Number(row.folder_id)), hid: version.id },

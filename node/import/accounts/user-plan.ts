@@ -29,7 +29,7 @@ import { type ImportedUserState, readImportedUserStates } from './user-state.js'
 
 export interface UserPlanDeps {
   store: Pick<KeyValueStore, 'iterate'>;
-  log: Pick<AccountLog, 'census'>;
+  log: Pick<AccountLog, 'census' | 'view'>;
   accounts: Pick<Accounts, 'byLogin' | 'isHome'>;
   clock: Clock;
   isErased(account: string): boolean;
@@ -81,6 +81,8 @@ interface Candidate {
   record: AccountRecord | undefined;
   decision: UserDecision;
   reasons: UserConflict['reasons'];
+  /** The other accounts that have the wanted names. */
+  holders: { [F in UserNameField]?: string };
 }
 
 /** @throws `import/bad-mapping`, `directory/away` */
@@ -165,7 +167,7 @@ class UserPlanner {
       decision[field] ?? (record !== undefined && chosen.includes(field) ? record[field] : user[field].trim());
     const names = { email: nameOf('email'), username: nameOf('username') };
     const planned = { account, ...names, isMerged: false, isRenamed: false, state: { ...state, chosen } };
-    this.candidates.push({ user, planned, record, decision, reasons: {} });
+    this.candidates.push({ user, planned, record, decision, reasons: {}, holders: {} });
   }
 
   private close(row: number, { account, isMerged = false }: ImportedUserState, isPurged: boolean): void {
@@ -187,12 +189,12 @@ class UserPlanner {
     const account = await this.findHolder(login);
     const record =
       account !== undefined && this.deps.accounts.isHome(account) ? await this.recordOf(account) : undefined;
-    const obstacle = account === undefined ? 'there is no such account' : this.findMergeObstacle(user, record);
+    const obstacle = account === undefined ? 'there is no such account' : await this.findMergeObstacle(user, record);
     if (obstacle === undefined && record !== undefined) this.merge(user, record, {});
     else this.problems.push(`user ${user.row}: cannot be merged into ${login}, because ${obstacle}`);
   }
 
-  private findMergeObstacle(user: ListedUser, record: AccountRecord | undefined): string | undefined {
+  private async findMergeObstacle(user: ListedUser, record: AccountRecord | undefined): Promise<string | undefined> {
     const { isOwnUser, isInNetwork, isLocalOnly } = this.deps;
     if (record === undefined) return 'this node is not the home of that account';
     if (!isOwnUser(record.id)) return 'that account belongs to another institution';
@@ -202,6 +204,8 @@ class UserPlanner {
     if (isEmailUnverified(record) || user.isInactive) return 'one of the two has not confirmed its address';
     if (isInNetwork && !isLocalOnly(record.id))
       return 'the data would leave the institution at once; first run `galaxy-node user local-only` for that account';
+    const [job] = (await this.deps.log.view(record.id)).openJobs();
+    if (job !== undefined) return 'that account has unfinished jobs, whose results it could not store while read-only';
     return undefined;
   }
 
@@ -220,12 +224,13 @@ class UserPlanner {
       if (slices.isDue(CONCURRENT_LOOKUPS)) await slices.pause();
     }
     for (const field of USER_NAME_FIELDS) {
+      this.ignoreFreedNames(field);
       const reserved = new Map<string, number>();
       const rankOf = ({ decision, user }: Candidate) => (decision[field] !== undefined ? 0 : user.isDeleted ? 2 : 1);
       const ranked = await slices.sorted(this.candidates, (a, b) => rankOf(a) - rankOf(b));
       await slices.each(ranked, ({ user, planned, reasons }) => {
         if (reasons[field] !== undefined) return;
-        const name = planned[field].normalize('NFC').toLowerCase();
+        const name = normalise(planned[field]);
         if (reserved.has(name)) reasons[field] = `is also that of user ${reserved.get(name)}`;
         else reserved.set(name, user.row);
       });
@@ -233,7 +238,19 @@ class UserPlanner {
     await slices.each(this.candidates, (candidate) => this.conclude(candidate));
   }
 
-  private async checkNames({ planned, record, reasons }: Candidate): Promise<void> {
+  /** A name is free if this run purges its holder. For a new user it is free too if the holder gets another first. */
+  private ignoreFreedNames(field: UserNameField): void {
+    const purged = new Set(this.plan.closed.flatMap((one) => (one.isPurged && !one.isMerged ? one.account : [])));
+    const isLeaving = ({ planned, record, reasons }: Candidate) =>
+      record !== undefined && reasons[field] === undefined && normalise(planned[field]) !== normalise(record[field]);
+    const leaving = new Set(this.candidates.filter(isLeaving).map(({ planned }) => planned.account));
+    for (const { record, reasons, holders } of this.candidates) {
+      const holder = holders[field] ?? '';
+      if (purged.has(holder) || (record === undefined && leaving.has(holder))) delete reasons[field];
+    }
+  }
+
+  private async checkNames({ planned, record, reasons, holders }: Candidate): Promise<void> {
     for (const field of USER_NAME_FIELDS) {
       const name = planned[field];
       if (name === record?.[field]) continue;
@@ -242,7 +259,9 @@ class UserPlanner {
         continue;
       }
       const holder = (await this.findHolder(name)) ?? planned.account;
-      if (holder !== planned.account) reasons[field] = `belongs to the account ${holder}`;
+      if (holder === planned.account) continue;
+      holders[field] = holder;
+      reasons[field] = `belongs to the account ${holder}`;
     }
   }
 
@@ -283,6 +302,10 @@ class UserPlanner {
   private report(rule: Parameters<typeof createFinding>[0], row: number, detail?: string): void {
     this.plan.findings.push(createFinding(rule, 'galaxy_user', row, detail));
   }
+}
+
+function normalise(name: string): string {
+  return name.normalize('NFC').toLowerCase();
 }
 
 /** A public name from a release that allowed capital letters is kept as it is, because it is part of links. */

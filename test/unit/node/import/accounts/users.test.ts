@@ -233,7 +233,11 @@ describe('a later run', () => {
     await galaxy.update('galaxy_user', 3, { deleted: true, purged: true, email: '1f3a', username: '1f3b' });
     await galaxy.remove('galaxy_user', 4);
     await galaxy.update('galaxy_user', 5, { deleted: false });
+    await galaxy.addUser('ada2', { email: 'ada@example.org' });
+    await galaxy.addUser('cy2', { email: 'cy@example.org' });
     const { rowsOf } = await run();
+    const heirs = [await signIn('ada@example.org', 'password'), await signIn('cy@example.org', 'password')];
+    expect(heirs).toEqual([accountOf(6), accountOf(7)]);
     expect(['user-name-kept', 'user-purged', 'user-removed'].map(rowsOf)).toEqual([[1], [3], [4]]);
     expect(await accounts.byLogin('new@example.org')).toMatchObject({ account: accountOf(1), username: 'ada' });
     const results = await Promise.all(['bo', 'cy', 'di', 'ed'].map((name) => signIn(name, 'password')));
