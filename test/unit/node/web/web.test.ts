@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -139,4 +139,18 @@ describe('the client’s files', () => {
     expect((await browser.get('/favicon.ico')).headers['content-type']).toBe('image/svg+xml');
     expect((await browser.get('/robots.txt')).body).toContain('Disallow: /api/');
   });
+});
+
+it("shows an institution's own welcome page in a frame that runs no scripts", async () => {
+  const folder = join(fixture.folder, 'welcome');
+  expect((await page('/welcome')).body).not.toContain('<iframe');
+  expect((await page('/static/welcome/index.html')).statusCode).toBe(404);
+  await mkdir(folder);
+  for (const name of ['index.html', 'a.js', '../outside.txt']) await writeFile(join(folder, name), 'Our lab');
+  expect((await page('/welcome')).body).toContain('<iframe src="/static/welcome/index.html"');
+  const { body, headers } = await page('/static/welcome/index.html');
+  expect(body).toBe('Our lab');
+  expect(headers['content-security-policy']).toMatch(/script-src 'none'.*form-action 'none'.*sandbox (?!.*allow-scripts)/);
+  for (const name of ['a.js', '..%2foutside.txt']) expect((await page(`/static/welcome/${name}`)).body).not.toBe('Our lab');
+  await rm(folder, { recursive: true });
 });
