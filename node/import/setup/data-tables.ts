@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import {
   DATA_TABLE_HERE_VARIABLE_PATTERN,
@@ -21,7 +21,7 @@ import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 import { ignoreAbsent, planFile, readOption } from './changes.js';
-import { readConfigText, readEachFile, resolveServerPath } from './config-files.js';
+import { isWritten, readConfigText, readEachFile, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import { describeFile, type FileTree, planTree } from './trees.js';
 
@@ -127,7 +127,12 @@ async function readOldTables(
     await readEachFile(context, setting, async (file) => {
       // The node already has the rows of a file that `tools.dataTables` lists.
       if (adopted.includes(file)) return;
-      const failed = (error: unknown) => context.report('table-left-out', setting, describeError(error));
+      const failed = (error: unknown) => {
+        // Galaxy's sample defines refgenie tables, which are empty unless refgenie is configured.
+        const isEmpty =
+          getErrorMessage(error).includes('"refgenie"') && !isWritten(context.settings, 'refgenie_config_file');
+        if (!isEmpty) context.report('table-left-out', setting, getErrorMessage(error));
+      };
       for (const table of readDataTableConfig(file, failed, undefined, (given) => locateFile(context, given))) {
         const before = tables.get(table.name);
         if (before && String(columnNames(before)) !== String(columnNames(table))) {

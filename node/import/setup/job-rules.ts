@@ -8,7 +8,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { loadRouting, parseJobConf, readRoutingFileText } from '../../jobs/routing/load.js';
 import { isUrlString } from '../../jobs/routing/plan.js';
 import { formatJobRoutingConfigProblem, JobRoutingProblemCollector } from '../../jobs/routing/problems.js';
-import { isMapping, stringifyJobRoutingYaml } from '../../jobs/routing/source.js';
+import { isMapping, parseJobRoutingYaml, stringifyJobRoutingYaml } from '../../jobs/routing/source.js';
 import { digestOf, formatConfigCommand, planFile, planOption, readOption } from './changes.js';
 import { isWritten, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
@@ -16,9 +16,7 @@ import type { GalaxySetupContext } from './setup-context.js';
 type Mapping = Record<string, unknown>;
 
 export interface PlannedJobRules {
-  /** The path of the copy. */
-  file: string;
-  /** The parameters of each environment. */
+  /** The parameters of the default environment and of TPV's destinations, which get most jobs. */
   environments: Mapping[];
 }
 
@@ -45,25 +43,30 @@ export async function planJobRules(context: GalaxySetupContext): Promise<Planned
   try {
     const data = await readOldRules(context, collected);
     if (data === undefined) return undefined;
-    environments = listEnvironmentParams(data);
-    for (const params of environments) await copyTpvFiles(context, params, folder, texts);
+    const all = listEnvironments(isMapping(data.execution) ? data.execution.environments : undefined);
+    for (const [, params] of all) await copyTpvFiles(context, params, folder, texts);
+    const usual = isMapping(data.execution) ? data.execution.default : undefined;
+    const ofTpv = [...texts].flatMap(([path, text]) =>
+      listEnvironments(parseJobRoutingYaml(path, text).data.destinations),
+    );
+    environments = [...all.filter(([id]) => id === (usual ?? id)), ...ofTpv].map(([, params]) => params);
     texts.set(file, stringifyJobRoutingYaml(data));
     // The node itself downloads the rules that a URL names.
     const found = (await check()).problems.filter(
       ({ message }) => !message.startsWith('Rules cannot be loaded from a URL'),
     );
-    const all = [
+    const problems = [
       ...found.filter(({ level }) => level !== 'note'),
       ...collected.list(),
       ...found.filter(({ level }) => level === 'note'),
     ];
-    for (const problem of all.slice(0, PROBLEMS_MAX)) {
+    for (const problem of problems.slice(0, PROBLEMS_MAX)) {
       const rule = problem.level === 'note' ? 'job-setting-ignored' : 'jobs-wait';
       context.report(rule, SETTING, formatJobRoutingConfigProblem(problem));
     }
-    if (all.length > PROBLEMS_MAX) {
-      const detail = `\`galaxy-node config validate\` lists ${all.length - PROBLEMS_MAX} more problems.`;
-      context.report(all[PROBLEMS_MAX]?.level === 'note' ? 'job-setting-ignored' : 'jobs-wait', SETTING, detail);
+    if (problems.length > PROBLEMS_MAX) {
+      const detail = `\`galaxy-node config validate\` lists ${problems.length - PROBLEMS_MAX} more problems.`;
+      context.report(problems[PROBLEMS_MAX]?.level === 'note' ? 'job-setting-ignored' : 'jobs-wait', SETTING, detail);
     }
   } catch (error) {
     context.report('jobs-wait', SETTING, `All jobs but uploads wait. ${describeError(error)}`);
@@ -84,7 +87,7 @@ export async function planJobRules(context: GalaxySetupContext): Promise<Planned
       SETTING,
       `jobs.tpv is set. To add the rules: ${formatConfigCommand('jobs.conf', file)}`,
     );
-  return { file, environments };
+  return { environments };
 }
 
 async function readOldRules(
@@ -102,11 +105,11 @@ async function readOldRules(
   return (await parseJobConf(file, await readRoutingFileText(file), variables, problems)).data;
 }
 
-/** Returns the mappings that hold the environments' parameters, which may be the environments themselves. */
-function listEnvironmentParams({ execution }: Mapping): Mapping[] {
-  const listed = isMapping(execution) ? execution.environments : undefined;
-  const environments = Object.values(isMapping(listed) || Array.isArray(listed) ? listed : {}).filter(isMapping);
-  return environments.map((one) => (isMapping(one.params) ? one.params : one));
+/** Returns each environment's id with the mapping that holds its parameters, which may be the environment itself. */
+function listEnvironments(listed: unknown): [id: unknown, params: Mapping][] {
+  return Object.entries(isMapping(listed) || Array.isArray(listed) ? listed : {}).flatMap(([key, one]) =>
+    isMapping(one) ? [[one.id ?? key, isMapping(one.params) ? one.params : one]] : [],
+  );
 }
 
 /** Adds an environment's TPV files to `texts`, and makes `params` name the copies. */

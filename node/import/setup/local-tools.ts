@@ -28,6 +28,8 @@ interface LocalWrapper {
   version: string;
   text: string;
   imports: string[];
+  /** The node fetches the data of a data source itself, without its script. */
+  isDataSource: boolean;
   /** The data_manager_conf.xml that lists it. */
   managerConfig?: string;
 }
@@ -70,12 +72,15 @@ export async function planLocalTools(
         }
       } else if (verdict.kind === 'tool') {
         const managerConfig = managers.get(listed);
-        const { managesData } = verdict.head;
+        const { managesData, dataSource } = verdict.head;
         if (managesData && !managerConfig) readDataManagerConfig(managesData, dirname(file));
         const imports = [...sources.imports.values()].map(({ path }) => path);
         const wrapper = { listed, file, id, version: verdict.head.version, text: source.bytes.toString(), imports };
         const group = groups.get(dirname(file)) ?? [];
-        groups.set(dirname(file), [...group, { ...wrapper, ...(managerConfig && { managerConfig }) }]);
+        groups.set(dirname(file), [
+          ...group,
+          { ...wrapper, isDataSource: dataSource !== undefined, ...(managerConfig && { managerConfig }) },
+        ]);
       } else if (verdict.kind === 'problem' || !entries.get(listed)) {
         const reason =
           verdict.kind === 'problem' ? verdict.problem.message : 'It is no wrapper that this node can read.';
@@ -102,7 +107,7 @@ export async function planLocalTools(
       for (const wrapper of wrappers) {
         planned.ids.set(wrapper.listed, wrapper.id);
         planned.copied.push({ id: wrapper.id, version: wrapper.version });
-        const need = await findNeedOfGalaxy(context, wrapper, files);
+        const need = !wrapper.isDataSource && (await findNeedOfGalaxy(context, wrapper, files));
         if (need) context.report('tool-needs-galaxy', SETTING, `${wrapper.id}: ${need}`);
       }
     } catch (error) {

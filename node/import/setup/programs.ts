@@ -45,16 +45,13 @@ const ignoreEmpty = (prefix: string) => async (error: NodeJS.ErrnoException) => 
   await readdir(prefix);
 };
 
-/** Chooses the engine that most environments of the job configuration enable. Returns it, if there is one. */
-export async function planContainers(
-  context: GalaxySetupContext,
-  environments: readonly Mapping[],
-): Promise<'singularity' | 'docker' | undefined> {
+/** Chooses the engine that most of the job environments enable, if any does. */
+export async function planContainers(context: GalaxySetupContext, environments: readonly Mapping[]): Promise<void> {
   const { settings } = context;
   const [singularity = [], docker = []] = ['singularity', 'docker'].map((name) =>
     environments.filter((params) => isTrue(params[`${name}_enabled`])),
   );
-  if (singularity.length + docker.length === 0) return undefined;
+  if (singularity.length + docker.length === 0) return;
   const engine = singularity.length >= docker.length ? 'singularity' : 'docker';
   const own = environments.flatMap(({ container_resolvers: list }) =>
     Array.isArray(list) ? list.filter(isMapping) : [],
@@ -73,7 +70,6 @@ export async function planContainers(
   context.propose(planOption(context.config, 'tools.container', container));
   const detail = `tools.container uses ${engine} for all environments. Its containers have no network, and read only the folders in its list \`readable\`.`;
   context.report('job-setting-ignored', 'job_config_file', detail);
-  return engine;
 }
 
 async function listFilled(folders: readonly string[]): Promise<string[]> {

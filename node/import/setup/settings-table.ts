@@ -121,7 +121,7 @@ const NOT_NEEDED = words(`
   use_profile use_printdebug use_heartbeat use_interactive use_pbkdf2 retry_metadata_internally outputs_to_working_directory
   retry_job_output_collection tool_evaluation_strategy preserve_python_environment cache_user_job_count apache_xsendfile
   chunk_upload_size enable_tool_document_cache conda_exec conda_debug conda_auto_init conda_copy_dependencies
-  use_cached_dependency_manager tool_dependency_cache_dir precache_dependencies flush_per_n_datasets check_migrate_tools
+  use_cached_dependency_manager tool_dependency_cache_dir precache_dependencies flush_per_n_datasets check_migrate_tools check_migrate_databases index_tool_help
   monitor_thread_join_timeout auto_configure_logging oidc_config_file interactivetools_map new_user_dataset_access_role_default_private`);
 const NOT_NEEDED_PATTERN =
   /^(?:database_|watch_|celery_|nginx_|upstream_|tus_|dynamic_proxy|heartbeat_|involucro_|check_job_script|short_term_storage_|object_store_cache_|static_(?!dir))|_cache_(?:type|data_dir|lock_dir|url|table_name|schema_name|expire)$|_monitor_sleep$/;

@@ -32,10 +32,14 @@ const repository = (id: number, name: string, revision: string, more = {}) => ({
   ...{ id, tool_shed: SHED, owner: 'lab', name, ctx_rev: String(id), status: 'Installed', deleted: false },
   ...{ installed_changeset_revision: revision, changeset_revision: revision, uninstalled: false, ...more },
 });
-const listFindings = ({ findings }: GalaxySetupReport) => findings.map(({ rule, detail }) => `${rule} ${detail}`).sort();
+const listFindings = ({ findings }: GalaxySetupReport) =>
+  findings.map(({ rule, detail }) => `${rule} ${detail}`).sort();
 const matching = (...patterns: RegExp[]) => patterns.map((pattern) => expect.stringMatching(pattern));
 const snapshot = (folder: string) =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) => [path, statSync(join(folder, path)).ctimeMs]);
+  readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) => [
+    path,
+    statSync(join(folder, path)).ctimeMs,
+  ]);
 
 function createShedServer() {
   const table = (path: string) =>
@@ -54,7 +58,9 @@ function createShedServer() {
       [shedFile('align', SECOND, '.hg/store')]: '',
       [shedFile('off', FIRST, 'off.xml')]: buildWrapper('off'),
       [shedFile('unrecorded', FIRST, 'count.xml')]: buildWrapper('count', '3'),
-      [shedFile('indexer', FIRST, 'dm/build.xml')]: buildWrapper('build', '1.0', { attributes: 'tool_type="manage_data"' }),
+      [shedFile('indexer', FIRST, 'dm/build.xml')]: buildWrapper('build', '1.0', {
+        attributes: 'tool_type="manage_data"',
+      }),
       [shedFile('indexer', FIRST, 'data_manager_conf.xml')]:
         '<data_managers><data_manager tool_file="dm/build.xml" id="b"><data_table name="lab_indexes"/></data_manager></data_managers>',
       [shedFile('indexer', FIRST, 'tool_data_table_conf.xml.sample')]: table('tool-data/lab.loc'),
@@ -73,7 +79,9 @@ function createShedServer() {
           repository(7, '../evil', FIRST),
         ],
         repository_dependency: [{ id: 1, tool_shed_repository_id: 5 }],
-        repository_repository_dependency_association: [{ id: 1, tool_shed_repository_id: 2, repository_dependency_id: 1 }],
+        repository_repository_dependency_association: [
+          { id: 1, tool_shed_repository_id: 2, repository_dependency_id: 1 },
+        ],
       },
     },
   );
@@ -114,7 +122,11 @@ describe('Tool Shed repositories', () => {
       [guid('unrecorded', 'count', '3'), false, 'Mapping'],
     ]);
     const [, updated] = await new InstalledShedRepositoryStore(at('node/tools')).all();
-    expect(updated).toMatchObject({ shed: `https://${SHED}`, revision: UPDATED, needs: [{ name: 'indexer', revision: FIRST }] });
+    expect(updated).toMatchObject({
+      shed: `https://${SHED}`,
+      revision: UPDATED,
+      needs: [{ name: 'indexer', revision: FIRST }],
+    });
     expect(readdirSync(updated?.files ?? '')).toEqual(['align.xml', 'broken.xml', 'run.sh']);
     expect(statSync(join(updated?.files ?? '', 'run.sh')).mode & 0o777).toBe(0o755);
     expect(server.tables.table('lab_indexes')?.rows).toEqual([['yeast', 'Yeast', at('old/tool-data/shed/yeast')]]);
@@ -171,7 +183,12 @@ describe('local wrappers and the panel', () => {
     );
     const { toolbox } = server;
     expect(listFindings(await server.apply())).toEqual(
-      matching(/^panel-item/, /^tool-missing .*absent\.xml/, /^tool-needs-galaxy stock: stock\.py/, /^tool-version cat1 0\.0\.1/),
+      matching(
+        /^panel-item/,
+        /^tool-missing .*absent\.xml/,
+        /^tool-needs-galaxy stock: stock\.py/,
+        /^tool-version cat1 0\.0\.1/,
+      ),
     );
     server.write('old/tools/site/scripts/own.sh', 'echo 2');
     await server.apply();
@@ -212,7 +229,9 @@ describe('data tables', () => {
     });
     const { at, tables } = server;
     const valuesOf = (name: string) => tables.table(name)?.rows.map(([value]) => value);
-    expect(listFindings(await server.apply())).toEqual(matching(/^table-left-out .*Only a <file>/, /^table-left-out twobit/));
+    expect(listFindings(await server.apply())).toEqual(
+      matching(/^table-left-out .*Only a <file>/, /^table-left-out twobit/),
+    );
     expect([valuesOf('all_fasta'), valuesOf('twobit')]).toEqual([['own', 'hg', 'mm'], ['own']]);
     expect(tables.file('blastdb.loc', '\t')).toEqual([['nt', 'NT', '/ref/nt']]);
     const [[key, name, lengths = ''] = [], ...others] = tables.table('__dbkeys__')?.rows ?? [];
@@ -225,7 +244,10 @@ describe('data tables', () => {
     server.write('old/tool-data/blastdb.loc', 'nr\tNR\t/ref/nr\n');
     expect(listFindings(await server.apply())).toContainEqual(expect.stringMatching(/^setup-kept .*all_fasta\.loc/));
     server.removeOldServer();
-    expect([valuesOf('all_fasta'), valuesOf('blastdb')]).toEqual([['own', 'hg'], ['new', 'nr']]);
+    expect([valuesOf('all_fasta'), valuesOf('blastdb')]).toEqual([
+      ['own', 'hg'],
+      ['new', 'nr'],
+    ]);
     expect(tables.problems()).toEqual([]);
   });
 });
@@ -233,21 +255,28 @@ describe('data tables', () => {
 describe('programs', () => {
   it("come from the old conda environments, while new ones go to the node's own folder", async () => {
     const needing = (id: string, version: string) =>
-      buildWrapper(id, '1', { body: `<requirements><requirement type="package" version="${version}">aligner</requirement></requirements>` });
+      buildWrapper(id, '1', {
+        body: `<requirements><requirement type="package" version="${version}">aligner</requirement></requirements>`,
+      });
     const server = await createSetupFixture({
       'old/config/tool_conf.xml': '<toolbox><tool_dir dir="site"/></toolbox>',
       'old/tools/site/a.xml': needing('a', '1.2'),
       'old/tools/site/b.xml': needing('b', '2.0'),
       'old/database/dependencies/_conda/envs/__aligner@1.2/conda-meta/history': '',
     });
-    expect(await server.apply()).toMatchObject({ counts: { condaEnvironments: 1 }, needRestart: ['tools.condaReadOnly'] });
+    expect(await server.apply()).toMatchObject({
+      counts: { condaEnvironments: 1 },
+      needRestart: ['tools.condaReadOnly'],
+    });
     expect(await server.apply()).toMatchObject({ options: [], findings: [{ rule: 'data-in-place' }] });
     const options = server.readOptions();
     const machine = { path: '', environment: {}, dataFolder: server.at('node') };
     const { programs, stock } = createRequirementResolver({ clock: systemClock, log: silentLogger }, options, machine);
     await stock.look();
     const tools = ['a', 'b'].map((id) => server.toolbox.tool(id) as Tool);
-    expect(tools.map((tool) => [programs.resolve(tool).packages[0]?.prefix, needsCondaEnvironment(tool, programs)])).toEqual([
+    expect(
+      tools.map((tool) => [programs.resolve(tool).packages[0]?.prefix, needsCondaEnvironment(tool, programs)]),
+    ).toEqual([
       [server.at('old/database/dependencies/_conda/envs/__aligner@1.2'), false],
       [undefined, true],
     ]);
@@ -264,7 +293,11 @@ describe('job rules', () => {
   it.each([
     ['XML', { 'old/config/job_conf.xml': xml('slurm') }, /^placed in d/],
     ['YAML', { 'old/config/job_conf.yml': `execution: {environments: {t: ${dispatcher}}}` }, /^placed in tpv/],
-    ['galaxy.yml', { 'old/config/galaxy.yml': `galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}` }, /^placed in tpv/],
+    [
+      'galaxy.yml',
+      { 'old/config/galaxy.yml': `galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}` },
+      /^placed in tpv/,
+    ],
     ['XML with another runner', { 'old/config/job_conf.xml': xml('condor') }, /^waits/],
     ['a damaged file', { 'old/config/job_conf.xml': '<job_conf>' }, /^waits/],
     ['a missing file', { 'old/config/galaxy.yml': 'galaxy: {job_config_file: absent.yml}' }, /^waits/],
@@ -280,14 +313,17 @@ describe('job rules', () => {
 
   it('choose the container engine, with its images and without a network', async () => {
     const server = await createSetupFixture({
-      'old/config/galaxy.yml': 'galaxy: {container_resolvers: [{type: cached_mulled_singularity, cache_directory: images}]}',
+      'old/config/galaxy.yml':
+        'galaxy: {container_resolvers: [{type: cached_mulled_singularity, cache_directory: images}]}',
       'old/config/job_conf.xml': xml('local', '<param id="singularity_enabled">true</param>'),
       'old/images/aligner:1.2--0': '',
     });
     await server.apply();
     const container = { engine: 'singularity', folder: server.at('old/images'), network: false };
     expect(server.readOptions()['tools.container']).toMatchObject(container);
-    expect((await server.apply()).settings).toEqual([{ name: 'container_resolvers', outcome: 'option', option: 'tools.container' }]);
+    expect((await server.apply()).settings).toEqual([
+      { name: 'container_resolvers', outcome: 'option', option: 'tools.container' },
+    ]);
   });
 });
 
@@ -304,10 +340,19 @@ describe('the welcome page', () => {
       'old/static/a.js': '',
       'old/config/notes.txt': 'private',
     });
-    expect(listFindings(await server.apply())).toEqual(matching(/%2fconfig.* not copied/, /a\.js is not copied/, /has a script/));
+    expect(listFindings(await server.apply())).toEqual(
+      matching(/%2fconfig.* not copied/, /a\.js is not copied/, /has a script/),
+    );
     const folder = server.at('node/welcome');
     expect(readdirSync(folder, { recursive: true }).sort()).toEqual([
-      ...['index.html', 'static', 'static/images', 'static/images/back.png', 'static/images/our logo.png', 'static/site.css'],
+      ...[
+        'index.html',
+        'static',
+        'static/images',
+        'static/images/back.png',
+        'static/images/our logo.png',
+        'static/site.css',
+      ],
     ]);
     const page = readFileSync(join(folder, 'index.html'), 'utf8');
     for (const part of [
@@ -319,7 +364,9 @@ describe('the welcome page', () => {
     ]) {
       expect(page).toContain(part);
     }
-    expect(readFileSync(join(folder, 'static/site.css'), 'utf8')).toContain('url(/static/welcome/static/images/back.png)');
+    expect(readFileSync(join(folder, 'static/site.css'), 'utf8')).toContain(
+      'url(/static/welcome/static/images/back.png)',
+    );
     rmSync(folder, { recursive: true });
     server.write('old/static/welcome.html.sample', readFileSync(server.at('old/static/welcome.html'), 'utf8'));
     expect((await server.plan()).hasWelcomePage).toBe(false);

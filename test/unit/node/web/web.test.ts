@@ -150,7 +150,10 @@ it("shows an institution's own welcome page in a frame that runs no scripts", as
   expect((await page('/welcome')).body).toContain('<iframe src="/static/welcome/index.html"');
   const { body, headers } = await page('/static/welcome/index.html');
   expect(body).toBe('Our lab');
-  expect(headers['content-security-policy']).toMatch(/script-src 'none'.*form-action 'none'.*sandbox (?!.*allow-scripts)/);
-  for (const name of ['a.js', '..%2foutside.txt']) expect((await page(`/static/welcome/${name}`)).body).not.toBe('Our lab');
+  expect(headers['content-security-policy']).toMatch(
+    /script-src 'none'.*form-action 'none'.*sandbox (?!.*allow-scripts)/,
+  );
+  for (const name of ['a.js', '..%2foutside.txt'])
+    expect((await page(`/static/welcome/${name}`)).body).not.toBe('Our lab');
   await rm(folder, { recursive: true });
 });
