@@ -5,11 +5,10 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { createFoldersDurably } from '../../../protocol/runtime/folders.js';
-import { NODE_OPTIONS, type NodeOptions } from '../../options.js';
+import { isMapping } from '../../jobs/routing/source.js';
 import type { GalaxySetupDeps } from './setup-context.js';
 
 /** The state of a place that holds nothing, or of an option that is not set. */
@@ -71,28 +70,35 @@ export async function planFile(dataFolder: string, path: string, text: string, m
   };
 }
 
-/** Returns the value that an option has after the next restart, and whether anybody has set it. */
-export function readOption<K extends keyof NodeOptions>(
-  config: GalaxySetupDeps['config'],
-  name: K,
-): { value: NodeOptions[K]; isSet: boolean } {
+/** Returns the value that an option has after the next restart. */
+export function readOption(config: GalaxySetupDeps['config'], name: string): unknown {
   const known = config.inForce().options[name];
-  const { value } = known?.next ?? known ?? {};
-  const isSet = known?.origin !== 'default' || !isDeepStrictEqual(value, NODE_OPTIONS[name].default);
-  return { value: value as NodeOptions[K], isSet };
+  return (known?.next ?? known)?.value;
 }
 
-export function planOption<K extends keyof NodeOptions>(
-  config: GalaxySetupDeps['config'],
-  name: K,
-  wanted: NodeOptions[K],
-): SetupChange {
-  const { value, isSet } = readOption(config, name);
+export function readPathsOption(config: GalaxySetupDeps['config'], name: 'tools.dataTables' | 'jobs.tpv'): string[] {
+  return z.array(z.string()).parse(readOption(config, name));
+}
+
+/** Plans to set an option whose default is empty. */
+export function planOption(config: GalaxySetupDeps['config'], name: string, wanted: unknown): SetupChange {
+  const value = readOption(config, name);
+  const isSet = config.inForce().options[name]?.origin !== 'default' || String(value ?? '') !== '';
+  // Validation may reorder the keys of a mapping.
+  const digest = (given: unknown) =>
+    digestOf(
+      JSON.stringify(
+        isMapping(given)
+          ? Object.keys(given)
+              .sort()
+              .map((key) => [key, given[key]])
+          : given,
+      ),
+    );
   return {
     key: `option ${name}`,
-    current: isSet ? digestOf(JSON.stringify(value)) : ABSENT,
-    // The schema fixes the order of keys.
-    wanted: digestOf(JSON.stringify(NODE_OPTIONS[name].schema.safeParse(wanted).data ?? wanted)),
+    current: isSet ? digest(value) : ABSENT,
+    wanted: digest(wanted),
     bytes: 0,
     remedy: formatConfigCommand(name, wanted),
     apply: async () => !(await config.set(name, wanted, 'import')).taken,

@@ -20,7 +20,7 @@ import { columnNames } from '../../toolbox/data-tables/table-fields.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
-import { ignoreAbsent, planFile, readOption } from './changes.js';
+import { ignoreAbsent, planFile, readPathsOption } from './changes.js';
 import { isWritten, readConfigText, readEachFile, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import { describeFile, type FileTree, planTree } from './trees.js';
@@ -39,7 +39,7 @@ const formatRows = (rows: readonly Row[], separator: string) => rows.map((row) =
 export async function planDataTables(context: GalaxySetupContext): Promise<{ tables: number; rows: number }> {
   const { dataFolder, label, report } = context;
   const folder = join(dataFolder, TABLES);
-  const adopted = readOption(context.config, 'tools.dataTables').value;
+  const adopted = readPathsOption(context.config, 'tools.dataTables');
   const node = createDataTables({ folder, adopted });
   const configName = `${label}_tool_data_table_conf.xml`;
   const configured = await listConfiguredTables(folder, configName, adopted);

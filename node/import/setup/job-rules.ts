@@ -9,7 +9,7 @@ import { loadRouting, parseJobConf, readRoutingFileText } from '../../jobs/routi
 import { isUrlString } from '../../jobs/routing/plan.js';
 import { formatJobRoutingConfigProblem, JobRoutingProblemCollector } from '../../jobs/routing/problems.js';
 import { isMapping, parseJobRoutingYaml, stringifyJobRoutingYaml } from '../../jobs/routing/source.js';
-import { digestOf, formatConfigCommand, planFile, planOption, readOption } from './changes.js';
+import { digestOf, formatConfigCommand, planFile, planOption, readOption, readPathsOption } from './changes.js';
 import { isWritten, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 
@@ -73,13 +73,13 @@ export async function planJobRules(context: GalaxySetupContext): Promise<Planned
     texts.clear();
     texts.set(file, stringifyJobRoutingYaml(WAITING_RULES));
   }
-  const isInUse = readOption(config, 'jobs.conf').value === file;
+  const isInUse = readOption(config, 'jobs.conf') === file;
   for (const [path, text] of texts) {
     // Rules may contain passwords.
     const change = await planFile(dataFolder, relative(dataFolder, path), text, 0o600);
     context.propose({ ...change, apply: () => change.apply().then(() => isInUse) });
   }
-  if (readOption(config, 'jobs.tpv').value.length === 0 || isInUse)
+  if (readPathsOption(config, 'jobs.tpv').length === 0 || isInUse)
     context.propose(planOption(config, 'jobs.conf', file));
   else
     context.report(

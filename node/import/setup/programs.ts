@@ -30,7 +30,7 @@ export async function planConda(context: GalaxySetupContext): Promise<number> {
     const { length } = (await readdir(join(prefix, 'envs'))).filter((name) => /^(?:__|mulled-v1-)/.test(name));
     total += length;
     if (length === 0) return;
-    if (prefix !== readOption(config, 'tools.conda').value) used.push(prefix);
+    if (prefix !== readOption(config, 'tools.conda')) used.push(prefix);
     context.report('data-in-place', 'conda_prefix', `${prefix} has ${pluralise(length, 'conda environment')}.`);
   };
   const candidates = [...new Set([...prefixes, ...(main === undefined ? [] : [main])])];

@@ -21,7 +21,7 @@ import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { createToolbox } from '../../toolbox/toolbox.js';
 import { childElements } from '../../toolbox/wrapper/wrapper-xml.js';
-import { ABSENT, readOption } from './changes.js';
+import { ABSENT, readPathsOption } from './changes.js';
 import { readConfigXml, readEachFile } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import type { ConfiguredTool, ToolConfiguration } from './tool-conf.js';
@@ -277,7 +277,7 @@ function defineTables(context: GalaxySetupContext, { owner, name }: ShedInstallR
   const folder = join(context.dataFolder, TOOL_PATHS_IN_DATA_FOLDER.tables);
   try {
     makeFolder(folder);
-    const adopted = readOption(context.config, 'tools.dataTables').value;
+    const adopted = readPathsOption(context.config, 'tools.dataTables');
     defineDataTablesFromSampleConfigs(samples, folder, `${owner}_${name}`, adopted);
   } catch (error) {
     context.report('table-left-out', TABLE, `${owner}/${name}: ${describeError(error)}`);

@@ -1,6 +1,5 @@
 /** Says what becomes of each setting that is written in galaxy.yml. Only `brand` is applied: the others affect security. */
 import { isDeepStrictEqual } from 'node:util';
-import { NODE_OPTIONS, type NodeOptions } from '../../options.js';
 import { formatCondaChannels } from '../../toolbox/requirements/conda-create.js';
 import { childElement, childElements, elementText } from '../../toolbox/wrapper/wrapper-xml.js';
 import { formatConfigCommand, planOption, readOption } from './changes.js';
@@ -23,7 +22,7 @@ export interface GalaxySettingOutcome {
 }
 
 interface Counterpart {
-  option: keyof NodeOptions;
+  option: string;
   /** Returns the option's value. Without it, the report only names the option. */
   convert?(value: unknown, context: GalaxySetupContext): unknown;
   /** Whether to recommend this value in place of the current one. */
@@ -36,10 +35,10 @@ const isOff = (wanted: unknown) => wanted === false;
 const isLower = (wanted: unknown, current: unknown) => Number(wanted) < Number(current);
 const toList = (value: unknown) =>
   (Array.isArray(value) ? value : String(value).split(',')).map((one) => String(one).trim());
-const text = (option: keyof NodeOptions): Counterpart => ({ option, convert: String, isAdvised: always });
+const text = (option: string): Counterpart => ({ option, convert: String, isAdvised: always });
 const registration: Counterpart = { option: 'allowRegistration', convert: isTrue, isAdvised: isOff };
 
-const COUNTERPARTS = new Map<string, Counterpart>(
+export const GALAXY_SETTING_COUNTERPARTS = new Map<string, Counterpart>(
   Object.entries({
     require_login: { option: 'requireLogin', convert: isTrue, isAdvised: isOn },
     allow_user_creation: registration,
@@ -104,7 +103,7 @@ const IMPORTED = words(`
   integrated_tool_panel_config data_manager_config_file shed_data_manager_config_file tool_data_path shed_tool_data_path
   tool_data_table_config_path shed_tool_data_table_config builds_file_path len_file_path welcome_url static_dir`);
 /** The settings that a part of the import turns into an option, if they name anything. */
-const CONSUMED: [keyof NodeOptions, Set<string>][] = [
+const CONSUMED: [string, Set<string>][] = [
   ['brand', words('brand')],
   ['jobs.conf', words('job_config job_config_file')],
   [
@@ -138,9 +137,9 @@ export async function describeSettings(
 ): Promise<GalaxySettingOutcome[]> {
   const outcomes: GalaxySettingOutcome[] = [];
   for (const [name, value] of Object.entries(context.settings.written)) {
-    const counterpart = COUNTERPARTS.get(name);
+    const counterpart = GALAXY_SETTING_COUNTERPARTS.get(name);
     const [option] = CONSUMED.find(([, names]) => names.has(name)) ?? [];
-    const change = option && findOptionChange(option);
+    const change = option === undefined ? undefined : findOptionChange(option);
     const isEmpty = value === null || value === undefined || value === '';
     if (counterpart && !isEmpty) outcomes.push({ name, ...(await compare(context, counterpart, value)) });
     else if (change && !change.isKept) outcomes.push({ name, outcome: 'option', option });
@@ -161,11 +160,10 @@ async function compare(
 ): Promise<Omit<GalaxySettingOutcome, 'name'>> {
   if (convert === undefined) return { outcome: 'optional', option };
   const wanted = await convert(value, context);
-  const current = readOption(context.config, option).value;
+  const current = readOption(context.config, option);
   if (isDeepStrictEqual(wanted, current)) return { outcome: 'option', option };
   const outcome = isAdvised?.(wanted, current) ? 'recommended' : 'optional';
-  const isValid = wanted !== undefined && NODE_OPTIONS[option].schema.safeParse(wanted).success;
-  return { outcome, option, ...(isValid && { command: formatConfigCommand(option, wanted) }) };
+  return { outcome, option, ...(wanted !== undefined && { command: formatConfigCommand(option, wanted) }) };
 }
 
 function toMailServer(value: unknown, { settings }: GalaxySetupContext): string {

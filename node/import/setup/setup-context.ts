@@ -1,7 +1,7 @@
 /** What the parts of a setup import share: the two servers, and the changes and findings that they collect. */
+import type { OptionSpecs } from '../../../protocol/runtime/config/config.js';
 import type { ReloadableConfig } from '../../../protocol/runtime/config/live-options.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import type { NODE_OPTIONS } from '../../options.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { GalaxyDatabase } from '../source/database.js';
 import type { GalaxyServerSettings } from '../source/server.js';
@@ -11,7 +11,7 @@ import type { SETUP_IMPORT_RULES } from './setup-rules.js';
 export interface GalaxySetupDeps {
   /** The absolute path of the node's data folder. */
   dataFolder: string;
-  config: Pick<ReloadableConfig<typeof NODE_OPTIONS>, 'inForce' | 'set'>;
+  config: Pick<ReloadableConfig<OptionSpecs>, 'inForce' | 'set'>;
   toolbox: Pick<Toolbox, 'tools' | 'tool' | 'problems' | 'reload'>;
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
 }

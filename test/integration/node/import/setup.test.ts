@@ -3,7 +3,9 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { serializeToolPanelView } from '../../../../node/api/serializers/tool-panel.js';
 import { applyGalaxySetup, type GalaxySetupReport } from '../../../../node/import/setup/galaxy-setup.js';
+import { GALAXY_SETTING_COUNTERPARTS } from '../../../../node/import/setup/settings-table.js';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
+import { NODE_OPTIONS } from '../../../../node/options.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
 import { removeDataTableRow } from '../../../../node/toolbox/data-tables/table-fields.js';
 import { needsCondaEnvironment } from '../../../../node/toolbox/requirements/conda-create.js';
@@ -374,6 +376,11 @@ describe('the welcome page', () => {
 });
 
 describe('the settings', () => {
+  it('have only counterparts that are options', () => {
+    const options = [...GALAXY_SETTING_COUNTERPARTS.values()].map(({ option }) => option);
+    expect(options.filter((option) => !(option in NODE_OPTIONS))).toEqual([]);
+  });
+
   it("are all listed without their secrets, and change neither security nor the administrator's options", async () => {
     const server = await createSetupFixture({
       'old/config/galaxy.yml': `galaxy:
