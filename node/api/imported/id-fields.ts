@@ -32,7 +32,6 @@ const BY_PREFIX = new Map<string, ImportedIdKind>([
   ['F', 'library_folder'],
   ['hist_id=', 'history'],
   ['hda-', 'drs_hda'],
-  ['ldda-', 'drs_ldda'],
   ['dataset-', HDA],
   ['dataset|', HDA],
   ['dataset_collection-', HDCA],

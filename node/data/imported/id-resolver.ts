@@ -60,7 +60,6 @@ const INDEXED_KINDS: Partial<Record<ImportedIdKind, AccountRecordKind>> = {
   library_dataset: 'dataset',
   library_dataset_dataset_association: 'dataset',
   drs_hda: 'dataset',
-  drs_ldda: 'dataset',
 };
 /** The other record kinds. They are searched in the logs of the caller, the institution and the request's items. */
 const UNINDEXED_KINDS: Partial<Record<ImportedIdKind, readonly AccountRecordKind[]>> = {
@@ -83,6 +82,8 @@ const PART_KINDS: readonly ImportedIdKind[] = [
   'workflow_invocation_step',
 ];
 const INSTITUTION_KINDS: readonly ImportedIdKind[] = ['role', 'galaxy_group', 'quota'];
+/** Kinds of which a form sends thousands, and whose records are not in the caller's log. */
+const LISTED_KINDS: readonly ImportedIdKind[] = ['galaxy_user', ...INSTITUTION_KINDS];
 /** Limits what one request costs. It is the number of other users' items that a tool run accepts. */
 const REMOTE_LOOKUPS_PER_SERVER_MAX = 1000;
 
@@ -179,7 +180,8 @@ export class ImportedIdTranslator {
   private async isOurs(id: string, kind: ImportedIdKind): Promise<boolean> {
     if (id.length !== 16) return false;
     const { servers, looksIssued, log } = this.deps;
-    if (!servers.hasAny && looksIssued(id)) return true;
+    // About one old id in a million looks issued, which is too many for the kinds that a server has millions of.
+    if ((!servers.hasAny || LISTED_KINDS.includes(kind)) && looksIssued(id)) return true;
     const { view } = this.origin;
     if (view && hasRecord(view, kind, id)) return true;
     const owner = INDEXED_KINDS[kind] && (await log.ownerOf(id));

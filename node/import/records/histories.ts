@@ -16,6 +16,7 @@ import {
   type TranslatedRoles,
 } from './dataset-access.js';
 import { DATASET_IMPORT_RULES, listPermittedRoles } from './dataset-rows.js';
+import { generateDrsAliasUnits } from './drs-aliases.js';
 import { COLLECTION_IMPORT_RULES, generateCollectionUnits } from './history-collections.js';
 import { generateDatasetUnits } from './history-datasets.js';
 import { HistoryGroup } from './history-group.js';
@@ -149,6 +150,7 @@ async function* generateBlockUnits(
       return new HistoryGroup(context, { key, user, access, outline, origins });
     });
     yield* generateDatasetUnits(group);
+    yield* generateDrsAliasUnits(group);
     yield* generateCollectionUnits(group);
     yield* generateJobUnits(group);
     Object.assign(nextHids, Object.fromEntries(group.parts.outline.nextHids));

@@ -76,12 +76,11 @@ it('old ids, links and audiences hold at every node after the importing node has
       await expectServed();
       const rename = (scene.web as SimHttpServers).call('PUT', history, { key: owner.key, body: { name: 'Renamed' } });
       expect(await world.until(rename)).toMatchObject({ status: 403 });
-      // The gateway sends a browser on to a node's own address.
       const page = await get('/u/anna/h/reads', '', undefined, {
         host: open.host,
         accept: 'text/html',
       });
-      expect(page.location).toMatch(/^http.*\/u\/anna\/h\/reads\?old_server=open.example$/);
+      expect(page.location).toBe(`/published/history?id=${free}`);
 
       world.coordinator.kill();
       await world.pass(15_000);
