@@ -1,8 +1,11 @@
 import { createHash, randomBytes } from 'node:crypto';
 import http from 'node:http';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { QUEUED_REQUESTS_PER_CLIENT_MAX } from '../../../coordinator/http/client-limiter.js';
 import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
+import { mergeAccountRecordPatch } from '../../../protocol/log/merge.js';
+import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey } from '../../../protocol/log/namespaces.js';
+import { createSharingIndexOps } from '../../../protocol/log/shareable.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueReturnUrlToken } from '../../../protocol/trust/return-url.js';
@@ -224,6 +227,27 @@ describe("the gateway at the network's address", () => {
     expect(json(north)).toMatchObject({ node: 'Uppsala', url: '/histories/list' });
     expect(north.headers['x-galaxy-node']).toBe('Uppsala');
     expect(north.headers['set-cookie']?.[0]).toContain(`galaxy_network_node=${near.peer.key.peerId}`);
+  });
+
+  it("keeps an imported server's host name in a link that it redirects", async () => {
+    const [log, id] = ['ffe1000000000001', '00000000000000f1'];
+    const record = mergeAccountRecordPatch(
+      undefined,
+      { kind: 'importedServer', id, creates: true, last: { hosts: ['old.example'] } },
+      '0'.repeat(32),
+    );
+    const key = getAccountRecordDbKey(log, 'importedServer', id);
+    const rows = [
+      { ns: ACCOUNT_LOG_DB_NAMESPACES.record, key, value: JSON.stringify(record) },
+      ...createSharingIndexOps(log, undefined, record),
+    ];
+    await coordinator.parts.store.commit(rows);
+    onTestFinished(() => coordinator.parts.store.commit(rows.map(({ ns, key }) => ({ ns, key, delete: true }))));
+    const follow = async (host: string) =>
+      (await sendRequest(`${base}/u/ada/h/reads`, { headers: { ...PAGE, ...from('198.51.100.9'), host } })).headers
+        .location;
+    expect(await follow('old.example')).toBe(`${farUrl}/u/ada/h/reads?old_server=old.example`);
+    expect(await follow('other.example')).toBe(`${farUrl}/u/ada/h/reads`);
   });
 
   it('routes an anonymous client to the same node as before', async () => {

@@ -3,6 +3,8 @@ import { rmSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import { readDatasetItems } from '../../../../node/import/records/dataset-rows.js';
 import { findHistoriesWithoutOwner } from '../../../../node/import/records/histories.js';
+import { GalaxyIdCipher } from '../../../../node/import/source/id-cipher.js';
+import { buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import {
   HDA,
@@ -265,6 +267,26 @@ describe('access', () => {
     await run();
     expect((await download(ben, copy)).text).not.toContain('SECRET');
   });
+});
+
+it('accepts the old ids of elements and inner collections, and the DRS ids of a published history', async () => {
+  const { galaxy, harness, ada, ben, history, run, id, as, addElements, addCollection } = await open();
+  const { server: imported, settings, encodeId } = harness.context;
+  await harness.api.core.institutions.append(() => [buildImportedServerDraft(imported, [])]);
+  await galaxy.update('history', history, { importable: true, published: true });
+  const [forward, reverse] = [await galaxy.addDataset(history, { content: 'a\n' }), await galaxy.addDataset(history)];
+  const pair = await addElements('paired', { forward: forward.id, reverse: reverse.id });
+  const list = await addElements('list:paired', { sample: { row: { child_collection_id: pair } } });
+  const item = await addCollection(history, 3, list);
+  await run();
+  const contents = await as(ben).get(`/api/dataset_collections/${encodeId(item)}/contents/${encodeId(pair)}`);
+  expect(contents.body).toMatchObject([{ element_identifier: 'forward' }, { element_identifier: 'reverse' }]);
+  const [row] = await harness.context.database.select('dataset_collection_element', { hda_id: reverse.id });
+  const element = await as(ada).get(`/api/dataset_collection_element/${encodeId(row?.id ?? 0)}`);
+  expect(element.body).toMatchObject({ id: contents.body[1].id, object: { id: id(HDA, reverse.id) } });
+  const drs = new GalaxyIdCipher(settings.idSecret, 'drs').encode(forward.id);
+  expect((await harness.api.anonymous.get(`/api/drs_download/hda-${drs}`)).text).toBe('a\n');
+  expect((await run({ rebuilds: true })).entries).toEqual([]);
 });
 
 describe('collections', () => {
