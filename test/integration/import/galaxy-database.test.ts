@@ -1,6 +1,11 @@
 /** Reads real SQLite and PostgreSQL databases, which must give the same values. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../../../bin/demo/waits.js';
 import type { GalaxyRow } from '../../../node/import/source/database.js';
+import { openGalaxyDatabase } from '../../../node/import/source/open-database.js';
+import { identifyGalaxySchema } from '../../../node/import/source/schema.js';
 import {
   createGalaxyServerFixture,
   type GalaxyServerFixture,
@@ -107,5 +112,98 @@ for (const system of ['sqlite', 'postgres'] as const) {
         await expect(database.query(sql)).rejects.toMatchObject({ code: 'galaxy-source/query-failed' });
       expect(await database.select('tag', {})).toHaveLength(1);
     });
+
+    it('is recognised by either table of versions', async () => {
+      expect((await identifyGalaxySchema(await galaxy.open())).name).toBe('24.2');
+      await galaxy.execute(`DROP TABLE alembic_version; CREATE TABLE migrate_version (repository_id TEXT, version INTEGER);
+        INSERT INTO migrate_version VALUES ('ToolShedInstall', 17), ('Galaxy', 179)`);
+      expect((await identifyGalaxySchema(await galaxy.open())).name).toBe('21.09');
+    });
+
+    it('stops when the import is cancelled', async () => {
+      const cancel = new AbortController();
+      const database = await openGalaxyDatabase(galaxy.databaseUrl, { scratch: galaxy.root, signal: cancel.signal });
+      cancel.abort(new Error('cancelled'));
+      await expect(database.select('tag', {})).rejects.toThrow('cancelled');
+      await database.close();
+    });
+
+    if (system === 'sqlite') return;
+
+    it('connects again after losing the connection, but never within a snapshot', async () => {
+      const database = await galaxy.open();
+      const disconnect = () =>
+        galaxy.execute(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+          WHERE application_name = 'galaxy-node import'`);
+      const interrupted = database.snapshot(() => disconnect().then(() => database.select('tag', {})));
+      await expect(interrupted).rejects.toMatchObject({ code: 'galaxy-source/query-failed' });
+      await database.select('tag', {});
+      await disconnect();
+      await expect(database.select('tag', {})).resolves.toBeInstanceOf(Array);
+    });
+
+    it('takes a password from the environment, and keeps it out of errors', async () => {
+      const { host = '', dataFolder = '' } = galaxy.writer.postgres ?? {};
+      await galaxy.execute(`CREATE USER reader PASSWORD 'right-hush'`);
+      writeFileSync(join(dataFolder, 'pg_hba.conf'), 'local all reader scram-sha-256\nlocal all galaxy trust\n');
+      await galaxy.execute('SELECT pg_reload_conf()');
+      const connect = (PGPASSWORD: string) =>
+        openGalaxyDatabase(`postgresql://reader@/postgres?host=${host}`, {
+          scratch: '',
+          environment: { PGPASSWORD },
+        }).then(
+          (database) => database.close().then(() => 'connected'),
+          (error: Error) => error.message,
+        );
+      await eventually('a password is needed', 60_000, async () => (await connect('wrong-hush')) !== 'connected');
+      expect(await connect('wrong-hush')).toMatch(/^(?!.*hush).*password authentication failed/);
+      expect(await connect('right-hush')).toBe('connected');
+    });
   });
 }
+
+describe('an SQLite database', () => {
+  const create = async () => {
+    const galaxy = await createGalaxyServerFixture();
+    onTestFinished(() => galaxy.close());
+    return galaxy;
+  };
+
+  it.each(['DELETE', 'WAL'])('in journal mode %s gives its last commit, and stays untouched', async (mode) => {
+    const galaxy = await create();
+    await galaxy.execute(`PRAGMA journal_mode = ${mode}; PRAGMA cache_size = 1`);
+    await galaxy.insert('page', { title: 'committed' });
+    // This transaction is too large for the cache, so part of it is in the files already.
+    await galaxy.execute(`BEGIN EXCLUSIVE; UPDATE page SET title = 'not committed'`);
+    await galaxy.insert('page', { title: 'x'.repeat(1_000_000) });
+    const folder = join(galaxy.root, 'database');
+    const readFiles = () =>
+      readdirSync(folder)
+        .filter((name) => name.startsWith('universe'))
+        .map((name) => [name, readFileSync(join(folder, name), 'base64')]);
+    const before = readFiles();
+    const scratch = join(galaxy.root, 'scratch');
+    const database = await openGalaxyDatabase(galaxy.databaseUrl, { scratch });
+    expect(await database.select('page', {}, ['title'])).toEqual([{ id: 1, title: 'committed' }]);
+    expect(readdirSync(scratch)).toEqual([]);
+    await database.close();
+    expect(readFiles()).toEqual(before);
+  });
+
+  it('survives text that is not UTF-8', async () => {
+    const galaxy = await create();
+    await galaxy.execute(`INSERT INTO page (id, title, create_time) VALUES (1, CAST(x'41ff42' AS TEXT), 'never')`);
+    expect(await (await galaxy.open()).select('page', {}, ['title', 'create_time'])).toEqual([
+      { id: 1, title: 'A\ufffdB', create_time: null },
+    ]);
+  });
+
+  it('is not created if it is missing, and is rejected if it is another file', async () => {
+    const galaxy = await create();
+    for (const path of [join(galaxy.root, 'config/missing.sqlite'), galaxy.file]) {
+      const opening = openGalaxyDatabase(`sqlite:///${path}`, { scratch: galaxy.root });
+      await expect(opening).rejects.toMatchObject({ code: 'galaxy-source/unreachable' });
+    }
+    expect(readdirSync(join(galaxy.root, 'config'))).toEqual(['galaxy.yml']);
+  });
+});
