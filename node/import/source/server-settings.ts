@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
-import { isScalar, parseDocument } from 'yaml';
+import { isMap, isScalar, parseDocument } from 'yaml';
 import { parseGalaxyDatabaseUrl } from './database-url.js';
 import { galaxySourceErrors } from './errors.js';
 import type { GalaxyServerSettings } from './server.js';
@@ -99,8 +99,9 @@ async function readSections(file: string): Promise<{ written: Section; statedRoo
   const galaxy = sections.galaxy ?? {};
   if (!isSection(galaxy)) throw fail('its section "galaxy" is not a mapping');
   // A secret that looks like a number must keep its digits. For Galaxy, one like 12e345 is text.
-  const secret = document.getIn(['galaxy', 'id_secret'], true);
-  const isNumeric = isScalar(secret) && typeof secret.value === 'number' && Object.is(secret.value, galaxy.id_secret);
+  const mapping = document.get('galaxy');
+  const secret = isMap(mapping) && mapping.items.findLast(({ key }) => String(key) === 'id_secret')?.value;
+  const isNumeric = isScalar(secret) && typeof secret.value === 'number';
   const { gravity, uwsgi } = sections;
   const stated = galaxy.root_dir ?? (isSection(gravity) ? gravity.galaxy_root : isSection(uwsgi) && uwsgi.chdir);
   return {
