@@ -26,6 +26,7 @@ import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './app/core.js';
 import { createNodeAccountErasureServices } from './app/erasure.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
+import { createGalaxyImportCommands } from './app/import.js';
 import { joinNetworkAndSaveRecord } from './app/join-command.js';
 import { registerNodeMetrics } from './app/metrics.js';
 import {
@@ -39,6 +40,7 @@ import { createNodeFeatureServices, type NodeFeatureServices } from './app/servi
 import { NodeHttpUrlsAndActivity } from './app/site.js';
 import { createStatusReports, type NodeStatusDetails } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
+import type { GalaxyImportCommands } from './commands/import.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
 import { isBlobDeletionPaused } from './network/deletion/pause.js';
 import type { JoinedNetworkRecord } from './network/network-record.js';
@@ -224,6 +226,9 @@ async function createServices(
 /** A stopped node's data folder, opened so that commands can run against it. */
 export interface OpenedOfflineNodeDataFolder {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
+  /** Only `import-status` and `import-release` work for a member, because a run needs its network. */
+  importCommands: GalaxyImportCommands['handlers'];
+  isMember: boolean;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
   close(): Promise<void>;
 }
@@ -234,9 +239,15 @@ export async function openCore(
   runtime: NodeSystemInterfaces = systemRuntime(options),
 ): Promise<OpenedOfflineNodeDataFolder> {
   const core = await openNodeCore(options, folder, runtime);
+  const imports = createGalaxyImportCommands(core);
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),
-    join: (line, onProgress) => joinNetworkAndSaveRecord(core, line, onProgress),
+    importCommands: withAudit(core, imports.handlers),
+    isMember: core.membership.record !== undefined,
+    async join(line, onProgress) {
+      if (core.membership.record === undefined) await imports.assertFinished('join a network');
+      return joinNetworkAndSaveRecord(core, line, onProgress);
+    },
     close: () => core.lifecycle.stop(),
   };
 }

@@ -1,12 +1,13 @@
 /**
  * Progress output on standard error: a bar on a terminal, otherwise a line for each new step and periodic updates. The
- * unit `bytes` shows a transfer rate, and `steps` shows the elapsed time. Both estimate the remaining time.
+ * unit `bytes` shows a transfer rate, `steps` the elapsed time, and `share` a percentage with the elapsed time. All
+ * estimate the remaining time.
  */
 import cliProgress from 'cli-progress';
 import { ProgressRateMeter } from '../../protocol/runtime/rate-meter.js';
 import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';
 
-export type ProgressUnit = 'bytes' | 'steps';
+export type ProgressUnit = 'bytes' | 'steps' | 'share';
 
 export interface ProgressBar {
   /** Reports that `done` of `total` units are complete. A total of 0 means that it is not yet known. */
@@ -37,13 +38,18 @@ export class ProgressFormatter {
   at(at: number, done: number, total: number, unit: ProgressUnit): string {
     this.startedAt ??= at;
     this.pace.record(at, done);
-    const rate = this.pace.perSecond();
+    // The pace of a long task varies too much for the recent rate to predict its end.
+    const average =
+      done > 0 && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS ? (1000 * done) / (at - this.startedAt) : undefined;
+    const rate = unit === 'share' ? average : this.pace.perSecond();
     const parts =
-      unit === 'bytes'
-        ? [total > 0 ? `${formatBytes(done)} of ${formatBytes(total)}` : formatBytes(done)]
-        : [total > 0 && done >= total ? 'done' : `${done} of ${total > 0 ? total : '?'} done`];
+      unit === 'share'
+        ? [total > 0 ? `${Math.floor((100 * done) / total)} %` : 'working']
+        : unit === 'bytes'
+          ? [total > 0 ? `${formatBytes(done)} of ${formatBytes(total)}` : formatBytes(done)]
+          : [total > 0 && done >= total ? 'done' : `${done} of ${total > 0 ? total : '?'} done`];
     if (unit === 'bytes' && rate !== undefined) parts.push(`${formatBytes(rate)}/s`);
-    if (unit === 'steps' && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS)
+    if (unit !== 'bytes' && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS)
       parts.push(`${formatDuration(at - this.startedAt)} elapsed`);
     if (rate !== undefined && total > done) parts.push(`about ${formatDuration(((total - done) * 1000) / rate)} left`);
     return parts.join(', ');

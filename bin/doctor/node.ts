@@ -4,6 +4,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { isMixedContent } from '../../coordinator/members/redirects.js';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
+import type { ImportedServerState } from '../../node/import/state.js';
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
 import { assertWebClientComplete, hasWebClient } from '../../node/remote/assets/client-asset.js';
@@ -27,6 +28,7 @@ import {
   createDoctorWarning,
   type DoctorCheckResult,
 } from './findings.js';
+import { assessImports } from './imports.js';
 import { checkJobIsolation, checkSandbox } from './isolation.js';
 import { checkLostFiles } from './lost-files.js';
 import {
@@ -48,7 +50,7 @@ import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-c
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
   const { isRunning } = probe;
-  const report = await probe.ask<NodeStatusReport>('status');
+  const report = await probe.ask<NodeStatusReport & { imports?: ImportedServerState[] }>('status');
   const network = report?.network ?? undefined;
   const diagnosis = network && (await probe.ask<PeerConnectionDiagnostics>('diagnosis'));
   const effective = await getEffectiveOptions(options, probe);
@@ -79,6 +81,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     },
     peers: () => network && assessPeerConnections(report?.peers ?? []),
     'lost files': () => report && checkLostFiles(folder.path),
+    import: () => assessImports(report?.imports ?? []),
     'fast lane': () => diagnosis?.fastLane && assessFastChannel(diagnosis.fastLane),
     'public URL': () =>
       network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),

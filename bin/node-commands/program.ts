@@ -17,6 +17,7 @@ import { addAuditLogCommand } from './audit.js';
 import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
 import { addToolDataTableCommands } from './data-commands.js';
+import { addImportCommands } from './import-commands.js';
 import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
 import { addNodeShutdownCommands } from './leave.js';
@@ -69,6 +70,7 @@ Example:
   );
   addVersionCommand(program, 'node', readNodeOptions);
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
+  addImportCommands(program, readNodeOptions);
   addUserCommands(program, readNodeOptions);
   addAuditLogCommand(program, readNodeOptions);
   addConfigCommands(program);

@@ -11,6 +11,7 @@ import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordResetLinkCommands, createUserCommandHandlers } from '../commands/users.js';
 import { checkWorkflowOnNode } from '../commands/workflow-check.js';
 import { createWorkflowCliSocketHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
+import { describeOpenImport, listImportStates } from '../import/state.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { createTemporaryShutdownCommand } from '../network/away/command.js';
 import { createDrainCommandHandler } from '../network/drain/command.js';
@@ -50,9 +51,17 @@ export interface NodeControlCommandDeps {
 export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlCommandHandler> {
   const { core, domain, drain, status } = deps;
   const { options, folder, store, blobs, accounts, membership, neighbours } = core;
-  const { toolbox, jobs, passwords, histories } = domain;
+  // Programs written against 0.3.0 have no `imports`.
+  const { toolbox, jobs, passwords, histories, imports } = domain;
   const { clock, logger } = core.runtime;
+  const drainCommand = createDrainCommandHandler({
+    drain,
+    leaving: () => neighbours.now.leaving,
+    receiptPath: folder.file(DRAIN_RECEIPT_FILE),
+  });
+  const joinCommand = createJoinNetworkCommandHandler({ core, takePart: deps.takePart });
   return {
+    ...imports?.handlers,
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
@@ -81,11 +90,10 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     }),
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
-    drain: createDrainCommandHandler({
-      drain,
-      leaving: () => neighbours.now.leaving,
-      receiptPath: folder.file(DRAIN_RECEIPT_FILE),
-    }),
+    drain: async (args, ...rest) => {
+      if (membership.record && drain.state !== 'draining' && !args.cancel) await imports?.assertFinished('drain');
+      return drainCommand(args, ...rest);
+    },
     away: createTemporaryShutdownCommand({
       absence: () => neighbours.now.absence,
       drainState: () => drain.state,
@@ -95,7 +103,10 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       end: deps.end,
     }),
     'can-stop': deps.canStop,
-    join: createJoinNetworkCommandHandler({ core, takePart: deps.takePart }),
+    join: async (...given) => {
+      if (membership.record === undefined) await imports?.assertFinished('join a network');
+      return joinCommand(...given);
+    },
     stop: async () => {
       deps.stop();
       return {};
@@ -118,8 +129,12 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       const text = [...formatNodeStatus(report, toolbox.problems()), ...formatBackupStatus(backups)];
       const { isolationProblem = null } = jobs;
       if (isolationProblem) text.push(formatIsolationWarning(isolationProblem));
+      const states = await listImportStates(store);
+      for (const { what, remedy } of states.flatMap((state) => describeOpenImport(state) ?? []))
+        text.push(`${what} ${remedy}`);
       return {
         ...report,
+        ...(states.length > 0 && { imports: states }),
         ...backups,
         isolationProblem,
         addresses: neighbours.now.addresses(),

@@ -104,6 +104,7 @@ async function eraseLocalState(
   await domain.volunteers.erase(account);
   const address = await readEmailFromLog(store, account);
   if (address) await domain.mail.erase(address);
+  await domain.imports?.erase(account, address);
   await deleteRows(store, NODE_DATABASE_NAMESPACES.changes, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.jobNotices, {}, (_notice, owner) => owner === account);

@@ -30,6 +30,7 @@ import {
   createShareableItemDeps,
   type FetchAccountBlob,
 } from './data-services.js';
+import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
@@ -105,6 +106,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...historyServices,
     ...site,
     audit: core.audit,
+    imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),
     homes: neighbours.homes,
     seekTools: (account: string, needs: readonly ToolOrDataRequirement[]) => neighbours.now.seekTools(account, needs),
     namesOfNodesWith: (needs: readonly ToolOrDataRequirement[], signal: AbortSignal) =>

@@ -33,6 +33,8 @@ const rule = z.union([accountRule, nodeRule]);
 export type NodeDataPlacementRule = z.output<typeof nodeRule>;
 export type AccountDataPlacementRule = z.output<typeof accountRule>;
 
+type RuleContent = Omit<NodeDataPlacementRule, 'serial'> | Omit<AccountDataPlacementRule, 'serial'>;
+
 interface SignedRule {
   key: string;
   token: string;
@@ -77,19 +79,21 @@ export class SignedDataPlacementRules {
    * Signs and stores a placement rule. Its serial is the current time, raised above any earlier rule's, so that even a
    * rule dated in the future can be replaced.
    */
-  issue(
-    signer: Signer,
-    content: Omit<NodeDataPlacementRule, 'serial'> | Omit<AccountDataPlacementRule, 'serial'>,
-    now: number,
-  ): Promise<void> {
-    return this.writing.run(() => {
+  issue(signer: Signer, content: RuleContent, now: number): Promise<void> {
+    return this.issueAll(signer, [content], now);
+  }
+
+  /** Like `issue`, with one write for all rules. */
+  issueAll(signer: Signer, contents: readonly RuleContent[], now: number): Promise<void> {
+    const sign = (content: RuleContent) => {
       const earlier =
         'account' in content
           ? [...(this.accounts.get(content.account)?.values() ?? [])]
           : [this.nodes.get(signer.peerId)];
       const serial = Math.max(Math.floor(now), ...earlier.map((one) => (one?.serial ?? 0) + 1));
-      return this.save([signToken(signer, KIND, { ...content, serial })]);
-    });
+      return signToken(signer, KIND, { ...content, serial });
+    };
+    return this.writing.run(() => this.save(contents.map(sign)));
   }
 
   /**

@@ -11,6 +11,7 @@ import {
   GROWTH_BENCH_PARTS,
   type GrowthBenchOptions,
 } from '../bench-grow.js';
+import { benchImport, type ImportBenchOptions } from '../bench-import.js';
 import { benchLedger } from '../bench-ledger.js';
 import { benchMembers } from '../bench-members.js';
 import { benchUsage } from '../bench-usage.js';
@@ -67,6 +68,20 @@ export function addGrowthBenchmarks(program: Command): void {
         signal: interrupted.signal,
       });
       printReport({ bench: 'grow', machine, rows, lines: formatGrowTables(rows), notes }, options);
+    });
+
+  addBenchmark(program, 'import', { runs: 1 })
+    .description('Measure the import of a Galaxy server: its files, ten times as many datasets, and a second run.')
+    .option('--datasets <count>', 'datasets with jobs; a second case has ten times as many', parseCount, 10_000)
+    .option('--megabytes <count>', 'total size of the large files', parseCount, 2048)
+    .addOption(
+      new Option('--database <system>', "Galaxy's database").choices(['postgres', 'sqlite']).default('postgres'),
+    )
+    .addHelpText('after', '\nExample:\n  npm run bench -- import --datasets 1000 --megabytes 256')
+    .action(async (options: CommonOptions & Omit<ImportBenchOptions, 'say' | 'signal'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchImport({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'import', machine, rows }, options);
     });
 
   addBenchmark(program, 'ledger')

@@ -70,6 +70,7 @@ export const NETWORK_E2E_FILES = [
   'fallback-routing',
   'follow-proxied',
   'https',
+  'import-galaxy',
   'institution',
   'lent-job',
   'namespaces',

@@ -1,0 +1,182 @@
+/** `galaxy-node import …`: moves an existing Galaxy server into a running or stopped node. */
+import { resolve } from 'node:path';
+import { type Command, InvalidArgumentError } from 'commander';
+import type { ImportProgress, ImportRequest } from '../../node/import/request.js';
+import type { ImportResult } from '../../node/import/run.js';
+import type { NodeOptions } from '../../node/options.js';
+import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { collectRepeatedFlag } from '../cli/arguments.js';
+import {
+  addCommonFlags,
+  type CommonCliFlags,
+  type OptionsResolver,
+  printResult,
+  readValidOptions,
+} from '../cli/options.js';
+import { createProgressBar, type ProgressBar } from '../cli/progress.js';
+import { promptConfirmation } from '../cli/prompt.js';
+import { runInterruptible } from '../cli/run.js';
+import { importNodeServerLazily } from './load-node.js';
+import { NODE_CONFIG_SPEC } from './node-source.js';
+
+interface ImportFlags extends CommonCliFlags {
+  dryRun?: boolean;
+  finish?: boolean;
+  acceptDifferences?: boolean;
+  yes?: boolean;
+  inPlace?: boolean;
+  root?: string;
+  path: [string, string][];
+  database?: string;
+  host: string[];
+  mapping?: string;
+}
+
+type ImportCommand = 'import-galaxy' | 'import-status' | 'import-release';
+type Ask = (command: ImportCommand, args?: object, onProgress?: ControlCommandProgressCallback) => Promise<unknown>;
+
+const PASSED_VARIABLES = /^(PG|AWS_)/;
+
+export function addImportCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
+  const group = program
+    .command('import')
+    .description('Move an existing Galaxy server into this node.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node import galaxy /srv/galaxy/config/galaxy.yml --dry-run\n');
+
+  addCommonFlags(group.command('galaxy'))
+    .description(
+      "Import a Galaxy server's users, data and tools. Run it again to resume, or to bring what has changed.",
+    )
+    .argument('<galaxy-yml>', "the old server's configuration file")
+    .option('--dry-run', 'report counts, space, time and what cannot be imported, and import nothing')
+    .option('--finish', 'make the last run, and then make the accounts writable')
+    .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
+    .option('--yes', 'do not ask for confirmation')
+    .option('--root <folder>', "Galaxy's root folder, if it is not found")
+    .option('--path <old=new>', 'a folder or file that has moved; may be repeated', collectMovedPath, [])
+    .option('--database <url>', "the database's address, without a password, in place of database_connection")
+    .option(
+      '--host <name>',
+      'a host name under which users reached the old server; may be repeated',
+      collectRepeatedFlag,
+      [],
+    )
+    .option('--mapping <file>', 'decisions about users whose address or name is taken')
+    .option('--in-place', 'adopt the files as hard links instead of copying them')
+    .addHelpText(
+      'after',
+      `
+The old server is only read, with the permissions of the node's user. A database password can be given in PGPASSWORD.
+The exit code is 0 if the result matches the old database, or its differences were accepted.
+
+Example:
+  $ galaxy-node import galaxy /srv/galaxy/config/galaxy.yml --host galaxy.example.org
+`,
+    )
+    .action((file: string, flags: ImportFlags, command: Command) => {
+      if (flags.acceptDifferences && !flags.finish) command.error('error: --accept-differences needs --finish.');
+      const interrupted = 'Interrupted. Run the command again to continue.';
+      return runInterruptible(
+        (signal) => withNode(optionsOf, flags, signal, (ask) => importGalaxy(ask, file, flags, signal)),
+        { ...flags, interrupted },
+      );
+    });
+
+  const addSimpleCommand = (name: 'status' | 'release', description: string) =>
+    addCommonFlags(group.command(name))
+      .description(description)
+      .addHelpText('after', `\nExample:\n  $ galaxy-node import ${name}\n`)
+      .action((flags: CommonCliFlags) =>
+        runInterruptible(async (signal) => {
+          const result = (await withNode(optionsOf, flags, signal, (ask) => ask(`import-${name}`))) as {
+            text: string[];
+          };
+          printResult(flags, result, () => result.text);
+          return 0;
+        }, flags),
+      );
+  addSimpleCommand('status', 'Show the state of each import, and where its report is.');
+  addSimpleCommand(
+    'release',
+    'Let the network replicate the accounts of finished imports, which are local-only until then.',
+  );
+}
+
+function collectMovedPath(text: string, all: readonly [string, string][]): [string, string][] {
+  const [, old, moved] = /^(\/[^=]*)=(.+)$/.exec(text) ?? [];
+  if (old === undefined || moved === undefined)
+    throw new InvalidArgumentError('It must be OLD=NEW, where OLD is an absolute path.');
+  return [...all, [old, resolve(moved)]];
+}
+
+async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: AbortSignal): Promise<number> {
+  const { finish = false, acceptDifferences = false, inPlace = false } = flags;
+  const variables = Object.entries(process.env).filter(([name]) => PASSED_VARIABLES.test(name));
+  const request: Omit<ImportRequest, 'mode'> = {
+    ...{ file: resolve(file), finish, acceptDifferences, inPlace, paths: flags.path, hosts: flags.host },
+    root: flags.root && resolve(flags.root),
+    mapping: flags.mapping && resolve(flags.mapping),
+    databaseUrl: flags.database,
+    environment: Object.fromEntries(variables) as Record<string, string>,
+  };
+  const run = async (mode: ImportRequest['mode']) => {
+    let stage: { doing: string; bar: ProgressBar } | undefined;
+    const onProgress: ControlCommandProgressCallback = (progress) => {
+      const { doing, done, total } = progress as ImportProgress;
+      if (stage?.doing !== doing) {
+        stage?.bar.end();
+        stage = { doing, bar: createProgressBar(doing, 'share') };
+      }
+      stage.bar.update(done, total);
+    };
+    return (await ask('import-galaxy', { ...request, mode }, onProgress).finally(() =>
+      stage?.bar.end(),
+    )) as ImportResult;
+  };
+  if (!flags.dryRun && !flags.yes) {
+    process.stderr.write(`${(await run('preview')).text.join('\n')}\n`);
+    await promptConfirmation(finish ? 'Finish the import?' : 'Import it?', signal);
+  }
+  const result = await run(flags.dryRun ? 'dry-run' : 'import');
+  printResult(flags, result, () => result.text);
+  return result.isMatched || result.isFinished ? 0 : 1;
+}
+
+/**
+ * Runs `work` with the running node, or else with its data folder. Importing into a stopped member starts it for that
+ * time, because the coordinator has the users' names.
+ */
+async function withNode<T>(
+  optionsOf: OptionsResolver<NodeOptions>,
+  flags: CommonCliFlags,
+  signal: AbortSignal,
+  work: (ask: Ask) => Promise<T>,
+): Promise<T> {
+  const { folder } = optionsOf(flags);
+  const send: Ask = (command, args = {}, onProgress) =>
+    sendControlCommand(folder, command, { ...args }, onProgress, signal);
+  if (DataFolder.running(folder)) return work(send);
+  const { options: configured, sources } = readValidOptions(NODE_CONFIG_SPEC, flags);
+  // The node's log would break up the progress bar.
+  const options = { ...configured, logLevel: configured.logLevel === 'info' ? 'warn' : configured.logLevel };
+  const { createNode, openCore, systemRuntime } = await importNodeServerLazily();
+  const runtime = { ...systemRuntime(options), sources };
+  const core = await openCore(options, DataFolder.open(folder, 'node'), runtime);
+  let node: Awaited<ReturnType<typeof createNode>> | undefined;
+  try {
+    return await work(async (command, args = {}, onProgress = () => {}) => {
+      if (!core.isMember || command !== 'import-galaxy')
+        return core.importCommands[command]({ ...args }, onProgress, signal);
+      if (node === undefined) {
+        process.stderr.write('This node is a member of a network, so it is started for the time of the import.\n');
+        await core.close();
+        node = await createNode(options, DataFolder.open(folder, 'node'), runtime);
+        await node.start();
+      }
+      return send(command, args, onProgress);
+    });
+  } finally {
+    await (node?.stop() ?? core.close());
+  }
+}

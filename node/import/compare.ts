@@ -1,0 +1,139 @@
+/**
+ * Compares an account with the old database. It has its own SQL, and reads the stored records, so that it notices what
+ * the conversion has missed.
+ */
+import type { GalaxyTableWithIds } from '../../protocol/account/imported-ids.js';
+import { getDatasetContent } from '../../protocol/account/records.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
+import type { GalaxyImportContext, ImportFinding } from './context.js';
+import type { GalaxyTableMarks } from './old-server.js';
+import { listNumbers, splitIntoPages } from './records/row-values.js';
+import type { GalaxyRow } from './source/database.js';
+
+export const COMPARED_AMOUNTS = [
+  ...['histories', 'datasets', 'bytes', 'collections', 'jobs', 'workflows', 'invocations', 'pages', 'visualizations'],
+  ...['libraries', 'libraryDatasets'],
+] as const;
+export type ComparedAmount = (typeof COMPARED_AMOUNTS)[number];
+
+/** An amount in the old database and on this node. `unexplained` counts the rows that differ without a finding. */
+export interface AmountComparison {
+  old: number;
+  here: number;
+  unexplained: number;
+}
+export type AccountComparison = Partial<Record<ComparedAmount, AmountComparison>>;
+
+export const COMPARISON_IMPORT_RULES = {
+  'comparison-failed':
+    'A row has no record here, or its file has another size, and no other rule says why. Run the import again, and report it if it stays.',
+};
+
+const HDA = 'history_dataset_association';
+const LDDA = 'library_dataset_dataset_association';
+const HISTORIES_PER_QUERY = 50;
+const ROWS_PER_PAGE = 500;
+const EXPLAINS_ABSENCE = /^(job-internal|document-damaged|library-damaged)$/;
+const EXPLAINS_SIZE = /^(dataset-(file-missing|unreadable|unfinished|damaged)|file-.*)$/;
+const STATES_WITH_FILE = new Set<unknown>(['ok', 'empty', 'error', 'failed_metadata']);
+const FILE_COLUMNS = 'd.file_size AS size, d.state AS state, CASE WHEN d.purged OR i.purged THEN 1 ELSE 0 END AS gone';
+
+export class AccountComparer {
+  readonly amounts: AccountComparison = {};
+  private readonly explained = new Set<string>();
+
+  /**
+   * Rows that were added after `marks` are ignored, because the old server may be in use. Without `log`, as in a dry
+   * run, only the old database is counted. Differences are added to `findings`.
+   */
+  constructor(
+    private readonly deps: { log: Pick<AccountLog, 'ownerOf' | 'view'> | undefined; marks: GalaxyTableMarks },
+    private readonly context: Pick<GalaxyImportContext, 'database' | 'idOf' | 'isFinal' | 'signal'>,
+    private readonly account: string,
+    private readonly findings: ImportFinding[],
+  ) {
+    for (const { rule, table, row } of findings) {
+      if (EXPLAINS_ABSENCE.test(rule)) this.explained.add(`absent ${table} ${row}`);
+      if (EXPLAINS_SIZE.test(rule)) this.explained.add(`size ${table} ${row}`);
+    }
+  }
+
+  async compareUser(user: number): Promise<void> {
+    const { database } = this.context;
+    const owned = (table: string) => database.query(`SELECT id FROM ${table} WHERE user_id = ?`, [user]);
+    const histories = await owned('history');
+    await this.compare('histories', 'history', histories);
+    await this.compare('workflows', 'stored_workflow', await owned('stored_workflow'));
+    await this.compare('pages', 'page', await owned('page'));
+    await this.compare('visualizations', 'visualization', await owned('visualization'));
+    for (const page of splitIntoPages(listNumbers(histories, 'id'), HISTORIES_PER_QUERY)) {
+      const select = (table: string, { columns = '', join = '', where = '' } = {}) =>
+        database.query(
+          `SELECT i.id AS id ${columns} FROM ${table} i ${join} WHERE i.history_id IN (${page.join()}) ${where}`,
+        );
+      const files = { columns: `, ${FILE_COLUMNS}`, join: 'LEFT JOIN dataset d ON d.id = i.dataset_id' };
+      await this.compare('datasets', HDA, await select(HDA, files));
+      await this.compare(
+        'collections',
+        `history_dataset_collection_association`,
+        await select('history_dataset_collection_association'),
+      );
+      await this.compare('jobs', 'job', await select('job'));
+      const where = `AND NOT EXISTS (SELECT 1 FROM workflow_invocation_to_subworkflow_invocation_association s
+        WHERE s.subworkflow_invocation_id = i.id)`;
+      await this.compare('invocations', 'workflow_invocation', await select('workflow_invocation', { where }));
+    }
+  }
+
+  async compareLibraries(): Promise<void> {
+    const { database } = this.context;
+    await this.compare('libraries', 'library', await database.query('SELECT id FROM library'));
+    for await (const page of database.scan('library_dataset', {}, ROWS_PER_PAGE, ['id'])) {
+      const rows = await database.query(`SELECT v.id AS id, i.id AS parent, ${FILE_COLUMNS} FROM ${LDDA} v
+        JOIN library_dataset i ON i.id = v.library_dataset_id LEFT JOIN dataset d ON d.id = v.dataset_id
+        WHERE i.id IN (${listNumbers(page, 'id').join()})`);
+      for (const { id, parent } of rows)
+        if (this.explained.has(`absent library_dataset ${parent}`)) this.explained.add(`absent ${LDDA} ${id}`);
+      await this.compare('libraryDatasets', LDDA, rows);
+    }
+  }
+
+  private async compare(amount: ComparedAmount, table: GalaxyTableWithIds, all: readonly GalaxyRow[]): Promise<void> {
+    const { log, marks } = this.deps;
+    const rows = all.filter(({ id }) => id <= (marks[table]?.lastRow ?? 0));
+    for (const page of splitIntoPages(rows, ROWS_PER_PAGE)) {
+      this.context.signal.throwIfAborted();
+      const ids = log ? page.map(({ id }) => this.context.idOf(table, id)) : [];
+      const owners = await Promise.all(ids.map((id) => log?.ownerOf(id)));
+      const view = table === HDA || table === LDDA ? await log?.view(this.account, { inPassing: true }) : undefined;
+      for (const [index, row] of page.entries()) {
+        const isHere = owners[index] === this.account;
+        this.add(amount, 1, Number(isHere), `absent ${table} ${row.id}`);
+        if (!STATES_WITH_FILE.has(row.state)) continue;
+        const id = ids[index] ?? '';
+        const summary = view?.summaryOf?.('dataset', id);
+        const record = summary ? undefined : view?.get('dataset', id);
+        const size = summary?.size ?? (view && record && getDatasetContent(view, record)?.size) ?? 0;
+        const here = (summary?.traits.purged ?? record?.purged) ? 0 : size;
+        // A dataset may have been purged since it was read, and Galaxy records some sizes only when they are needed.
+        const isUnknown = log !== undefined && (row.gone ? !this.context.isFinal : !row.size);
+        const old = isUnknown ? here : row.gone ? 0 : Number(row.size);
+        this.add('bytes', old, here, `${isHere ? 'size' : 'absent'} ${table} ${row.id}`);
+      }
+      await yieldToEventLoop();
+    }
+  }
+
+  private add(amount: ComparedAmount, old: number, here: number, difference: string): void {
+    this.amounts[amount] ??= { old: 0, here: 0, unexplained: 0 };
+    const total = this.amounts[amount];
+    total.old += old;
+    total.here += here;
+    if (old === here || this.deps.log === undefined || this.explained.has(difference)) return;
+    total.unexplained += 1;
+    const [, table = '', row] = difference.split(' ');
+    const detail = amount === 'bytes' ? `It has ${here} bytes instead of ${old}.` : 'It has no record.';
+    this.findings.push({ rule: 'comparison-failed', table, row: Number(row), detail, isTemporary: true });
+  }
+}

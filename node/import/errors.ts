@@ -1,0 +1,60 @@
+/** Errors of running an import. */
+import { defineErrors } from '../../protocol/runtime/errors.js';
+
+export const importRunErrors = defineErrors('import', {
+  busy: {
+    kind: 'conflict',
+    say: 'Another import command is running on this node.',
+    mend: 'Wait until it has ended. `galaxy-node import status` shows its progress.',
+  },
+  'not-readable': {
+    kind: 'bad-request',
+    say: 'The node, which runs as {user}, cannot read {file}: {reason}.',
+    mend: "Give that user read access to Galaxy's configuration, database and files. The command's own permissions do not count.",
+  },
+  'no-users': {
+    kind: 'bad-request',
+    say: "Galaxy's database has no users, so there is nothing to import.",
+    mend: 'Check that galaxy.yml names the right database, or give --database.',
+  },
+  'other-secret': {
+    kind: 'conflict',
+    say: 'The id_secret in {file} is not the one of the earlier runs, so every item would get another id.',
+    mend: 'Put the earlier id_secret into that file, or into a copy of it.',
+  },
+  finished: {
+    kind: 'conflict',
+    say: 'The import of this server is finished. Another run would overwrite what its users have changed since.',
+    mend: 'Users can bring single histories over as archives.',
+  },
+  finishing: {
+    kind: 'conflict',
+    say: 'The import of this server was interrupted while its accounts were made writable.',
+    mend: 'Run the command again with --finish.',
+  },
+  elsewhere: {
+    kind: 'conflict',
+    say: 'This server, or a copy of its database, was imported at another node.',
+    mend: 'Continue the import at that node.',
+  },
+  'older-peers': {
+    kind: 'conflict',
+    say: 'Imported accounts cannot be served by the version that runs at {peers}.',
+    mend: 'Upgrade and start these, or revoke those that are gone for good.',
+  },
+  'not-connected': {
+    kind: 'unavailable',
+    say: 'An import in a network needs the coordinator, which this node has not reached within {seconds} s.',
+    mend: 'Run `galaxy-node doctor`, and repeat the command once the node is connected.',
+  },
+  conflicts: {
+    kind: 'conflict',
+    say: 'Nothing was imported, because the address or name of {users} cannot be used.',
+    mend: 'Decide about each in a copy of {file}, and give that copy with --mapping.',
+  },
+  unfinished: {
+    kind: 'conflict',
+    say: 'This node cannot {action} while the import of {file} is unfinished.',
+    mend: 'Finish it with `galaxy-node import galaxy {file} --finish`.',
+  },
+});

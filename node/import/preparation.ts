@@ -1,0 +1,102 @@
+/** Opens the old server, and rejects a run that must not start. Changes nothing but its scratch folder. */
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { getErrorMessage } from '../../protocol/runtime/errors.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { readUserMapping, type UserMapping } from './accounts/user-mapping.js';
+import { importRunErrors } from './errors.js';
+import {
+  assertPermittedToRead,
+  describeProcessUser,
+  type GalaxyServerIds,
+  identifyGalaxyServer,
+} from './old-server.js';
+import type { GalaxyImportDeps, ImportRequest } from './request.js';
+import type { GalaxyDatabase } from './source/database.js';
+import { openGalaxyDatabase } from './source/open-database.js';
+import { identifyGalaxySchema } from './source/schema.js';
+import type { GalaxyServerSettings } from './source/server.js';
+import { readGalaxyServerSettings } from './source/server-settings.js';
+import { IMPORT_SCRATCH_FOLDER, type ImportedServerState, listImportStates } from './state.js';
+
+const CONNECT_WAIT_MS = 60_000;
+
+export interface PreparedImport {
+  settings: GalaxyServerSettings;
+  environment: Record<string, string | undefined>;
+  database: GalaxyDatabase;
+  /** Opens a database until the run ends. With SQLite, only a new one shows the latest changes. */
+  open(url: string): Promise<GalaxyDatabase>;
+  schema: string;
+  ids: GalaxyServerIds;
+  /** The state as it is once this run has begun. It is not saved yet. */
+  state: ImportedServerState;
+  mapping: UserMapping;
+}
+
+/** @throws the errors of `importRunErrors` and `galaxySourceErrors`, `import/bad-mapping` */
+export async function withPreparedImport<T>(
+  deps: GalaxyImportDeps,
+  request: ImportRequest,
+  signal: AbortSignal,
+  work: (prepared: PreparedImport) => Promise<T>,
+): Promise<T> {
+  await assertPermittedToRead(request.file);
+  const settings = await readGalaxyServerSettings(request.file, request);
+  const mapping = request.mapping === undefined ? new Map() : readUserMapping(await readAsNode(request.mapping));
+  const environment = { ...process.env, ...request.environment };
+  const scratch = join(deps.dataFolder, IMPORT_SCRATCH_FOLDER);
+  const opened: GalaxyDatabase[] = [];
+  const open = async (url: string) => {
+    const database = await openGalaxyDatabase(url, { scratch, relocate: settings.relocate, environment, signal });
+    opened.push(database);
+    return database;
+  };
+  // A run that was killed has left its copy of an SQLite database.
+  await rm(scratch, { recursive: true, force: true });
+  await mkdir(scratch, { recursive: true, mode: 0o700 });
+  try {
+    const database = await open(settings.databaseUrl);
+    const schema = (await identifyGalaxySchema(database)).name;
+    const { idCheck, ...ids } = await identifyGalaxyServer(database, settings);
+    if (deps.isInNetwork) await assertNetworkReady(deps, signal);
+    const before = (await listImportStates(deps.store)).find(({ server }) => server === ids.server);
+    if (before === undefined) {
+      await deps.importedServers.discover();
+      if (deps.importedServers.list().some(({ id }) => id === ids.server)) throw importRunErrors('elsewhere');
+    } else if (before.stage === 'finished') throw importRunErrors('finished');
+    else if (before.stage === 'finishing' && (!request.finish || request.mode === 'dry-run'))
+      throw importRunErrors('finishing');
+    else if (before.idCheck !== idCheck) throw importRunErrors('other-secret', { file: settings.file });
+    const state: ImportedServerState = {
+      ...{ stage: 'importing', ...before, server: ids.server, file: settings.file, idCheck },
+      // A name that was given once stays, so that a run without --host does not break links.
+      hosts: [...new Set([...(before?.hosts ?? []), ...settings.hosts])],
+      runs: (before?.runs ?? 0) + 1,
+      isHeld: deps.isInNetwork,
+    };
+    return await work({ settings, environment, database, open, schema, ids, state, mapping });
+  } finally {
+    await Promise.allSettled(opened.map((database) => database.close()));
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+function readAsNode(file: string): Promise<string> {
+  return readFile(file, 'utf8').catch((error: unknown) => {
+    throw importRunErrors('not-readable', { file, user: describeProcessUser(), reason: getErrorMessage(error) });
+  });
+}
+
+async function assertNetworkReady({ network, clock }: GalaxyImportDeps, signal: AbortSignal): Promise<void> {
+  await runWithTimeout(clock, CONNECT_WAIT_MS, signal, async (limit) => {
+    await network().whenRegistered(limit);
+    await raceWithAbortSignal(network().whenChecked(), limit);
+  }).catch((cause: unknown) => {
+    signal.throwIfAborted();
+    throw importRunErrors('not-connected', { seconds: CONNECT_WAIT_MS / 1000 }, { cause });
+  });
+  const older = network().listPeersUnableToServeImports?.() ?? [];
+  const peers = older.map(({ name, version }) => `${name} (${version ?? 'unknown version'})`).join(', ');
+  if (older.length > 0) throw importRunErrors('older-peers', { peers });
+}

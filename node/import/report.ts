@@ -1,0 +1,135 @@
+/**
+ * Writes the report of a run, as JSON and as text. Its lines are collected on disk, so memory does not grow with them.
+ * Each line about a user is a line of both files and contains the account's id, which is how erasure finds it.
+ */
+import { type FileHandle, mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { fsyncPath } from '../../protocol/runtime/folders.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import type { AccountComparison } from './compare.js';
+import type { ImportFinding } from './context.js';
+
+export type ImportReportLine =
+  | { type: 'user'; account: string; row: number; email: string; amounts: AccountComparison; isDryRun: boolean }
+  | ({ type: 'finding'; account?: string | undefined } & ImportFinding);
+
+const BUFFER_CHARS = 64 * 1024;
+const MODE = 0o600;
+
+export class ImportReportWriter {
+  /** The number of findings by rule. */
+  readonly counts: Record<string, number> = {};
+  /** The number of findings whose cause may pass, by rule. */
+  readonly temporary: Record<string, number> = {};
+  private buffer = '';
+
+  private constructor(
+    private readonly folder: string,
+    private readonly spool: FileHandle,
+  ) {}
+
+  static async open(folder: string): Promise<ImportReportWriter> {
+    await mkdir(folder, { recursive: true, mode: 0o700 });
+    const path = join(folder, 'lines.tmp');
+    const spool = await open(path, 'w+', MODE);
+    // Without a name, the file disappears with the process.
+    await rm(path);
+    return new ImportReportWriter(folder, spool);
+  }
+
+  /** Call `flush` regularly. */
+  add(line: ImportReportLine): void {
+    if (line.type === 'finding') {
+      this.counts[line.rule] = (this.counts[line.rule] ?? 0) + 1;
+      if (line.isTemporary) this.temporary[line.rule] = (this.temporary[line.rule] ?? 0) + 1;
+    }
+    this.buffer += `${JSON.stringify(line)}\n`;
+  }
+
+  async flush(charsMin = BUFFER_CHARS): Promise<void> {
+    const text = this.buffer;
+    if (text.length < charsMin) return;
+    this.buffer = '';
+    await this.spool.appendFile(text);
+  }
+
+  /** Writes `NAME.json` and `NAME.txt`, without the lines about accounts that were erased in the meantime. */
+  async write(name: string, summary: object, text: readonly string[], isErased: (account: string) => boolean) {
+    await this.flush(0);
+    const { spool } = this;
+    async function* render(head: string, format: (line: ImportReportLine, json: string) => string, tail: string) {
+      yield head;
+      for await (const json of spool.readLines({ start: 0, autoClose: false })) {
+        const line = JSON.parse(json) as ImportReportLine;
+        if (line.account === undefined || !isErased(line.account)) yield format(line, json);
+      }
+      yield tail;
+    }
+    // Every line ends with a comma, so that any can be removed.
+    const head = `{"summary":${JSON.stringify(summary)},"lines":[\n`;
+    await replaceFile(
+      join(this.folder, `${name}.json`),
+      render(head, (_, json) => `${json},\n`, '{"type":"end"}]}\n'),
+    );
+    await replaceFile(
+      join(this.folder, `${name}.txt`),
+      render(`${text.join('\n')}\n\n`, (line) => `${formatLine(line)}\n`, ''),
+    );
+  }
+
+  close(): Promise<void> {
+    return this.spool.close();
+  }
+}
+
+function formatLine(line: ImportReportLine): string {
+  const account = line.account ?? '-';
+  if (line.type === 'finding') {
+    const { rule, table, row, detail } = line;
+    return withoutControlCharacters(
+      `${account}   ${rule}: ${table}${row ? ` ${row}` : ''}${detail ? `: ${detail}` : ''}`,
+    );
+  }
+  const amounts = Object.entries(line.amounts).map(([name, { old, here }]) =>
+    here === old || line.isDryRun ? `${name} ${old}` : `${name} ${here} of ${old}`,
+  );
+  return withoutControlCharacters(`${account} user ${line.row} (${line.email}): ${amounts.join(', ') || 'no data'}`);
+}
+
+/** Removes the lines that contain any of the texts from all reports under the folder. */
+export async function removeFromReports(folder: string, texts: readonly string[]): Promise<void> {
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(
+    (error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? [] : Promise.reject(error)),
+  );
+  const wanted = texts.map((text) => text.toLowerCase());
+  for (const entry of entries.filter((one) => one.isFile())) {
+    const path = join(entry.parentPath, entry.name);
+    if (path.endsWith('.tmp')) await rm(path, { force: true });
+    else await replaceFile(path, readLinesWithout(path, wanted));
+  }
+}
+
+async function* readLinesWithout(path: string, texts: readonly string[]): AsyncIterable<string> {
+  for await (const line of (await open(path)).readLines()) {
+    const lower = line.toLowerCase();
+    if (!texts.some((text) => lower.includes(text))) yield `${line}\n`;
+  }
+}
+
+export async function replaceFile(path: string, content: AsyncIterable<string> | string): Promise<void> {
+  await writeFile(`${path}.tmp`, typeof content === 'string' ? content : joinChunks(content), { mode: MODE });
+  await fsyncPath(`${path}.tmp`);
+  await rename(`${path}.tmp`, path);
+  await fsyncPath(dirname(path));
+}
+
+async function* joinChunks(chunks: AsyncIterable<string>): AsyncIterable<string> {
+  let joined = '';
+  for await (const chunk of chunks) {
+    joined += chunk;
+    if (joined.length < BUFFER_CHARS) continue;
+    yield joined;
+    joined = '';
+  }
+  yield joined;
+}

@@ -1,0 +1,414 @@
+/**
+ * This folder moves an existing Galaxy server in (docs/design/decisions/110-importing-galaxy.md). This file is one run:
+ * it plans the users, brings the setup, accounts and rights, then each user's data, and compares the result with the old
+ * database. A dry run takes the same steps without writing.
+ */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { buildImportedServerDraft } from '../../protocol/account/kinds/imported.js';
+import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { GalaxyAccountImporter } from './accounts/account-importer.js';
+import { importLibraries } from './accounts/libraries.js';
+import { importRights } from './accounts/rights.js';
+import { createImportedRoles } from './accounts/roles.js';
+import { formatUserMapping } from './accounts/user-mapping.js';
+import {
+  DIRECTORY_CALLS_PER_SECOND,
+  type ImportedUserPlan,
+  LIBRARY_ACCOUNT_ROW,
+  planImportedUsers,
+} from './accounts/user-plan.js';
+import { AccountComparer, type AccountComparison, COMPARED_AMOUNTS } from './compare.js';
+import type { GalaxyImportContext, ImportFinding, ImportUnit, UserImportPart } from './context.js';
+import { importRunErrors } from './errors.js';
+import { createDatasetFileSource, type GalaxyFileSource } from './files/file-source.js';
+import { type DatasetFileProbe, estimateFileImportMs } from './files/totals.js';
+import { bringAccountHome, finishImport } from './finish.js';
+import { holdImportedAccount } from './holding.js';
+import { countOpenItems, type GalaxyTableMarks, listChangedTables, readTableMarks } from './old-server.js';
+import { type PreparedImport, withPreparedImport } from './preparation.js';
+import { ImportProgressReporter } from './progress.js';
+import { reconcileDrafts } from './reconcile.js';
+import { findHistoriesWithoutOwner, importHistories } from './records/histories.js';
+import { importInvocations } from './records/invocations.js';
+import { importPages } from './records/pages.js';
+import { importPreferences } from './records/preferences.js';
+import { importVisualizations } from './records/visualizations.js';
+import { importWorkflows } from './records/workflows.js';
+import { ImportReportWriter, replaceFile } from './report.js';
+import type { GalaxyImportDeps, ImportProgress, ImportRequest } from './request.js';
+import { applyGalaxySetup, type GalaxySetupReport, planGalaxySetup } from './setup/galaxy-setup.js';
+import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
+import { describeRules, formatImportSummary, type ImportSummary } from './summary.js';
+import { AccountUnitWriter, type UnitTotals } from './units.js';
+
+/** Invocations need their workflows and jobs, and preferences the current history. */
+const USER_PARTS: Record<string, UserImportPart> = {
+  histories: importHistories,
+  workflows: importWorkflows,
+  invocations: importInvocations,
+  visualisations: importVisualizations,
+  pages: importPages,
+  preferences: importPreferences,
+};
+const USERS_PER_PAGE = 500;
+/** An entry is also stored as a record and in indexes, and takes this long to write. See `npm run bench -- import`. */
+const STORED_BYTES_PER_ENTRY_BYTE = 3;
+const MS_PER_ENTRY = 0.25;
+const DIRECTORY_CALLS_PER_USER = 5;
+
+/** A preview, and the end of an interrupted finish, have no summary. */
+export type ImportResult = { text: string[]; isMatched: boolean } & Partial<ImportSummary>;
+
+/** @throws the errors of `withPreparedImport`, `import/conflicts`, and those that `isFatalForImport` accepts */
+export function runGalaxyImport(
+  deps: GalaxyImportDeps,
+  request: ImportRequest,
+  send: (progress: ImportProgress) => void,
+  signal: AbortSignal,
+): Promise<ImportResult> {
+  const startedAt = deps.clock.monotonic();
+  const progress = new ImportProgressReporter(deps.clock, send);
+  progress.begin('opening the old server');
+  return withPreparedImport(deps, request, signal, async (prepared) => {
+    const { ids, state, mapping } = prepared;
+    if (state.stage === 'finishing') {
+      if (request.mode === 'preview')
+        return { text: ['The remaining accounts will become writable.'], isMatched: true };
+      progress.begin('making the accounts writable');
+      await finishImport(
+        deps,
+        ids,
+        { ...state, runs: state.runs - 1 },
+        { signal, onProgress: (...at) => progress.update(...at) },
+      );
+      return { text: ['The import is finished, and the accounts are writable.'], isMatched: true, isFinished: true };
+    }
+    progress.begin('checking the users');
+    const marks = await readTableMarks(prepared.database);
+    const plan = await planImportedUsers(deps, { ...prepared, ...ids, signal }, mapping);
+    const folder = join(deps.dataFolder, IMPORT_REPORTS_FOLDER, ids.server);
+    const report = await ImportReportWriter.open(folder);
+    try {
+      return await new GalaxyImportRun(deps, {
+        ...prepared,
+        request,
+        plan,
+        marks,
+        folder,
+        report,
+        progress,
+        startedAt,
+        signal,
+      }).run();
+    } finally {
+      await report.close();
+    }
+  });
+}
+
+interface RunInputs extends PreparedImport {
+  request: ImportRequest;
+  plan: ImportedUserPlan;
+  marks: GalaxyTableMarks;
+  folder: string;
+  report: ImportReportWriter;
+  progress: ImportProgressReporter;
+  startedAt: number;
+  signal: AbortSignal;
+}
+
+class GalaxyImportRun {
+  private readonly isDryRun: boolean;
+  private readonly files: GalaxyFileSource;
+  private readonly context: GalaxyImportContext;
+  private readonly units: UnitTotals = { built: 0, skipped: 0, entries: 0, entryBytes: 0 };
+  private readonly amounts: AccountComparison = {};
+  private differingUsers = 0;
+
+  constructor(
+    private readonly deps: GalaxyImportDeps,
+    private readonly inputs: RunInputs,
+  ) {
+    const { request, ids, settings, environment, database, plan, state, progress, signal } = inputs;
+    const { clock, blobs, store, dataFolder, sharedFolder } = deps;
+    this.isDryRun = request.mode !== 'import';
+    this.files = createDatasetFileSource(
+      { clock, blobs, store, settings, environment, database, signal, onProgress: progress.addBytes },
+      {
+        ...{ server: ids.server, isDryRun: this.isDryRun, isInPlace: request.inPlace },
+        nodeFolders: sharedFolder === null ? [dataFolder] : [dataFolder, sharedFolder],
+      },
+    );
+    const base = { ...ids, settings, database, accountOf: plan.accountOf, signal };
+    this.context = {
+      ...base,
+      ...{ roles: createImportedRoles(base), files: this.files, node: deps.signer.peerId, now: clock.now() },
+      ...{ run: state.runs, isFinal: request.finish },
+    };
+  }
+
+  async run(): Promise<ImportResult> {
+    const { deps, context, isDryRun } = this;
+    const { request, plan, state, progress } = this.inputs;
+    const conflicts = await this.writeConflicts();
+    if (conflicts !== undefined && request.mode !== 'dry-run')
+      throw importRunErrors('conflicts', { users: pluralise(plan.conflicts.length, 'user'), file: conflicts });
+    const probe = await this.files.probe();
+    if (request.mode === 'preview') return { text: this.describePlan(probe), isMatched: true };
+    // An unusable object store must stop the run before its first change.
+    await this.files.bring([]);
+    if (!isDryRun) {
+      await saveImportState(deps.store, state);
+      await deps.institutions.append((view) =>
+        reconcileDrafts(view, [buildImportedServerDraft(state.server, state.hosts)], state.runs),
+      );
+    }
+    for (const finding of plan.findings) this.note(finding);
+    progress.begin('tools and settings');
+    const setup = await this.bringSetup();
+    if (!isDryRun) await this.bringAccounts();
+    progress.begin('roles, groups and quotas');
+    const rights = await importRights(deps, context, plan, { report: this.note, isDryRun });
+    await progress.beginData(
+      isDryRun ? "measuring the users' data" : "importing the users' data",
+      context.database,
+      plan.users.size,
+    );
+    await this.bringData();
+    progress.begin('writing the report');
+    return this.conclude(await this.summarise({ setup, rights, probe, conflicts }));
+  }
+
+  private readonly note = (finding: ImportFinding): void => {
+    const account = finding.table === 'galaxy_user' ? this.context.accountOf(finding.row) : undefined;
+    this.inputs.report.add({ type: 'finding', account, ...finding });
+  };
+
+  /** Returns the path of the mapping file to complete, if there are conflicts. */
+  private async writeConflicts(): Promise<string | undefined> {
+    const { plan, folder, request } = this.inputs;
+    const path = join(folder, 'conflicts.yml');
+    if (plan.conflicts.length > 0) await this.deps.reportLock.run(() => replaceFile(path, formatUserMapping(plan)));
+    else if (request.mapping !== path) await rm(path, { force: true });
+    return plan.conflicts.length > 0 ? path : undefined;
+  }
+
+  private describePlan({ warnings }: DatasetFileProbe): string[] {
+    const { plan, marks, state, schema, request } = this.inputs;
+    const [histories, datasets] = [marks.history?.rows ?? 0, marks.history_dataset_association?.rows ?? 0];
+    return [
+      `${state.file} (${schema}) has ${pluralise(plan.users.size, 'user')} to import, ${pluralise(histories, 'history', 'histories')} and ${pluralise(datasets, 'dataset')}.`,
+      ...warnings.map((text) => `Warning: ${text}`),
+      ...(this.deps.isInNetwork
+        ? ["The coordinator gets the users' addresses, names and password hashes. --dry-run says more."]
+        : []),
+      request.finish
+        ? 'This is the last run: the accounts become writable, and nothing more can be imported. Stop the old server first.'
+        : 'The old server is only read. The accounts here are read-only until --finish.',
+    ];
+  }
+
+  private async bringSetup(): Promise<Omit<GalaxySetupReport, 'findings'>> {
+    const { settings, database, open } = this.inputs;
+    const isSeparate = settings.installDatabaseUrl !== settings.databaseUrl;
+    const installDatabase = isSeparate ? await open(settings.installDatabaseUrl) : database;
+    const bring = this.isDryRun ? planGalaxySetup : applyGalaxySetup;
+    const { server, now, signal } = this.context;
+    const { dataFolder, config, toolbox, datatypes } = this.deps;
+    const { findings, ...setup } = await bring(
+      { dataFolder, config, toolbox, datatypes },
+      { server, settings, installDatabase, now, signal },
+    );
+    for (const finding of findings)
+      this.note(finding.rule === 'setup-failed' ? { ...finding, isTemporary: true } : finding);
+    return setup;
+  }
+
+  private async bringAccounts(): Promise<void> {
+    const { deps, context } = this;
+    const { plan, progress } = this.inputs;
+    progress.begin('accounts', plan.users.size);
+    for (const { account, state } of deps.isInNetwork ? plan.users.values() : [])
+      if (state.account !== undefined) await bringAccountHome(deps, account);
+    const beforeFirstEntry = async (account: string) => {
+      if (deps.isInNetwork) await holdImportedAccount(deps, context.server, account);
+    };
+    await new GalaxyAccountImporter({ ...deps, beforeFirstEntry }, context).importAccounts(
+      plan,
+      this.note,
+      progress.addSteps,
+    );
+  }
+
+  private async bringData(): Promise<void> {
+    const { context } = this;
+    const { plan, report } = this.inputs;
+    const libraryAccount = context.idOf('galaxy_user', LIBRARY_ACCOUNT_ROW);
+    const libraries = async function* (): AsyncIterable<ImportUnit> {
+      for await (const { unit } of importLibraries(context, plan)) yield unit;
+    };
+    // Histories refer to library datasets, so those come first.
+    if (plan.libraryAccount !== undefined)
+      await this.bringAccount(libraryAccount, LIBRARY_ACCOUNT_ROW, 'the libraries', [['libraries', libraries()]]);
+    else if (context.run > 1 && this.deps.accounts.isHome(libraryAccount) && !this.deps.isErased(libraryAccount))
+      await this.bringAccount(libraryAccount, LIBRARY_ACCOUNT_ROW, '', []);
+    for await (const rows of context.database.scan('galaxy_user', {}, USERS_PER_PAGE)) {
+      for (const row of rows) {
+        const { account, email = '' } = plan.users.get(row.id) ?? {};
+        if (account === undefined) continue;
+        const parts = Object.entries(USER_PARTS).map(
+          ([name, part]) => [name, part(context, { row, account })] as const,
+        );
+        await this.bringAccount(account, row.id, email, parts);
+      }
+    }
+    for (const { account, row } of plan.closed) await this.bringAccount(account, row, '', []);
+    for await (const finding of findHistoriesWithoutOwner(context.database)) {
+      this.note(finding);
+      await report.flush();
+    }
+  }
+
+  /** Without any parts, everything that earlier runs brought is withdrawn. */
+  private async bringAccount(
+    account: string,
+    user: number,
+    email: string,
+    parts: readonly (readonly [string, AsyncIterable<ImportUnit>])[],
+  ) {
+    const { deps, context, isDryRun } = this;
+    const { marks, report, progress } = this.inputs;
+    const writer = await AccountUnitWriter.open({ ...deps, onUnit: progress.addSteps }, context, {
+      account,
+      user,
+      isDryRun,
+      totals: this.units,
+    });
+    try {
+      if (!isDryRun && !deps.isErased(account)) await bringAccountHome(deps, account);
+      for (const [name, units] of parts) await writer.writeAll(name, units);
+      await writer.removeVanished();
+    } catch (error) {
+      if (!deps.isErased(account)) throw error;
+    }
+    if (deps.isErased(account)) return this.note({ rule: 'user-erased', table: 'galaxy_user', row: user });
+    const comparer = new AccountComparer(
+      { log: isDryRun ? undefined : deps.log, marks },
+      context,
+      account,
+      writer.findings,
+    );
+    if (parts.length > 0) {
+      await (user === LIBRARY_ACCOUNT_ROW ? comparer.compareLibraries() : comparer.compareUser(user));
+      report.add({ type: 'user', account, row: user, email, amounts: comparer.amounts, isDryRun });
+    }
+    for (const finding of writer.findings) report.add({ type: 'finding', account, ...finding });
+    await report.flush();
+    if (writer.findings.some(({ isTemporary, rule }) => isTemporary || rule === 'entry-invalid'))
+      this.differingUsers += 1;
+    for (const name of COMPARED_AMOUNTS) {
+      const [total, own] = [this.amounts[name] ?? { old: 0, here: 0, unexplained: 0 }, comparer.amounts[name]];
+      for (const field of ['old', 'here', 'unexplained'] as const) total[field] += own?.[field] ?? 0;
+      this.amounts[name] = total;
+    }
+    progress.settleUser(comparer.amounts);
+  }
+
+  private async summarise(
+    results: Pick<ImportSummary, 'setup' | 'rights'> & { probe: DatasetFileProbe; conflicts: string | undefined },
+  ): Promise<ImportSummary> {
+    const { deps, isDryRun, units, amounts } = this;
+    const { request, plan, state, settings, database, schema, marks, report, folder, open } = this.inputs;
+    const { setup, rights, probe, conflicts } = results;
+    const changed =
+      request.finish && !isDryRun
+        ? listChangedTables(marks, await readTableMarks(await open(settings.databaseUrl)))
+        : [];
+    const elapsedMs = Math.round(deps.clock.monotonic() - this.inputs.startedAt);
+    const needs = isDryRun ? await this.estimate(elapsedMs, setup.bytes, probe) : undefined;
+    const unsettled = Object.entries({ ...report.temporary, 'entry-invalid': report.counts['entry-invalid'] ?? 0 })
+      .filter(([, count]) => count > 0)
+      .map(([rule, count]) => `${count} × ${rule}`);
+    const missing =
+      unsettled.length > 0 && `Some data ${isDryRun ? 'would be' : 'is'} missing: ${unsettled.join(', ')}.`;
+    const problems = [
+      conflicts &&
+        `The address or name of ${pluralise(plan.conflicts.length, 'user')} cannot be used. Decide in a copy of ${conflicts}, and give it with --mapping.`,
+      needs &&
+        needs.bytes > needs.freeBytes &&
+        `The import may need ${formatBytes(needs.bytes - needs.freeBytes)} more than is free. See --in-place.`,
+      !isDryRun && missing,
+      changed.length > 0 &&
+        `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,
+    ];
+    const warnings = [
+      ...probe.warnings,
+      isDryRun && missing,
+      this.files.totals().missing > 0 &&
+        'Files are read with the permissions of the user that the node runs as. If they have moved, give --path OLD=NEW.',
+      state.hosts.length === 0 &&
+        "galaxy.yml does not name the server's address. Give it with --host, so that its links are told apart from those of other servers.",
+    ];
+    const name = join(folder, isDryRun ? 'dry-run' : 'report');
+    const { server, file, hosts, runs: run } = state;
+    return {
+      ...{ server, file, schema, hosts, run, isDryRun, isInNetwork: deps.isInNetwork, isFinished: false },
+      isMatched: !problems.some(Boolean),
+      problems: problems.filter((text) => typeof text === 'string'),
+      warnings: warnings.filter((text) => typeof text === 'string'),
+      users: { imported: plan.users.size, conflicts: plan.conflicts.length, differing: this.differingUsers },
+      ...{ rights, amounts, files: this.files.totals(), units, setup, elapsedMs, ...(needs && { needs }) },
+      shared: settings.requiresSignIn ? { published: 0, byLink: 0 } : await countOpenItems(database),
+      findings: report.counts,
+      rules: describeRules(report.counts),
+      report: { json: `${name}.json`, text: `${name}.txt`, ...(conflicts && { conflicts }) },
+    };
+  }
+
+  private async estimate(readingMs: number, setupBytes: number, probe: DatasetFileProbe) {
+    const { clock, passwords, blobs, isInNetwork } = this.deps;
+    const totals = this.files.totals();
+    const newUsers = [...this.inputs.plan.users.values()].filter(({ state }) => state.account === undefined).length;
+    const before = clock.monotonic();
+    await passwords.hash('a password to time');
+    const userMs = Math.max(
+      clock.monotonic() - before,
+      isInNetwork ? (1000 * DIRECTORY_CALLS_PER_USER) / DIRECTORY_CALLS_PER_SECOND : 0,
+    );
+    return {
+      bytes: totals.neededBytes + setupBytes + STORED_BYTES_PER_ENTRY_BYTE * this.units.entryBytes,
+      freeBytes: blobs.room(),
+      ms: Math.round(
+        readingMs + newUsers * userMs + this.units.entries * MS_PER_ENTRY + estimateFileImportMs(totals, probe),
+      ),
+    };
+  }
+
+  /** Writes the report before finishing, which cannot be repeated, and again to say that it has happened. */
+  private async conclude(given: ImportSummary): Promise<ImportResult> {
+    const { deps, isDryRun } = this;
+    const { request, ids, report, progress, signal } = this.inputs;
+    let summary = given;
+    const write = () =>
+      deps.reportLock.run(() =>
+        report.write(isDryRun ? 'dry-run' : 'report', summary, formatImportSummary(summary, true), deps.isErased),
+      );
+    await write();
+    if (!isDryRun) {
+      const { run, isMatched } = summary;
+      const state = {
+        ...this.inputs.state,
+        lastRun: { run, isMatched, endedAt: deps.clock.now(), report: summary.report.text },
+      };
+      await saveImportState(deps.store, state);
+      if (request.finish && (isMatched || request.acceptDifferences)) {
+        progress.begin('making the accounts writable');
+        await finishImport(deps, ids, state, { signal, onProgress: (...at) => progress.update(...at) });
+        summary = { ...summary, isFinished: true };
+        await write();
+      }
+    }
+    return { ...summary, text: formatImportSummary(summary) };
+  }
+}

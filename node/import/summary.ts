@@ -1,0 +1,154 @@
+/** The result of a run, and its text. Pure. */
+import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import { type AccountComparison, COMPARED_AMOUNTS, type ComparedAmount } from './compare.js';
+import type { DatasetFileTotals } from './files/totals.js';
+import { IMPORT_RULES } from './rules.js';
+import type { GalaxySetupReport } from './setup/galaxy-setup.js';
+import type { UnitTotals } from './units.js';
+
+/** It has no personal data. That is in the report's lines. */
+export interface ImportSummary {
+  server: string;
+  file: string;
+  /** The release or revision of the database. */
+  schema: string;
+  hosts: string[];
+  run: number;
+  isDryRun: boolean;
+  isInNetwork: boolean;
+  /** Whether the accounts are writable now. */
+  isFinished: boolean;
+  /** Whether everything arrived or has a lasting reason why not. For a dry run, whether the import can start. */
+  isMatched: boolean;
+  /** Why it did not match, as sentences. */
+  problems: string[];
+  warnings: string[];
+  users: { imported: number; conflicts: number; differing: number };
+  rights: Record<string, number>;
+  amounts: AccountComparison;
+  /** The items that other users can open without a share of their own. */
+  shared: { published: number; byLink: number };
+  files: DatasetFileTotals;
+  units: UnitTotals;
+  setup: Omit<GalaxySetupReport, 'findings'>;
+  /** The number of findings by rule, and the texts of those rules. */
+  findings: Record<string, number>;
+  rules: Record<string, string>;
+  elapsedMs: number;
+  /** Only for a dry run. */
+  needs?: { bytes: number; freeBytes: number; ms: number };
+  /** The paths of the report, and of the mapping file to complete if there are conflicts. */
+  report: { json: string; text: string; conflicts?: string };
+}
+
+const AMOUNT_NAMES: Partial<Record<ComparedAmount, string>> = {
+  bytes: 'size of datasets',
+  visualizations: 'visualisations',
+  libraryDatasets: 'library datasets',
+};
+
+export function describeRules(findings: Record<string, number>): Record<string, string> {
+  return Object.fromEntries(Object.keys(findings).map((rule) => [rule, IMPORT_RULES[rule] ?? '']));
+}
+
+/** `isFull` lists every setting, as the report does. */
+export function formatImportSummary(summary: ImportSummary, isFull = false): string[] {
+  const { file, schema, run, isDryRun, elapsedMs, findings, rules, warnings, problems } = summary;
+  const found = Object.entries(findings).map(([rule, count]) => `  ${count} × ${rule}: ${rules[rule]}`);
+  const sections = [
+    [`${isDryRun ? 'Dry run' : `Run ${run}`} of ${file} (${schema}) took ${formatDuration(elapsedMs)}.`],
+    formatAmounts(summary),
+    formatWork(summary),
+    formatSettings(summary.setup, isFull),
+    found.length > 0 ? [`${isDryRun ? 'Would not arrive' : 'Did not arrive'} as it was:`, ...found] : [],
+    isDryRun && summary.isInNetwork ? formatNetworkEffects(summary) : [],
+    [...warnings.map((text) => `Warning: ${text}`), ...problems.map((text) => `Problem: ${text}`)],
+    [...formatConclusion(summary), `The report lists every user and finding: ${summary.report.text}`],
+  ];
+  return sections
+    .flatMap((lines, index) => (lines.length > 0 && index > 0 ? ['', ...lines] : lines))
+    .map(withoutControlCharacters);
+}
+
+function formatAmounts({ users, amounts, isDryRun }: ImportSummary): string[] {
+  const row = (name: string, old: string, here: string) =>
+    `${name.padEnd(18)}${old.padStart(12)}${isDryRun ? '' : here.padStart(12)}`;
+  const rows = COMPARED_AMOUNTS.map((amount) => {
+    const format = amount === 'bytes' ? formatBytes : String;
+    const { old = 0, here = 0 } = amounts[amount] ?? {};
+    return row(AMOUNT_NAMES[amount] ?? amount, format(old), format(here));
+  });
+  return [
+    row('', 'OLD SERVER', 'THIS NODE'),
+    row('users', String(users.imported + users.conflicts), String(users.imported)),
+    ...rows,
+  ];
+}
+
+function formatWork({ files, rights, setup: { counts, needRestart }, needs }: ImportSummary): string[] {
+  const methods = Object.entries({
+    copied: files.copiedBytes,
+    cloned: files.clonedBytes,
+    'adopted in place': files.adoptedBytes,
+  })
+    .filter(([, bytes]) => bytes > 0)
+    .map(([method, bytes]) => `, ${formatBytes(bytes)} ${method}`);
+  const lines = [
+    `Files: ${files.newFiles} new${methods.join('')}; ${files.missing} cannot be read.`,
+    `Rights: ${Object.entries(rights)
+      .map(([kind, count]) => pluralise(count, kind))
+      .join(', ')}.`,
+    `Tools: ${pluralise(counts.tools, 'tool')}, ${pluralise(counts.repositories, 'Tool Shed repository', 'Tool Shed repositories')}, ${pluralise(counts.dataTables, 'data table')}, ${pluralise(counts.condaEnvironments, 'conda environment')}.`,
+  ];
+  if (needRestart.length > 0) lines.push(`A running node uses these only after a restart: ${needRestart.join(', ')}.`);
+  if (needs)
+    lines.push(
+      `The import needs up to ${formatBytes(needs.bytes)} (${formatBytes(needs.freeBytes)} are free), and roughly ${formatDuration(needs.ms)}.`,
+    );
+  return lines;
+}
+
+function formatSettings({ settings }: ImportSummary['setup'], isFull: boolean): string[] {
+  if (isFull) {
+    const lines = settings.map(
+      ({ name, outcome, option, command }) => `  ${name}: ${[outcome, option, command].filter(Boolean).join(', ')}`,
+    );
+    return ['Settings of galaxy.yml:', ...lines];
+  }
+  const lacking = settings.filter(({ outcome }) => outcome === 'no-counterpart').map(({ name }) => name);
+  const recommended = settings.filter(({ outcome }) => outcome === 'recommended');
+  return [
+    ...(lacking.length > 0 ? [`Settings without a counterpart: ${lacking.join(', ')}.`] : []),
+    ...recommended.map(({ name, command, option }) => `Recommended for ${name}: ${command ?? `set ${option}`}`),
+  ];
+}
+
+function formatNetworkEffects({ users, amounts, shared }: ImportSummary): string[] {
+  return [
+    'What would leave the institution:',
+    `  At once, to the coordinator: the addresses, public names and password hashes of ${pluralise(users.imported, 'user')}, and the hashes of their API keys and identities.`,
+    "  At once, to other members: the accounts' ids, the old host names, and the names, descriptions and member ids of roles, groups and quotas.",
+    `  At \`import release\`, as copies at the repository and other institutions: all records above, and ${formatBytes(amounts.bytes?.old ?? 0)} of datasets.`,
+    `  From then on, readers at other institutions can open ${pluralise(shared.published, 'published item')}, and ${pluralise(shared.byLink, 'item')} by link.`,
+  ];
+}
+
+function formatConclusion({ isDryRun, isMatched, isFinished, isInNetwork }: ImportSummary): string[] {
+  if (isDryRun)
+    return [
+      `Nothing was imported. ${isMatched ? 'To import, run the command without --dry-run.' : 'Solve these problems first.'}`,
+    ];
+  const outcome = isMatched
+    ? "Every user's data matches the old database, apart from any rules above."
+    : 'The import does not match the old database.';
+  if (isFinished)
+    return [
+      outcome,
+      `The import is finished, and the accounts are writable.${isInNetwork ? ' They are local-only until `galaxy-node import release`.' : ''}`,
+    ];
+  const next = isMatched
+    ? 'To switch, stop the old server and run the command with --finish.'
+    : 'Solve the problems and run the command again, or give --finish --accept-differences to switch without what is missing.';
+  return [outcome, `The accounts are read-only. ${next}`];
+}

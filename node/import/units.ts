@@ -1,0 +1,253 @@
+/**
+ * Writes the units of one account. A unit's digest is committed with its last entries, so a unit is either skipped
+ * whole or built again, and a run can be killed at any moment.
+ */
+import { hash } from 'node:crypto';
+import type { DraftLogEntry } from '../../protocol/account/entry.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { validateDraftEntry } from '../../protocol/log/draft-check.js';
+import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
+import type { GalaxyImportContext, ImportFinding, ImportUnit } from './context.js';
+import { reconcileDrafts } from './reconcile.js';
+import { IMPORT_NAMESPACES } from './state.js';
+import { buildRemovalDrafts, hasRecord, listRemovableRecords } from './vanished.js';
+
+export const UNIT_IMPORT_RULES = {
+  'entry-invalid':
+    'A row gives a record that this node cannot store. The record is left out, or keeps its earlier state.',
+  'unit-failed': 'Reading or converting a group of rows failed. The others are imported, and the next run tries again.',
+  'row-vanished':
+    'The row of an imported item is gone, or now belongs to another user. The item is marked as deleted, and is no longer shared.',
+};
+
+/** Increase this when the same rows give other entries, so that an unfinished import converts them again. */
+const MAPPING_VERSION = 1;
+/** An append blocks the event loop, and is one write of the store. */
+const ENTRIES_PER_APPEND = 250;
+const BYTES_PER_APPEND = 1024 * 1024;
+
+interface UnitRow {
+  /** Empty if the unit must be built again. */
+  digest: string;
+  findings: ImportFinding[];
+  /** The records that the unit describes, as `kind/id`. */
+  records: string[];
+  /** Those that it described earlier. Unless another unit now does, their rows have vanished. */
+  former: string[];
+}
+
+export interface UnitWriterDeps {
+  log: Pick<AccountLog, 'append' | 'view'>;
+  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
+  isErased(account: string): boolean;
+  /** Called for each unit with its number of datasets. */
+  onUnit(datasets: number): void;
+}
+
+/** The work of a run, or for a dry run the work that it would do. */
+export interface UnitTotals {
+  built: number;
+  skipped: number;
+  entries: number;
+  entryBytes: number;
+}
+
+export class AccountUnitWriter {
+  readonly findings: ImportFinding[] = [];
+  private readonly rows = new Map<string, UnitRow>();
+  private readonly seen = new Set<string>();
+  private readonly prefix: string;
+  private isComplete = true;
+
+  private constructor(
+    private readonly deps: UnitWriterDeps,
+    private readonly context: Pick<GalaxyImportContext, 'server' | 'settings' | 'run' | 'signal'>,
+    private readonly target: { account: string; user: number; isDryRun: boolean; totals: UnitTotals },
+  ) {
+    this.prefix = `${target.account}/${context.server}/`;
+  }
+
+  /** `target.user` is the `galaxy_user` row under which failures are reported. */
+  static async open(
+    deps: UnitWriterDeps,
+    context: AccountUnitWriter['context'],
+    target: AccountUnitWriter['target'],
+  ): Promise<AccountUnitWriter> {
+    const writer = new AccountUnitWriter(deps, context, target);
+    const { prefix } = writer;
+    for await (const [key, value] of deps.store.iterate(IMPORT_NAMESPACES.units, { gt: prefix, lt: `${prefix}\uffff` }))
+      writer.rows.set(key.slice(prefix.length), parseStoredJson<UnitRow>(value) as UnitRow);
+    return writer;
+  }
+
+  /** @throws only what must stop the run, see `isFatalForImport` */
+  async writeAll(subject: string, units: AsyncIterable<ImportUnit>): Promise<void> {
+    await this.attempt(subject, async () => {
+      for await (const unit of units) {
+        this.context.signal.throwIfAborted();
+        await this.attempt(unit.key, () => this.write(unit));
+        // SQLite's queries are synchronous, so nothing else would let the node serve a request.
+        await yieldToEventLoop();
+      }
+    });
+  }
+
+  /** Withdraws the records whose rows have vanished. Call it after all of the account's units. */
+  async removeVanished(): Promise<void> {
+    // After a failure, a record that no unit has described may still have its row.
+    if (!this.isComplete) return;
+    const stale = [...this.rows].filter(([key, { former }]) => !this.seen.has(key) || former.length > 0);
+    if (stale.length === 0) return;
+    const vanished = new Set(
+      stale.flatMap(([key, row]) => (this.seen.has(key) ? row.former : row.former.concat(row.records))),
+    );
+    for (const key of vanished.size > 0 ? this.seen : [])
+      for (const name of this.rows.get(key)?.records ?? []) vanished.delete(name);
+    const view = await this.deps.log.view(this.target.account, { inPassing: true });
+    const drafts: DraftLogEntry[] = [];
+    for (const name of vanished) {
+      const removal = buildRemovalDrafts(view, name);
+      if (removal.length > 0) this.report('row-vanished', name);
+      drafts.push(...removal);
+    }
+    const ops = stale.map(
+      ([key, row]): KeyValueWriteOp =>
+        this.seen.has(key)
+          ? this.toOp(key, { ...row, former: [] })
+          : { ns: IMPORT_NAMESPACES.units, key: this.prefix + key, delete: true },
+    );
+    await this.append(
+      this.validate(drafts, () => true),
+      [],
+      ops,
+    );
+  }
+
+  private async write(unit: ImportUnit): Promise<void> {
+    const { key } = unit;
+    const { totals } = this.target;
+    const before = this.rows.get(key);
+    const digest = hash('sha256', JSON.stringify([MAPPING_VERSION, this.context.settings.requiresSignIn, unit.source]));
+    this.seen.add(key);
+    if (before?.digest === digest) {
+      totals.skipped += 1;
+      for (const finding of before.findings) this.findings.push(finding);
+      this.deps.onUnit(countDatasets(before.records));
+      return;
+    }
+    totals.built += 1;
+    const first = this.findings.length;
+    const view = await this.deps.log.view(this.target.account, { inPassing: true });
+    const drafts = await unit.build(view, (finding) => this.findings.push(finding));
+    const records = listRemovableRecords(drafts);
+    const isStored = (id: unknown) => records.some((name) => name.endsWith(`/${id}`) && hasRecord(view, name));
+    const valid = this.validate(reconcileDrafts(view, drafts, this.context.run), isStored);
+    const findings = this.findings.slice(first);
+    const described = new Set(records);
+    const former = [...new Set([...(before?.former ?? []), ...(before?.records ?? [])])].filter(
+      (name) => !described.has(name),
+    );
+    const isRepeated = findings.some(({ isTemporary }) => isTemporary);
+    const row = { digest: isRepeated ? '' : digest, findings: isRepeated ? [] : findings, records, former };
+    await this.append(valid, [this.toOp(key, { ...row, digest: '', findings: [] })], [this.toOp(key, row)]);
+    this.rows.set(key, row);
+    this.deps.onUnit(countDatasets(records));
+  }
+
+  /**
+   * Reports the invalid entries, and returns the others. A new record is left out whole, because the invalid entry may
+   * be the one that restricts it, or that keeps a job from running.
+   */
+  private validate(drafts: readonly DraftLogEntry[], isStored: (id: unknown) => boolean): SizedDraft[] {
+    const leftOut = new Set<unknown>();
+    const valid = drafts.flatMap((draft) => {
+      try {
+        return [{ draft, bytes: validateDraftEntry(draft).bytes.byteLength }];
+      } catch (error) {
+        if (!isDomainError(error)) throw error;
+        this.report('entry-invalid', `${draft.payload.id}: ${error.message}`);
+        if (!isStored(draft.payload.id)) leftOut.add(draft.payload.id);
+        return [];
+      }
+    });
+    return valid.filter(({ draft }) => !leftOut.has(draft.payload.id));
+  }
+
+  /** Commits `atLast` with the last slice of the entries, and `atFirst` with the first of several. */
+  private async append(drafts: readonly SizedDraft[], atFirst: KeyValueWriteOp[], atLast: KeyValueWriteOp[]) {
+    const { account, totals, isDryRun } = this.target;
+    totals.entries += drafts.length;
+    for (const { bytes } of drafts) totals.entryBytes += bytes;
+    if (isDryRun) return;
+    const slices = sliceDrafts(drafts);
+    for (const [index, slice] of slices.entries()) {
+      this.context.signal.throwIfAborted();
+      const also = index === slices.length - 1 ? atLast : index === 0 ? atFirst : [];
+      await this.deps.log.append(account, () => ({ drafts: slice, also }), { ignoresReadOnly: true });
+    }
+  }
+
+  private async attempt(subject: string, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      this.context.signal.throwIfAborted();
+      if (isFatalForImport(error) || this.deps.isErased(this.target.account)) throw error;
+      this.isComplete = false;
+      // A parser's message quotes the row's text, which may contain a secret.
+      const reason = error instanceof SyntaxError ? 'A column does not contain valid JSON.' : describeError(error);
+      this.report('unit-failed', `${subject}: ${reason}`, true);
+    }
+  }
+
+  private report(rule: keyof typeof UNIT_IMPORT_RULES, detail: string, isTemporary?: true): void {
+    this.findings.push({
+      rule,
+      table: 'galaxy_user',
+      row: this.target.user,
+      detail,
+      ...(isTemporary && { isTemporary }),
+    });
+  }
+
+  private toOp(key: string, row: UnitRow): KeyValueWriteOp {
+    return { ns: IMPORT_NAMESPACES.units, key: this.prefix + key, value: JSON.stringify(row) };
+  }
+}
+
+interface SizedDraft {
+  draft: DraftLogEntry;
+  bytes: number;
+}
+
+/** Returns at least one slice. The entries of one record stay together, so that none is ever seen half written. */
+function sliceDrafts(drafts: readonly SizedDraft[]): DraftLogEntry[][] {
+  let slice: DraftLogEntry[] = [];
+  const slices = [slice];
+  let total = 0;
+  for (const { draft, bytes } of drafts) {
+    const isFull = slice.length >= ENTRIES_PER_APPEND || total >= BYTES_PER_APPEND;
+    if (isFull && draft.payload.id !== slice.at(-1)?.payload.id) {
+      [slice, total] = [[], 0];
+      slices.push(slice);
+    }
+    slice.push(draft);
+    total += bytes;
+  }
+  return slices;
+}
+
+function countDatasets(records: readonly string[]): number {
+  return records.filter((name) => name.startsWith('dataset/')).length;
+}
+
+/** Whether every further unit would fail too: the disk is full, or the database, the store or the lease is lost. */
+export function isFatalForImport(error: unknown): boolean {
+  if (!isDomainError(error)) return /^(ENOSPC|EDQUOT|EROFS)$/.test(String((error as NodeJS.ErrnoException)?.code));
+  return (
+    ['no-space', 'unavailable', 'moved'].includes(error.kind) ||
+    /^(store\/|import-files\/|log\/not-home)/.test(error.code)
+  );
+}

@@ -1,0 +1,176 @@
+/** Whole runs of an import, on a running node in this process. */
+import { readdirSync, readFileSync, renameSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import type { ImportRequest } from '../../../../node/import/request.js';
+import type { ImportSummary } from '../../../../node/import/summary.js';
+import { createNode } from '../../../../node/node.js';
+import { NODE_OPTIONS, type NodeOptions } from '../../../../node/options.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { type ControlCommandProgressCallback, sendControlCommand } from '../../../../protocol/runtime/control.js';
+import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { systemRandom } from '../../../../protocol/runtime/random.js';
+import { initFolder } from '../../../../protocol/trust/init-folder.js';
+import { startCoordinator, temporaryFolder } from '../../../fixtures/coordinator/support.js';
+import { fillSmallServer, OLD_API_KEYS, PAPER_CONTENT } from '../../../fixtures/node/import/small-server.js';
+import { createGalaxyServerFixture, type GalaxyServerFixtureOptions } from '../../../support/galaxy-server/fixture.js';
+import { eventually } from '../../../support/stand-alone.js';
+
+async function openScene(fixtureOptions: GalaxyServerFixtureOptions = {}) {
+  const { path, remove } = await temporaryFolder();
+  onTestFinished(remove);
+  const galaxy = await createGalaxyServerFixture(fixtureOptions);
+  onTestFinished(() => galaxy.close());
+  const rows = await fillSmallServer(galaxy);
+  const dataFolder = join(path, 'node');
+  await initFolder('node', dataFolder, { name: 'node.yml', text: '' }, new Date(0));
+  const defaults = Object.fromEntries(Object.entries(NODE_OPTIONS).map(([name, spec]) => [name, spec.default]));
+  const options: NodeOptions = {
+    ...(defaults as NodeOptions),
+    ...{ dataFolder, listen: '127.0.0.1:0', 'network.listen': ['/ip4/127.0.0.1/tcp/0'], 'storage.minFreeBytes': 0 },
+    passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
+  };
+  const node = await createNode(options, DataFolder.open(dataFolder, 'node'), {
+    ...{ clock: systemClock, random: systemRandom, logger: silentLogger, bundledTools: false, visualizations: false },
+    createExecutor: () => ({
+      slots: () => 1,
+      free: () => 1,
+      run: () => false,
+      cancel: () => {},
+      onFree: () => () => {},
+    }),
+  });
+  onTestFinished(() => node.stop());
+  await node.start();
+  const ask = (command: string, args = {}, onProgress?: ControlCommandProgressCallback) =>
+    sendControlCommand(dataFolder, command, args, onProgress) as Promise<Record<string, unknown>>;
+  return {
+    ...{ path, dataFolder, galaxy, rows, node, ask },
+    run: async (request: Partial<ImportRequest> = {}, onProgress?: ControlCommandProgressCallback) =>
+      (await ask(
+        'import-galaxy',
+        { file: galaxy.file, mode: 'import', ...request },
+        onProgress,
+      )) as unknown as ImportSummary & { text: string[] },
+    request: (user: keyof typeof OLD_API_KEYS, route: string, row?: number, method = 'GET') =>
+      fetch(`${node.describe().url}/api/${route.replace('ID', galaxy.cipher.encode(row ?? 0))}`, {
+        method,
+        headers: { 'x-api-key': OLD_API_KEYS[user] },
+      }),
+    accountOf: async (name: string) => (await node.parts.accounts.byLogin(name))?.account,
+  };
+}
+
+it('imports nothing while a name conflicts, and stays read-only until the last run matches', async () => {
+  const { dataFolder, galaxy, rows, node, ask, run, request, accountOf } = await openScene();
+  await node.parts.accounts.signUp({ email: 'other@example.org', username: 'bob', password: 'long enough' });
+  const dry = await run({ mode: 'dry-run' });
+  expect(dry).toMatchObject({
+    isMatched: false,
+    users: { imported: 1, conflicts: 1 },
+    amounts: { bytes: { old: 30 } },
+  });
+  await expect(run()).rejects.toMatchObject({ code: 'import/conflicts' });
+  expect([await accountOf('ada'), node.parts.blobs.usage().blobs, (await ask('import-status')).imports]).toEqual([
+    undefined,
+    0,
+    [],
+  ]);
+
+  const file = galaxy.getDatasetPath(rows.figure.dataset);
+  renameSync(file, `${file}.away`);
+  const mapping = galaxy.writeFile('mapping.yml', readFileSync(dry.report.conflicts as string));
+  const first = await run({ mapping, finish: true });
+  expect(first).toMatchObject({ isMatched: false, isFinished: false, findings: { 'dataset-file-missing': 1 } });
+  expect(first.amounts).toMatchObject({
+    datasets: { old: 3, here: 3 },
+    jobs: { old: 1, here: 1 },
+    bytes: { old: 35, here: 11 },
+  });
+  expect(statSync(first.report.json).mode & 0o777).toBe(0o600);
+  expect(JSON.parse(readFileSync(first.report.json, 'utf8')).lines).toContainEqual(
+    expect.objectContaining({ rule: 'dataset-file-missing', row: rows.figure.id, account: await accountOf('ada') }),
+  );
+  expect((await request('ada', 'histories', 0, 'POST')).status).toBe(403);
+  expect(String((await ask('status')).text)).toContain('is unfinished');
+  await expect(ask('join', { line: '' })).rejects.toMatchObject({ code: 'import/unfinished' });
+  galaxy.writeSettings({ id_secret: 'another secret' });
+  await expect(run()).rejects.toMatchObject({ code: 'import/other-secret' });
+  galaxy.writeSettings();
+
+  renameSync(`${file}.away`, file);
+  let isChanged = false;
+  const busy = await run({ finish: true }, ({ doing }) => {
+    if (doing !== 'accounts' || isChanged) return;
+    isChanged = true;
+    void galaxy.addHistory(rows.bob.id);
+  });
+  expect([busy.isFinished, busy.problems]).toEqual([false, [expect.stringContaining('still in use')]]);
+  expect(await run({ finish: true })).toMatchObject({
+    isMatched: true,
+    isFinished: true,
+    amounts: { histories: { here: 4 } },
+  });
+  expect(await (await request('ada', 'datasets/ID/display', rows.figure.id)).text()).toBe(PAPER_CONTENT);
+  expect((await request('ada', 'histories', 0, 'POST')).status).toBe(200);
+  await expect(run()).rejects.toMatchObject({ code: 'import/finished' });
+  expect(readdirSync(join(dataFolder, 'cache'))).not.toContain('import');
+});
+
+it('skips what is unchanged, withdraws what has vanished, and never revives an erased account', async () => {
+  const { dataFolder, galaxy, rows, node, ask, run, request, accountOf } = await openScene();
+  expect(await run()).toMatchObject({ isMatched: true });
+  expect((await run()).units).toMatchObject({ built: 0, entries: 0 });
+  const statuses = () =>
+    Promise.all(
+      [request('bob', 'histories/ID', rows.draft), request('bob', 'datasets/ID/display', rows.figure.id)].map(
+        async (one) => (await one).ok,
+      ),
+    );
+  expect(await statuses()).toEqual([true, true]);
+  await galaxy.remove('history', rows.draft);
+  await galaxy.remove('history_dataset_association', rows.figure.id);
+  expect(await run()).toMatchObject({ isMatched: true, findings: { 'row-vanished': 3 } });
+  expect(await statuses()).toEqual([false, false]);
+
+  const bob = (await accountOf('bob')) as string;
+  const findTraces = () =>
+    readdirSync(join(dataFolder, 'imports'), { recursive: true, withFileTypes: true })
+      .filter(
+        (one) => one.isFile() && new RegExp(`${bob}|bob@`).test(readFileSync(join(one.parentPath, one.name), 'utf8')),
+      )
+      .map(({ name }) => name);
+  expect(findTraces().sort()).toEqual(['report.json', 'report.txt']);
+  await ask('user-erase', { login: 'bob', yes: true, wait: true });
+  await eventually('the reports do not name the user', () => findTraces().length === 0);
+  const last = await run({ finish: true });
+  expect(last).toMatchObject({ isFinished: true, users: { imported: 1 }, findings: { 'user-erased': 1 } });
+  expect([await accountOf('bob'), await node.parts.log.vector(bob), findTraces()]).toEqual([undefined, {}, []]);
+});
+
+it('keeps the accounts of a member local-only until they are released', async () => {
+  const { path, node, ask, run, accountOf } = await openScene();
+  const coordinator = await startCoordinator(join(path, 'coordinator'));
+  onTestFinished(() => coordinator.stop());
+  await ask('join', { line: (await coordinator.invite({ name: 'Uppsala' })).line });
+  expect((await run({ mode: 'dry-run' })).text.join('\n')).toContain('can open 1 published item');
+  expect(await run()).toMatchObject({ isMatched: true });
+  await expect(ask('import-release')).rejects.toMatchObject({ code: 'import/unfinished' });
+  await expect(ask('drain')).rejects.toMatchObject({ code: 'import/unfinished' });
+  expect(await run({ finish: true })).toMatchObject({ isFinished: true });
+  const isLocalOnly = async (login: string) => (await ask('user-local-only', { login })).localOnly;
+  expect([await isLocalOnly('ada'), await isLocalOnly('bob')]).toEqual([true, true]);
+  const countHolders = async (name: string) => {
+    const view = await node.parts.log.view((await accountOf(name)) as string);
+    const [dataset] = view.list('dataset');
+    return dataset && (await node.parts.replication.durability(view, dataset)).holders.length;
+  };
+  expect([await countHolders('ada'), await countHolders('bob')]).toEqual([0, 0]);
+
+  await ask('user-local-only', { login: 'bob', localOnly: true });
+  expect(await ask('import-release')).toMatchObject({ released: 1, kept: 1 });
+  expect([await isLocalOnly('ada'), await isLocalOnly('bob')]).toEqual([false, true]);
+  await eventually('the repository has the released file', async () => (await countHolders('ada')) === 1);
+  expect(await countHolders('bob')).toBe(0);
+});
