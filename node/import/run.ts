@@ -255,10 +255,10 @@ class GalaxyImportRun {
       await this.bringAccount(libraryAccount, LIBRARY_ACCOUNT_ROW, '', []);
     for await (const rows of context.database.scan('galaxy_user', {}, USERS_PER_PAGE)) {
       for (const row of rows) {
-        const { account, email = '' } = plan.users.get(row.id) ?? {};
+        const { account, email = '', isMerged = false } = plan.users.get(row.id) ?? {};
         if (account === undefined) continue;
         const parts = Object.entries(USER_PARTS).map(
-          ([name, part]) => [name, part(context, { row, account })] as const,
+          ([name, part]) => [name, part(context, { row, account, isMerged })] as const,
         );
         await this.bringAccount(account, row.id, email, parts);
       }
