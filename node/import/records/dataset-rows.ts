@@ -10,7 +10,16 @@ import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { DatasetFileResult, GalaxyImportContext, ImportFinding } from '../context.js';
 import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
 import { type RowNotes, readTagsAndAnnotations } from './row-notes.js';
-import { getNumber, getText, getTime, groupRows, indexRows, listNumbers, tryReadJsonColumn } from './row-values.js';
+import {
+  getNumber,
+  getText,
+  getTime,
+  groupRows,
+  indexRows,
+  isRowNumber,
+  listNumbers,
+  tryReadJsonColumn,
+} from './row-values.js';
 
 export const DATASET_IMPORT_RULES = {
   'dataset-file-missing':
@@ -147,7 +156,7 @@ async function readIndexes(
       .map(([name, value]) => ({ row: row.id, name, value, file: own.find((file) => isNamed(file, name, value)) }));
   });
   const values = wanted.flatMap(({ file, value }) => (file ? [] : [value]));
-  const numbers = values.filter((value) => Number.isInteger(value) && Number(value) < 2 ** 31).map(Number);
+  const numbers = values.filter(isRowNumber);
   const uuids = values.map(toKey).filter((value) => /^[0-9a-f]{32}$/.test(value));
   const others = [
     ...(numbers.length > 0 ? await database.select('metadata_file', { id: numbers }) : []),

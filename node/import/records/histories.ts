@@ -144,16 +144,21 @@ async function* generateBlockUnits(
   ];
   const nextHids: Record<number, number> = {};
   for (const { key, members } of groups.filter(({ members }) => members.length > 0)) {
-    const group = await database.snapshot(async () => {
-      const outline = await readHistoryOutline(context, members, owned);
-      const origins = await readItemOrigins(database, outline, owned, access);
-      return new HistoryGroup(context, { key, user, access, outline, origins });
-    });
-    yield* generateDatasetUnits(group);
-    yield* generateDrsAliasUnits(group);
-    yield* generateCollectionUnits(group);
-    yield* generateJobUnits(group);
-    Object.assign(nextHids, Object.fromEntries(group.parts.outline.nextHids));
+    try {
+      const group = await database.snapshot(async () => {
+        const outline = await readHistoryOutline(context, members, owned);
+        const origins = await readItemOrigins(database, outline, owned, access);
+        return new HistoryGroup(context, { key, user, access, outline, origins });
+      });
+      yield* generateDatasetUnits(group);
+      yield* generateDrsAliasUnits(group);
+      yield* generateCollectionUnits(group);
+      yield* generateJobUnits(group);
+      Object.assign(nextHids, Object.fromEntries(group.parts.outline.nextHids));
+    } catch (error) {
+      // The run reports a unit that fails. The other histories still arrive, and shares are still withdrawn.
+      yield { key: `${key}/failure`, source: null, build: () => Promise.reject(error) };
+    }
   }
   const shares = await readItemShares(database, 'history', rows);
   const recipients = Object.values(shares).flat().map(context.accountOf);

@@ -25,7 +25,7 @@ import { readElementResolver } from './job-elements.js';
 import { describeJobEnd, describeJobMetrics, getJobStream, isFinishedJob } from './job-outcomes.js';
 import { decodeJobParameters, LIBRARY_KEY_PREFIX, withoutUploadRequest } from './job-parameters.js';
 import { type GalaxyJob, type NamedRow, readJobs } from './job-rows.js';
-import { getNumber, getText, getTime, listNumbers, splitIntoPages } from './row-values.js';
+import { getNumber, getText, getTime, isRowNumber, listNumbers, splitIntoPages } from './row-values.js';
 
 export const JOB_IMPORT_RULES = {
   'job-unfinished':
@@ -124,7 +124,7 @@ async function buildDrafts(
   const elements = new Set<number>();
   for (const state of states) {
     mapDataReferences(state, ({ src, id }) => {
-      if (src === 'dce' && typeof id === 'number' && Number.isInteger(id) && id < 2 ** 31) elements.add(id);
+      if (src === 'dce' && isRowNumber(id)) elements.add(id);
       return null;
     });
   }

@@ -9,6 +9,11 @@ export function getNumber(value: GalaxyColumnValue | undefined): number | undefi
   return typeof value === 'number' ? value : undefined;
 }
 
+/** Whether a value from a JSON column can be a row's id. PostgreSQL rejects a query for any other number. */
+export function isRowNumber(value: unknown): value is number {
+  return Number.isInteger(value) && Number(value) > 0 && Number(value) < 2 ** 31;
+}
+
 /** Returns the first of the times that is set, or 0. It never depends on the time of the run. */
 export function getTime(...values: (GalaxyColumnValue | undefined)[]): number {
   return Math.max(0, Math.floor(values.find((value) => typeof value === 'number') ?? 0));
