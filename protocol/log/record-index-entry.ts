@@ -62,7 +62,8 @@ export function toRecordIndexEntry(
   if (hid) entry.hid = hid;
   const lastProposed = (proposed ?? 0) + Number(last.elementHids?.[1] ?? 0);
   if (hid && lastProposed > hid) entry.hidMax = lastProposed;
-  const from = getSources(record);
+  // Listing a collection's elements anew with each of its parts is quadratic, and of no use before it is created.
+  const from = entry.hidden && kind === 'collection' ? [] : getSources(record);
   if (from.length > 0) entry.from = from;
   if (entry.hidden) return entry;
   if (kind === 'collection') {

@@ -111,6 +111,8 @@ function buildCollection(group: HistoryGroup, place: PlacedRow, notes: RowNotes)
     if (record !== id && !nested.has(record)) nested.set(record, { drafts: [], findings: [] });
     (nested.get(record) ?? own).drafts.push(draft);
   }
+  // The log indexes the elements only once if they precede the creation.
+  own.drafts.push(own.drafts.shift() as DraftLogEntry);
   own.drafts.push(createDraftEntry('collection.updated', { id, deleted: Boolean(row.deleted) }));
   if (typeof row.implicit_collection_jobs_id === 'number' && chain[1] === undefined) {
     walk.aliases.push([
