@@ -28,7 +28,7 @@ export type GalaxyTableWithIds =
   | 'library_dataset_dataset_association';
 
 /** What an old id or name can stand for: a row, the DRS id of a dataset, or a public name. */
-export type ImportedIdKind = GalaxyTableWithIds | 'implicit_collection_jobs' | 'drs_hda' | 'username';
+export type ImportedIdKind = GalaxyTableWithIds | 'implicit_collection_jobs' | 'drs_hda' | 'drs_ldda' | 'username';
 
 /** The digit that holds the highest bit of an id's node number, and that bit. No member's number has it. */
 const NODE_DIGIT = 10;

@@ -2,8 +2,10 @@
  * Routes for sharing histories, pages, visualisations and workflows (such as /api/histories/{id}/sharing), and for
  * dataset permissions (/api/datasets/{id}/permissions).
  */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { listImportedServers } from '../../../protocol/account/read-only.js';
 import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
 import type { ItemSharingService, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
 import type { DatasetPermissions, HistoryShareResult, SharedDatasetAccessOption } from '../../data/sharing/sharing.js';
@@ -213,7 +215,9 @@ export function getRoleDisplayName(accounts: ApiDeps['accounts'], view: AccountV
     accounts.roles.get(id, view.account)?.name ??
     view.get('role', id)?.name ??
     view.get('account', id)?.email ??
-    (view.get('importedServer', id) ? "The institution's signed-in users" : 'A user')
+    (view.get('importedServer', id) || listImportedServers(view).includes(id)
+      ? "The institution's signed-in users"
+      : 'A user')
   );
 }
 

@@ -32,6 +32,7 @@ const BY_PREFIX = new Map<string, ImportedIdKind>([
   ['F', 'library_folder'],
   ['hist_id=', 'history'],
   ['hda-', 'drs_hda'],
+  ['ldda-', 'drs_ldda'],
   ['dataset-', HDA],
   ['dataset|', HDA],
   ['dataset_collection-', HDCA],

@@ -60,6 +60,7 @@ const INDEXED_KINDS: Partial<Record<ImportedIdKind, AccountRecordKind>> = {
   library_dataset: 'dataset',
   library_dataset_dataset_association: 'dataset',
   drs_hda: 'dataset',
+  drs_ldda: 'dataset',
 };
 /** The other record kinds. They are searched in the logs of the caller, the institution and the request's items. */
 const UNINDEXED_KINDS: Partial<Record<ImportedIdKind, readonly AccountRecordKind[]>> = {

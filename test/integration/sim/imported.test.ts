@@ -27,7 +27,7 @@ it('old ids, links and audiences hold at every node after the importing node has
       const get = (path: string, key: string, at?: NodeMachine, headers: Record<string, string> = {}) =>
         world.until((scene.web as SimHttpServers).call('GET', path, { key, headers, ...(at && { at }) }));
       const members = [...world.nodes];
-      const outsiders = [];
+      const outsiders: { at: NodeMachine; key: string }[] = [];
       for (const at of members) outsiders.push({ at, ...(await createUser(at, at.name.toLowerCase())) });
 
       const importer = world.addNode();

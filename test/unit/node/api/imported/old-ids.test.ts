@@ -79,7 +79,7 @@ it("resolves an id by its kind, within the caller's server", async () => {
   expect((await bob.get(`/api/histories/${north.idOf('history')}`)).body.name).toBe('History of north.example');
 });
 
-it.each([{ host: 'South.example:443' }, { 'x-forwarded-host': 'south.example' }])(
+it.each<Record<string, string>>([{ host: 'South.example:443' }, { 'x-forwarded-host': 'south.example' }])(
   "prefers the old host name to the caller's server: %o",
   async (headers) => {
     expect((await ana.get(`/api/histories/${OLD_ID}`, headers)).body.id).toBe(south.idOf('history'));
@@ -165,12 +165,14 @@ it('accepts old ids in bodies, and leaves names and annotations alone', async ()
 
 it('accepts the old ids of a library, its folders and its datasets', async () => {
   const [id, root, dataset] = [north.idOf('library'), north.idOf('library_folder'), north.idOf(LDDA, 7)];
-  await api.core.institutions.append(() => [
+  await north.write(ana.account, () => [
     createDraftEntry('library.created', { id, root, name: 'Genomes', createdAt: 1, access: [north.id] }),
     createDraftEntry('library_folder.created', { id: root, library: id, name: 'Genomes', createdAt: 1 }),
     north.buildDataset(dataset, root),
     buildImportedAliasDraft(north.id, 'library_dataset', OLD_ID, dataset),
   ]);
+  const permissions = await api.anonymous.get(`/api/libraries/${OLD_ID}/permissions`, { 'x-api-key': MASTER_KEY });
+  expect(permissions.text).toContain("The institution's signed-in users");
   expect((await eve.get(`/api/libraries/${OLD_ID}`)).body.id).toBe(id);
   expect((await eve.get(`/api/folders/F${OLD_ID}`)).body.id).toBe(`F${root}`);
   expect((await eve.get(`/api/libraries/${OLD_ID}/contents/${OLD_ID}`)).body.id).toBe(dataset);
@@ -270,7 +272,9 @@ it('knows for every parameter of every route whether it is an id, and of which k
 
 it('knows the kind of every field that is validated as an id', () => {
   /** Path parameters, fields whose kind depends on the route, and ids of what is not imported. */
-  const others = 'ids item_ids history invocation fasta service group key user_credentials_id current_group_id'.split(' ');
+  const others = 'ids item_ids history invocation fasta service group key user_credentials_id current_group_id'.split(
+    ' ',
+  );
   const names = listApiSources().flatMap((text) =>
     [...text.matchAll(/\b(\w+): [\w.([]*\bentityId(?:Schema)?\b/g)].map(([, name = '']) => name),
   );
