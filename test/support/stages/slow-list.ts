@@ -19,4 +19,6 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/long-logs',
   'fuzz/readers',
   'protocol/ops/monitor/event-loop-blocking',
+  // A new SeaweedFS server can take twenty seconds to accept a second object.
+  'node/import/files/bucket',
 ];
