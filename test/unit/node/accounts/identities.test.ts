@@ -29,7 +29,7 @@ it('an identity lookup takes one directory query, plus one for each time the ide
   await directory.claim({ account: ACCOUNT, email: 'nora@example.org', username: 'nora', passwordHash: 'hash' });
   let queries = 0;
   const linked = new Map<unknown, object>();
-  const view = { list: () => linked.values() } as unknown as AccountView;
+  const view = { get: () => undefined, list: () => linked.values() } as unknown as AccountView;
   const identities = new LinkedIdentities({
     accountLog: {
       view: async () => view,
