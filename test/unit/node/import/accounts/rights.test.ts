@@ -114,6 +114,9 @@ it('brings libraries with their permissions, versions and old ids, read-only', a
     [undefined, undefined, undefined],
   ]);
   expect((await get(`/api/folders/F${encodeId(2)}`, keyOf(1))).body.name).toBe('Yeast');
+  // Galaxy's DRS id of row 1, under the fixture's secret.
+  const drs = (user: number) => get('/ga4gh/drs/v1/objects/ldda-572fdef87af48135', keyOf(user));
+  expect([(await drs(1)).status === 200, (await drs(3)).status === 200]).toEqual([true, false]);
   expect((await run()).appended).toEqual([]);
 
   await addVersion(11, 'new');

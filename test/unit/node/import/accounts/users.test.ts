@@ -97,7 +97,7 @@ describe('credentials', () => {
     await galaxy.insert('api_keys', { user_id: 2, key: 'fakekey' });
     expect((await run()).rowsOf('key-unusable')).toEqual([4]);
     expect(await Promise.all([KEY_A, KEY_B, KEY_C].map(ownerOfKey))).toEqual([undefined, accountOf(1), undefined]);
-    expect((await get('/api/users/current', KEY_B)).body.email).toBe('ada@example.org');
+    expect((await get('/api/users/current', KEY_B)).body).toMatchObject({ email: 'ada@example.org' });
     expect((await accounts.keys.newest(accountOf(1)))?.key).toBe(KEY_B);
 
     await galaxy.update('api_keys', 1, { deleted: true });
@@ -198,7 +198,7 @@ describe('conflicts', () => {
     const { email, username, passwordHash } = before;
     expect(await accounts.record(existing.account)).toMatchObject({ email, username, passwordHash });
     expect(await signIn(email, 'password')).toBe(WRONG);
-    expect((await get(`/api/users/${encodeId(1)}`, KEY_A)).body.username).toBe('ada');
+    expect((await get(`/api/users/${encodeId(1)}`, KEY_A)).body).toMatchObject({ username: 'ada' });
 
     await galaxy.update('galaxy_user', 1, { deleted: true });
     await run();
