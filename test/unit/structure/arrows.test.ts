@@ -180,6 +180,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/data/tours/tour.ts',
       'node/import/accounts/user-mapping.ts',
       'node/import/files/store-config.ts',
+      'node/import/source/server-settings.ts',
       'node/jobs/routing/source.ts',
       'node/toolbox/shed/tool-list-file.ts',
       'node/toolbox/wrapper/',
