@@ -112,9 +112,11 @@ export async function checkDataFolderHealth(folder: DataFolder, isRunning: boole
     (path) => !path.endsWith('lost+found') && (lstatSync(path, { throwIfNoEntry: false })?.uid ?? uid) !== uid,
   );
   if (foreign !== undefined) {
+    // A blob with several links is also a file of the Galaxy server that was imported in place.
+    const adopted = `-path '*/blobs/*' -type f -links +1`;
     return createDoctorFailure(
       `${foreign} has a different owner than the data folder.`,
-      `chown -R --reference=${folder.path} ${folder.path}`,
+      `find ${folder.path}/ ${adopted} -o -exec chown -h --reference=${folder.path} {} +`,
     );
   }
   if (isRunning) return createDoctorOkResult(`The data folder ${folder.path} is in use by the running server.`);

@@ -1,6 +1,9 @@
+import { execSync } from 'node:child_process';
 import { once } from 'node:events';
+import { chownSync, linkSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { describe, expect, it } from 'vitest';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   assessClock,
   assessCoordinatorConnection,
@@ -10,7 +13,7 @@ import {
   assessPeerConnections,
   assessToolRequirements,
 } from '../../../bin/doctor/findings.js';
-import { DoctorServerProbe, runDoctorChecks } from '../../../bin/doctor/machine.js';
+import { checkDataFolderHealth, DoctorServerProbe, runDoctorChecks } from '../../../bin/doctor/machine.js';
 import { assessPooling } from '../../../bin/doctor/pooling.js';
 import { DataFolder, dataFolderErrors } from '../../../protocol/runtime/data-folder.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
@@ -114,6 +117,21 @@ describe('doctor', () => {
       silent.close();
       scratch.remove();
     }
+  });
+
+  it.runIf(process.getuid?.() === 0)('mends foreign owners, except those of files adopted in place', async () => {
+    const scratch = scratchFolder();
+    onTestFinished(() => scratch.remove());
+    const about = { kind: 'node', peerId: 'a', storeId: 'a'.repeat(32), createdAt: '2026-01-01T00:00:00Z' } as const;
+    const folder = DataFolder.create(scratch.path, about);
+    const at = (name: string) => join(folder.path, name);
+    mkdirSync(at('blobs'), { recursive: true });
+    for (const name of ['blobs/own', 'blobs/adopted']) writeFileSync(at(name), '');
+    linkSync(at('blobs/adopted'), at('blobs/second-name'));
+    const names = ['blobs', 'blobs/own', 'blobs/adopted'];
+    for (const name of names) chownSync(at(name), 900, 901);
+    execSync(String((await checkDataFolderHealth(folder, true)).mend));
+    expect(names.map((name) => statSync(at(name)).uid)).toEqual([0, 0, 900]);
   });
 
   it("continues after a check that throws, and reports the error's hint", async () => {
