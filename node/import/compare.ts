@@ -3,7 +3,8 @@
  * the conversion has missed.
  */
 import type { GalaxyTableWithIds } from '../../protocol/account/imported-ids.js';
-import { getDatasetContent } from '../../protocol/account/records.js';
+import { type AccountView, getDatasetContent } from '../../protocol/account/records.js';
+import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import type { GalaxyImportContext, ImportFinding } from './context.js';
@@ -27,7 +28,7 @@ export type AccountComparison = Partial<Record<ComparedAmount, AmountComparison>
 
 export const COMPARISON_IMPORT_RULES = {
   'comparison-failed':
-    'A row has no record here, or its file has another size, and no other rule says why. Run the import again, and report it if it stays.',
+    'A row has no record here, or its file is lost or has another size, and no other rule says why. Run the import again, and report it if it stays.',
 };
 
 const HDA = 'history_dataset_association';
@@ -48,7 +49,11 @@ export class AccountComparer {
    * run, only the old database is counted. Differences are added to `findings`.
    */
   constructor(
-    private readonly deps: { log: Pick<AccountLog, 'ownerOf' | 'view'> | undefined; marks: GalaxyTableMarks },
+    private readonly deps: {
+      log: Pick<AccountLog, 'ownerOf' | 'view'> | undefined;
+      blobs: Pick<BlobStore, 'has'>;
+      marks: GalaxyTableMarks;
+    },
     private readonly context: Pick<GalaxyImportContext, 'database' | 'idOf' | 'isFinal' | 'signal'>,
     private readonly account: string,
     private readonly findings: ImportFinding[],
@@ -105,14 +110,16 @@ export class AccountComparer {
     for (const page of splitIntoPages(rows, ROWS_PER_PAGE)) {
       this.context.signal.throwIfAborted();
       const ids = log ? page.map(({ id }) => this.context.idOf(table, id)) : [];
-      const owners = await Promise.all(ids.map((id) => log?.ownerOf(id)));
       const view = table === HDA || table === LDDA ? await log?.view(this.account, { inPassing: true }) : undefined;
+      // A summary is in memory, whereas an owner is a read of the store.
+      const summaries = ids.map((id) => view?.summaryOf?.('dataset', id));
+      const owners = await Promise.all(ids.map((id, index) => (summaries[index] ? this.account : log?.ownerOf(id))));
       for (const [index, row] of page.entries()) {
         const isHere = owners[index] === this.account;
         this.add(amount, 1, Number(isHere), `absent ${table} ${row.id}`);
         if (!STATES_WITH_FILE.has(row.state)) continue;
         const id = ids[index] ?? '';
-        const summary = view?.summaryOf?.('dataset', id);
+        const summary = summaries[index];
         const record = summary ? undefined : view?.get('dataset', id);
         const size = summary?.size ?? (view && record && getDatasetContent(view, record)?.size) ?? 0;
         const here = (summary?.traits.purged ?? record?.purged) ? 0 : size;
@@ -120,9 +127,19 @@ export class AccountComparer {
         const isUnknown = log !== undefined && (row.gone ? !this.context.isFinal : !row.size);
         const old = isUnknown ? here : row.gone ? 0 : Number(row.size);
         this.add('bytes', old, here, `${isHere ? 'size' : 'absent'} ${table} ${row.id}`);
+        // This reads the record, so earlier runs rely on the units, which check their own blobs.
+        if (view && this.context.isFinal) this.checkFiles(view, id, { table, row: row.id });
       }
       await yieldToEventLoop();
     }
+  }
+
+  private checkFiles(view: AccountView, id: string, about: Pick<ImportFinding, 'table' | 'row'>): void {
+    const record = view.get('dataset', id);
+    const files = (record && !record.purged && getDatasetContent(view, record)?.files) || [];
+    if (files.every(({ blob }) => this.deps.blobs.has(blob))) return;
+    const detail = 'One of its files is no longer on this node.';
+    this.findings.push({ rule: 'comparison-failed', ...about, detail, isTemporary: true });
   }
 
   private add(amount: ComparedAmount, old: number, here: number, difference: string): void {

@@ -294,7 +294,7 @@ class GalaxyImportRun {
     }
     if (deps.isErased(account)) return this.note({ rule: 'user-erased', table: 'galaxy_user', row: user });
     const comparer = new AccountComparer(
-      { log: isDryRun ? undefined : deps.log, marks },
+      { log: isDryRun ? undefined : deps.log, blobs: deps.blobs, marks },
       context,
       account,
       writer.findings,

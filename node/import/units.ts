@@ -3,7 +3,9 @@
  * whole or built again, and a run can be killed at any moment.
  */
 import { hash } from 'node:crypto';
+import { getReferencedBlobs } from '../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
+import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { validateDraftEntry } from '../../protocol/log/draft-check.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
@@ -23,10 +25,12 @@ export const UNIT_IMPORT_RULES = {
 };
 
 /** Increase this when the same rows give other entries, so that an unfinished import converts them again. */
-const MAPPING_VERSION = 1;
+const MAPPING_VERSION = 2;
 /** An append blocks the event loop, and is one write of the store. */
 const ENTRIES_PER_APPEND = 250;
 const BYTES_PER_APPEND = 1024 * 1024;
+/** The findings that do not keep an import from finishing, but that the repair of a file can end. */
+const CONCERNS_FILE = /^(extra-)?file-/;
 
 interface UnitRow {
   /** Empty if the unit must be built again. */
@@ -36,11 +40,14 @@ interface UnitRow {
   records: string[];
   /** Those that it described earlier. Unless another unit now does, their rows have vanished. */
   former: string[];
+  /** The blobs that its entries refer to. If one is lost, the unit is built again, and so reads its file again. */
+  blobs: string[];
 }
 
 export interface UnitWriterDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
+  blobs: Pick<BlobStore, 'has'>;
   isErased(account: string): boolean;
   /** Called for each unit with its number of datasets. */
   onUnit(datasets: number): void;
@@ -131,7 +138,7 @@ export class AccountUnitWriter {
     const before = this.rows.get(key);
     const digest = hash('sha256', JSON.stringify([MAPPING_VERSION, this.context.settings.requiresSignIn, unit.source]));
     this.seen.add(key);
-    if (before?.digest === digest) {
+    if (before?.digest === digest && before.blobs.every((blob) => this.deps.blobs.has(blob))) {
       totals.skipped += 1;
       for (const finding of before.findings) this.findings.push(finding);
       this.deps.onUnit(countDatasets(before.records));
@@ -149,8 +156,9 @@ export class AccountUnitWriter {
     const former = [...new Set([...(before?.former ?? []), ...(before?.records ?? [])])].filter(
       (name) => !described.has(name),
     );
-    const isRepeated = findings.some(({ isTemporary }) => isTemporary);
-    const row = { digest: isRepeated ? '' : digest, findings: isRepeated ? [] : findings, records, former };
+    const isRepeated = findings.some(({ isTemporary, rule }) => isTemporary || CONCERNS_FILE.test(rule));
+    const blobs = [...new Set(drafts.flatMap(getReferencedBlobs).map(({ blob }) => blob))];
+    const row = { digest: isRepeated ? '' : digest, findings: isRepeated ? [] : findings, records, former, blobs };
     await this.append(valid, [this.toOp(key, { ...row, digest: '', findings: [] })], [this.toOp(key, row)]);
     this.rows.set(key, row);
     this.deps.onUnit(countDatasets(records));

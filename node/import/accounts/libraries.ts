@@ -11,8 +11,8 @@ import { clipTextToBytes } from '../../data/datasets/outcome-size.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from '../context.js';
 import {
   buildDatasetDrafts,
+  describeRunDependence,
   type GalaxyDatasetItem,
-  hasUnfinishedDatasets,
   listPermittedRoles,
   type PlacedGalaxyDataset,
   readDatasetItems,
@@ -162,10 +162,13 @@ class LibraryUnit {
   finish(key: string): ImportUnit {
     const { context, datasets, aliases, findings } = this;
     const drafts = [...this.roleDrafts.values(), ...this.drafts];
-    const isFinal = context.isFinal && hasUnfinishedDatasets(datasets.map(({ item }) => item));
+    const run = describeRunDependence(
+      context,
+      datasets.map(({ item }) => item),
+    );
     return {
       key,
-      source: { drafts, datasets, aliases, findings, isFinal },
+      source: { drafts, datasets, aliases, findings, run },
       async build(view, report) {
         for (const finding of findings) report(finding);
         return [...drafts, ...(await buildDatasetDrafts(context, view, datasets, report)), ...aliases];

@@ -108,7 +108,8 @@ class ObjectStoreFileSource implements GalaxyFileSource {
     else if (this.options.isInPlace && copied !== undefined)
       warnings.push(`Some files cannot be adopted in place and will be copied, such as ${copied.file.shown}.`);
     return {
-      bytesPerSecond: await measureReadRate(this.deps, samples),
+      // Only a dry run estimates the time.
+      bytesPerSecond: this.options.isDryRun ? await measureReadRate(this.deps, samples) : undefined,
       canClone: samples.some(({ method }) => method === 'clone'),
       canAdopt: samples.some(({ method }) => method === 'link'),
       warnings,
@@ -212,8 +213,8 @@ class ObjectStoreFileSource implements GalaxyFileSource {
     const listing = await this.listExtraFiles(dataset, shared.place, primary);
     shared.problems = listing.problems;
     shared.findings = shared.findings.concat(listing.findings);
-    if (listing.files.size === 0) return shared;
-    if (!primary.hasExtraFiles && !this.options.isDryRun) cache.set(key, { ...primary, hasExtraFiles: true });
+    if (listing.files.size > 0 && !primary.hasExtraFiles && !this.options.isDryRun)
+      cache.set(key, { ...primary, hasExtraFiles: true });
     // A folder's order can change, but the result must not.
     const listed = [...listing.files].sort(([a], [b]) => (a < b ? -1 : 1));
     const extra = await mapConcurrently(listed, EXTRA_FILE_CONCURRENCY, async ([path, find]) => ({
@@ -233,6 +234,8 @@ class ObjectStoreFileSource implements GalaxyFileSource {
         shared.findings.push(...compareHashes(getHashes(path), file));
       }
     }
+    const isExplained = shared.problems.length > 0 || listing.findings.length > 0;
+    if (!isExplained) shared.problems = compareTotalSize(dataset, primary, shared.extra);
     return shared;
   }
 
@@ -275,6 +278,13 @@ function compareSize(dataset: GalaxyRow, { size }: CachedFile): FileFinding[] {
   const recorded = getRecordedSize(dataset) || size;
   if (recorded === size) return [];
   return [{ rule: 'file-size-differs', detail: `The file has ${size} bytes, but Galaxy recorded ${recorded}.` }];
+}
+
+/** Galaxy does not list extra files, so only `total_size` shows that their folder is absent or incomplete. */
+function compareTotalSize(dataset: GalaxyRow, primary: CachedFile, extra: readonly DatasetContentFile[]): string[] {
+  const recorded = Number(dataset.total_size ?? 0) - (getRecordedSize(dataset) || primary.size);
+  const found = extra.reduce((sum, { size }) => sum + size, 0);
+  return found < recorded ? [`Galaxy recorded ${recorded} bytes of extra files, but only ${found} were found.`] : [];
 }
 
 /** A checksum is skipped if the file has not been read for it, as in a dry run. */

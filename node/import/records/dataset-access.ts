@@ -57,6 +57,29 @@ export class HistoryOwnerAccess {
   }
 }
 
+/** Returns those `dataset` rows that are in a library, or in a history of an imported user who has their access roles. */
+export async function findDatasetsWithReader(
+  { database, accountOf }: Pick<GalaxyImportContext, 'database' | 'accountOf'>,
+  datasets: readonly number[],
+): Promise<Set<number>> {
+  if (datasets.length === 0) return new Set();
+  const inLibraries =
+    await database.query(`SELECT DISTINCT v.dataset_id AS id FROM library_dataset_dataset_association v
+    JOIN library_dataset i ON i.id = v.library_dataset_id
+    WHERE v.dataset_id IN (${datasets.join()}) AND NOT COALESCE(i.purged, FALSE)`);
+  const inHistories = await database.query(`SELECT DISTINCT i.dataset_id AS id, h.user_id AS holder
+    FROM history_dataset_association i JOIN history h ON h.id = i.history_id
+    WHERE i.dataset_id IN (${datasets.join()}) AND h.user_id IS NOT NULL
+    AND NOT COALESCE(i.purged, FALSE) AND NOT COALESCE(h.purged, FALSE)
+    AND NOT EXISTS (SELECT 1 FROM dataset_permissions p WHERE p.dataset_id = i.dataset_id AND p.action = 'access'
+      AND NOT EXISTS (SELECT 1 FROM user_role_association held WHERE held.user_id = h.user_id AND held.role_id = p.role_id)
+      AND NOT EXISTS (SELECT 1 FROM group_role_association granted
+        JOIN user_group_association joined ON joined.group_id = granted.group_id
+        WHERE joined.user_id = h.user_id AND granted.role_id = p.role_id))`);
+  const imported = inHistories.filter(({ holder }) => accountOf(Number(holder)) !== undefined);
+  return new Set([...inLibraries, ...imported].map(({ id }) => id));
+}
+
 /** Returns the entries that create the roles, each once. */
 export function listRoleDrafts(translations: readonly TranslatedRoles[]): DraftLogEntry[] {
   return [...new Map(translations.flatMap(({ drafts }) => drafts).map((one) => [JSON.stringify(one), one])).values()];

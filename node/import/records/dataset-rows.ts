@@ -27,7 +27,7 @@ export const DATASET_IMPORT_RULES = {
   'dataset-unfinished':
     'A dataset was not finished. It shows as failed, without a file, until a later run finds it finished.',
   'dataset-unreadable':
-    "Galaxy did not let the history's owner read a dataset. It arrives with its name and number, but without content.",
+    "Galaxy did not let the history's owner read a dataset. It arrives with its name and number, but without content. If no other user or library gets its file, finishing needs --accept-differences.",
   'dataset-damaged': "A dataset's row is incomplete, or its metadata cannot be read. The rest of it arrives.",
   'dataset-clipped':
     'A dataset keeps 24 KiB of metadata, without the largest values, and 8 KiB of its peek. Its files are complete.',
@@ -41,6 +41,9 @@ const PEEK_BYTES_MAX = 8 * 1024;
 const INLINE_NOTES_BYTES_MAX = 2 * 1024;
 const FINISHED_STATES = new Set(['ok', 'empty', 'error', 'failed_metadata', 'discarded', 'deferred']);
 const NO_FILES: DatasetFileResult = { files: [], problems: [] };
+
+const ONLY_COPY_ADVICE =
+  "No other user or library gets its file, which would be lost. In Galaxy, give the owner the dataset's roles, or purge it.";
 
 const NOTICES = {
   missing: 'The file of this dataset could not be read on the old Galaxy server. Ask your administrator.',
@@ -76,6 +79,8 @@ export interface PlacedGalaxyDataset {
   fields: Partial<LogEntryPayload<'dataset.created'>> & { id: string; history: string; hid: number; access: string[] };
   /** Set if the record's owner may not read the content, which is then left out. */
   isUnreadable?: boolean;
+  /** Set if the content is left out, and no other item brings it either. */
+  isOnlyCopy?: boolean;
   /** Set if the dataset is purged although its rows are not. */
   isPurged?: boolean;
 }
@@ -180,9 +185,17 @@ function getGalaxyState({ row, dataset }: GalaxyDatasetItem): string {
   return state === 'setting_metadata' && dataset?.state === 'ok' ? 'failed_metadata' : state;
 }
 
-/** Whether the entries of any of the items depend on `isFinal`, which must then be part of their unit's `source`. */
-export function hasUnfinishedDatasets(items: readonly GalaxyDatasetItem[]): boolean {
-  return items.some((item) => !FINISHED_STATES.has(getGalaxyState(item)));
+/** Returns what the items' entries depend on apart from their rows. It must be part of their unit's `source`. */
+export function describeRunDependence(
+  { isFinal, run }: Pick<GalaxyImportContext, 'isFinal' | 'run'>,
+  items: readonly GalaxyDatasetItem[],
+): { isFinal: boolean; run: number } {
+  // A linked file can be edited without any change to its row.
+  const hasLinks = items.some(({ dataset }) => dataset?.external_filename && !dataset.purged);
+  return {
+    isFinal: isFinal && items.some((item) => !FINISHED_STATES.has(getGalaxyState(item))),
+    run: hasLinks ? run : 0,
+  };
 }
 
 function isPurged({ item, isPurged }: PlacedGalaxyDataset): boolean {
@@ -234,7 +247,9 @@ function decideContent(
   const size = Math.max(0, Math.floor(Number(dataset?.file_size) || 0));
   if (dataset === undefined) note('dataset-damaged', 'It has no row in the table "dataset".');
   if (placed.isUnreadable && !isPurged(placed)) {
-    note('dataset-unreadable');
+    if (placed.isOnlyCopy && needsFiles({ ...placed, isUnreadable: false }))
+      note('dataset-unreadable', ONLY_COPY_ADVICE, true);
+    else note('dataset-unreadable');
     return { files: [], size: 0, state: 'discarded', notice: NOTICES.unreadable };
   }
   if (declared === 'deferred' || declared === 'discarded' || !dataset)

@@ -3,12 +3,12 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from '../context.js';
-import { listRoleDrafts, type TranslatedRoles } from './dataset-access.js';
+import { findDatasetsWithReader, listRoleDrafts, type TranslatedRoles } from './dataset-access.js';
 import {
   buildDatasetDrafts,
+  describeRunDependence,
   type GalaxyDatasetItem,
   type GalaxyDatasetTable,
-  hasUnfinishedDatasets,
   type PlacedGalaxyDataset,
   readDatasetItems,
 } from './dataset-rows.js';
@@ -35,6 +35,7 @@ interface HistoryDataset {
   access: TranslatedRoles;
   manage: TranslatedRoles;
   isUnreadable: boolean;
+  isOnlyCopy: boolean;
   isNarrowed: boolean;
 }
 
@@ -52,7 +53,13 @@ export async function* generateDatasetUnits(group: HistoryGroup): AsyncIterable<
       const datasets = await readDatasets(group, table, page);
       yield {
         key: `${key}/${name}/${number}`,
-        source: [datasets, context.isFinal && hasUnfinishedDatasets(datasets.map(({ item }) => item))],
+        source: [
+          datasets,
+          describeRunDependence(
+            context,
+            datasets.map(({ item }) => item),
+          ),
+        ],
         build: (view, report) => buildDrafts(context, view, datasets, report),
       };
     }
@@ -83,6 +90,8 @@ async function readDatasets(
     };
   });
   const itemsByRow = new Map(items.map((item) => [item.row.id, item]));
+  const unreadable = items.filter((item) => !access.mayRead(item.access)).map(({ row }) => row);
+  const withReader = await findDatasetsWithReader(group.context, listNumbers(unreadable, 'dataset_id'));
   const datasets: HistoryDataset[] = [];
   for (const place of places) {
     const item = itemsByRow.get(place.row.id);
@@ -100,6 +109,7 @@ async function readDatasets(
     const losesManagers = !keepsManagers && item.manage.length > Number(access.hasAnyRole(item.manage));
     datasets.push({
       ...{ item, history, hid, isUnreadable, manage, libraryDataset },
+      isOnlyCopy: isUnreadable && !withReader.has(Number(row.dataset_id)),
       copyId: 'id' in place ? place.id : undefined,
       originals: [...new Set([chain[0], chain.at(-1)].flatMap((one) => one?.id ?? []))],
       convertedFrom: getNumber(conversionsOf(row.id)[0]?.hda_parent_id),
@@ -162,5 +172,5 @@ function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: Histor
     ...dataset.producer,
     ...(copyId !== undefined && { visible: false, annotation: null, ...(isUnreadable && { tags: [] }) }),
   };
-  return { item, fields, isUnreadable };
+  return { item, fields, isOnlyCopy: dataset.isOnlyCopy, isUnreadable };
 }

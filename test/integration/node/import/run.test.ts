@@ -149,6 +149,34 @@ it('skips what is unchanged, withdraws what has vanished, and never revives an e
   expect([await accountOf('bob'), await node.parts.log.vector(bob), findTraces()]).toEqual([undefined, {}, []]);
 });
 
+it('reads a file again that was repaired, edited behind a link, or lost on this node', async () => {
+  const { galaxy, rows, node, run, request, accountOf } = await openScene();
+  const linked = galaxy.writeFile('lab/reads', 'ACGT\n');
+  await galaxy.update('dataset', rows.reads.dataset, { external_filename: linked });
+  galaxy.writeDatasetFile(rows.figure.dataset, 'the fig');
+  expect(await run()).toMatchObject({ isMatched: true, findings: { 'file-size-differs': 1 } });
+  galaxy.writeDatasetFile(rows.figure.dataset, PAPER_CONTENT);
+  galaxy.writeFile('lab/reads', 'TTTT\n');
+  expect((await run()).findings).not.toHaveProperty('file-size-differs');
+  const readFigure = async () => (await request('ada', 'datasets/ID/display', rows.figure.id)).text();
+  expect(await readFigure()).toBe(PAPER_CONTENT);
+  expect(await (await request('bob', 'datasets/ID/display', rows.reads.id)).text()).toBe('TTTT\n');
+
+  const { log, blobs } = node.parts;
+  const datasets = [...(await log.view((await accountOf('ada')) as string)).list('dataset')];
+  const blob = datasets.find(({ name }) => name === 'Figure')?.content?.files[0]?.blob as string;
+  await blobs.quarantine(blob, 'a test');
+  expect([blobs.has(blob), (await run()).isMatched, await readFigure()]).toEqual([false, true, PAPER_CONTENT]);
+
+  await blobs.quarantine(blob, 'a test');
+  const file = galaxy.getDatasetPath(rows.figure.dataset);
+  renameSync(file, `${file}.away`);
+  expect(await run({ finish: true })).toMatchObject({
+    isFinished: false,
+    findings: { 'dataset-file-missing': 1, 'comparison-failed': 1 },
+  });
+});
+
 it('keeps the accounts of a member local-only until they are released', async () => {
   const { path, node, ask, run, accountOf } = await openScene();
   const coordinator = await startCoordinator(join(path, 'coordinator'));

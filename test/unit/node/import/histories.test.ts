@@ -267,6 +267,26 @@ describe('access', () => {
     await run();
     expect((await download(ben, copy)).text).not.toContain('SECRET');
   });
+
+  it('needs consent to be left out if no other copy brings the file', async () => {
+    const { galaxy, ada, ben, history, run, addRole, addCopy, permit } = await open();
+    const original = await galaxy.addDataset(history);
+    const role = await addRole('admin', []);
+    await permit(original, role);
+    await addCopy(await galaxy.addHistory(ben.id), 1, original);
+    const needsConsent = async () => (await run({ rebuilds: true })).findings.map(({ isTemporary }) => !!isTemporary);
+    expect(await needsConsent()).toEqual([true, true]);
+    await galaxy.insert('user_group_association', { user_id: ada.id, group_id: 1 });
+    await galaxy.insert('group_role_association', { role_id: role, group_id: 1 });
+    expect(await needsConsent()).toEqual([false]);
+    await galaxy.update(HDA, original.id, { purged: true });
+    expect(await needsConsent()).toEqual([true]);
+    await galaxy.insert(LDDA, {
+      dataset_id: original.dataset,
+      library_dataset_id: await galaxy.insert('library_dataset'),
+    });
+    expect(await needsConsent()).toEqual([false]);
+  });
 });
 
 it('accepts the old ids of elements and inner collections, and the DRS ids of a published history', async () => {

@@ -68,6 +68,19 @@ describe('finding files', () => {
     expect(result.problems).toEqual([expect.stringMatching(/index other .* _metadata_files\/001\/metadata_1235.dat/)]);
   });
 
+  it('reports extra files that add up to less than the recorded total', async () => {
+    const id = await harness.add('main', { total_size: 4 + 5 });
+    const problems = [];
+    for (const [name, content] of Object.entries({ a: 'ab', b: 'cde' })) {
+      problems.push(...(await harness.bring(id)).problems);
+      galaxy.writeDatasetFile(id, content, name);
+    }
+    expect(problems).toEqual(
+      [0, 2].map((found) => expect.stringMatching(`5 bytes of extra files, but only ${found} `)),
+    );
+    expect((await harness.bring(id)).problems).toEqual([]);
+  });
+
   it('follows object_store_id, searches without one, and names the stores that it cannot read', async () => {
     const disk = (id: string, store_by: string) => ({ id, type: 'disk', store_by, files_dir: id });
     const backends = [disk('a', 'id'), disk('b', 'uuid'), disk('gone', 'id'), { id: 'grid', type: 'irods' }];
