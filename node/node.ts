@@ -226,7 +226,7 @@ async function createServices(
 /** A stopped node's data folder, opened so that commands can run against it. */
 export interface OpenedOfflineNodeDataFolder {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
-  /** Only `import-status` and `import-release` work for a member, because a run needs its network. */
+  /** Only `import-status` and `import-release` work for a member, because the others need its network. */
   importCommands: GalaxyImportCommands['handlers'];
   isMember: boolean;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;

@@ -24,6 +24,7 @@ interface ImportFlags extends CommonCliFlags {
   dryRun?: boolean;
   finish?: boolean;
   acceptDifferences?: boolean;
+  acceptOlder?: boolean;
   yes?: boolean;
   inPlace?: boolean;
   root?: string;
@@ -33,7 +34,7 @@ interface ImportFlags extends CommonCliFlags {
   mapping?: string;
 }
 
-type ImportCommand = 'import-galaxy' | 'import-status' | 'import-release';
+type ImportCommand = 'import-galaxy' | 'import-finish' | 'import-status' | 'import-release';
 type Ask = (command: ImportCommand, args?: object, onProgress?: ControlCommandProgressCallback) => Promise<unknown>;
 
 const PASSED_VARIABLES = /^(PG|AWS_)/;
@@ -52,6 +53,7 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     .option('--dry-run', 'report counts, space, time and what cannot be imported, and import nothing')
     .option('--finish', 'make the last run, and then make the accounts writable')
     .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
+    .option('--accept-older', "import a database that is older than the last run's, and withdraw what is newer")
     .option('--yes', 'do not ask for confirmation')
     .option('--root <folder>', "Galaxy's root folder, if it is not found")
     .option('--path <old=new>', 'a folder or file that has moved; may be repeated', collectMovedPath, [])
@@ -83,6 +85,28 @@ Example:
       );
     });
 
+  addCommonFlags(group.command('finish'))
+    .description('Make the accounts writable as they are, if the old server is gone. No further run is possible.')
+    .argument('[server]', "the import's id, if several are unfinished")
+    .option('--yes', 'do not ask for confirmation')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node import finish\n')
+    .action((server: string | undefined, flags: CommonCliFlags & { yes?: boolean }) =>
+      runInterruptible(async (signal) => {
+        const result = await withNode(optionsOf, flags, signal, async (ask) => {
+          if (!flags.yes) {
+            process.stderr.write(`${((await ask('import-status')) as { text: string[] }).text.join('\n')}\n`);
+            await promptConfirmation(
+              'Finish without a last run? What no run has brought can never be imported.',
+              signal,
+            );
+          }
+          return (await ask('import-finish', { server })) as { text: string[] };
+        });
+        printResult(flags, result, () => result.text);
+        return 0;
+      }, flags),
+    );
+
   const addSimpleCommand = (name: 'status' | 'release', description: string) =>
     addCommonFlags(group.command(name))
       .description(description)
@@ -111,10 +135,10 @@ function collectMovedPath(text: string, all: readonly [string, string][]): [stri
 }
 
 async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: AbortSignal): Promise<number> {
-  const { finish = false, acceptDifferences = false, inPlace = false } = flags;
+  const { finish = false, acceptDifferences = false, acceptOlder = false, inPlace = false } = flags;
   const variables = Object.entries(process.env).filter(([name]) => PASSED_VARIABLES.test(name));
   const request: Omit<ImportRequest, 'mode'> = {
-    ...{ file: resolve(file), finish, acceptDifferences, inPlace, paths: flags.path, hosts: flags.host },
+    ...{ file: resolve(file), finish, acceptDifferences, acceptOlder, inPlace, paths: flags.path, hosts: flags.host },
     root: flags.root && resolve(flags.root),
     mapping: flags.mapping && resolve(flags.mapping),
     databaseUrl: flags.database,
@@ -166,7 +190,7 @@ async function withNode<T>(
   let node: Awaited<ReturnType<typeof createNode>> | undefined;
   try {
     return await work(async (command, args = {}, onProgress = () => {}) => {
-      if (!core.isMember || command !== 'import-galaxy')
+      if (!core.isMember || command === 'import-status' || command === 'import-release')
         return core.importCommands[command]({ ...args }, onProgress, signal);
       if (node === undefined) {
         process.stderr.write('This node is a member of a network, so it is started for the time of the import.\n');

@@ -1,4 +1,4 @@
-/** The commands `galaxy-node import galaxy`, `status` and `release`. They load the importer only when it is needed. */
+/** The commands `galaxy-node import galaxy`, `finish`, `status` and `release`. They load the importer only when it is needed. */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -51,6 +51,7 @@ export class GalaxyImportCommands {
         };
         return runGalaxyImport(deps, request, onProgress, signal);
       }),
+    'import-finish': (args, _progress, signal) => this.exclusively(() => this.finishAsItIs(args, signal)),
     'import-status': () => this.status(),
     'import-release': (_args, _progress, signal) => this.exclusively(() => this.release(signal)),
   } satisfies Record<string, ControlCommandHandler>;
@@ -91,6 +92,29 @@ export class GalaxyImportCommands {
     const share = running?.total ? `, ${Math.floor((100 * running.done) / running.total)} % done` : '';
     if (running) text.push(`Running now: ${running.doing}${share}.`);
     return { imports, running, text };
+  }
+
+  /** Finishes an import from its saved state, without the old server. */
+  private async finishAsItIs(args: Parameters<ControlCommandHandler>[0], signal: AbortSignal) {
+    const { finishRequestSchema } = await import('../import/request.js');
+    const { finishImport } = await import('../import/finish.js');
+    const { server } = parseControlCommandArguments(finishRequestSchema, args);
+    const open = (await listImportStates(this.deps.store)).filter(({ stage }) => stage !== 'finished');
+    const [state, other] = open.filter((one) => server === undefined || one.server === server);
+    if (state === undefined || other !== undefined)
+      throw importRunErrors('not-one', {
+        servers: open.map((one) => `${one.server} (${one.file})`).join(', ') || 'none',
+      });
+    const deps = { ...(await this.deps.openRunDeps()), reportLock: this.reportLock };
+    const onProgress = (done: number, total: number) => {
+      this.running = { doing: 'making the accounts writable', done, total };
+    };
+    await finishImport(deps, state, { signal, onProgress });
+    const text = [`The import of ${state.file} is finished with what its runs had brought. The accounts are writable.`];
+    if (state.lastRun?.run !== state.runs || !state.lastRun.isMatched)
+      text.push('Its last run did not end with a match, so data may be missing.');
+    if (state.isHeld) text.push('They are local-only until `galaxy-node import release`.');
+    return { server: state.server, text };
   }
 
   private async release(signal: AbortSignal) {

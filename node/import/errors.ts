@@ -22,6 +22,21 @@ export const importRunErrors = defineErrors('import', {
     say: 'The id_secret in {file} is not the one of the earlier runs, so every item would get another id.',
     mend: 'Put the earlier id_secret into that file, or into a copy of it.',
   },
+  'older-database': {
+    kind: 'conflict',
+    say: "Galaxy's database is older than in the last run ({tables}). Importing it would withdraw what is newer.",
+    mend: 'Check --database. If the newest rows were removed on purpose, give --accept-older.',
+  },
+  'too-many-accounts': {
+    kind: 'too-large',
+    say: 'Each of the {needed} new accounts needs a placement rule, and the network has room for {room}.',
+    mend: 'Skip users with --mapping, or import at a standalone node and let it join afterwards.',
+  },
+  'not-one': {
+    kind: 'bad-request',
+    say: 'Exactly one unfinished import must be meant. The unfinished ones are: {servers}.',
+    mend: 'Name one by its id: `galaxy-node import finish SERVER`.',
+  },
   finished: {
     kind: 'conflict',
     say: 'The import of this server is finished. Another run would overwrite what its users have changed since.',
@@ -55,6 +70,6 @@ export const importRunErrors = defineErrors('import', {
   unfinished: {
     kind: 'conflict',
     say: 'This node cannot {action} while the import of {file} is unfinished.',
-    mend: 'Finish it with `galaxy-node import galaxy {file} --finish`.',
+    mend: 'Finish it with `galaxy-node import galaxy {file} --finish`, or with `galaxy-node import finish` if the old server is gone.',
   },
 });

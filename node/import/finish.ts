@@ -1,10 +1,8 @@
 /** Ends an import by making its accounts writable. */
 import { buildImportedAccountDraft } from '../../protocol/account/kinds/imported.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
-import { LIBRARY_ACCOUNT_ROW } from './accounts/user-plan.js';
 import { readImportedUserStates } from './accounts/user-state.js';
 import { forgetImportedFiles } from './files/file-cache.js';
-import type { GalaxyServerIds } from './old-server.js';
 import { splitIntoPages } from './records/row-values.js';
 import type { GalaxyImportDeps } from './request.js';
 import { IMPORT_NAMESPACES, type ImportedServerState, saveImportState } from './state.js';
@@ -15,14 +13,14 @@ const CONCURRENT_ACCOUNTS = 32;
 /** Safe to repeat. Once the first account may be writable, the saved stage keeps any run from importing rows again. */
 export async function finishImport(
   deps: GalaxyImportDeps,
-  { server, idOf }: GalaxyServerIds,
   state: ImportedServerState,
   { signal, onProgress }: { signal: AbortSignal; onProgress(done: number, total: number): void },
 ): Promise<void> {
   const { store, log } = deps;
+  const { server, libraryAccount } = state;
   await saveImportState(store, { ...state, stage: 'finishing' });
   const users = [...(await readImportedUserStates(store, server)).values()];
-  const accounts = [...users.flatMap(({ account }) => account ?? []), idOf('galaxy_user', LIBRARY_ACCOUNT_ROW)];
+  const accounts = [...users.flatMap(({ account }) => account ?? []), libraryAccount];
   const makeWritable = async (account: string) => {
     if (deps.isErased(account)) return;
     const record = (await log.view(account, { inPassing: true })).get('account', account);

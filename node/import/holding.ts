@@ -3,6 +3,8 @@ import type { DataPlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { importRunErrors } from './errors.js';
+import { splitIntoPages } from './records/row-values.js';
 import { IMPORT_NAMESPACES } from './state.js';
 
 export interface ImportHoldingDeps {
@@ -13,16 +15,32 @@ export interface ImportHoldingDeps {
 }
 
 const NS = IMPORT_NAMESPACES.held;
-const ACCOUNTS_PER_RELEASE = 500;
+/** Each change of the rules makes every member review all accounts that have one, and start its transfers again. */
+const RULES_PER_CHANGE = 2000;
 
-/** Makes a new account local-only. Safe to repeat. */
-export async function holdImportedAccount(deps: ImportHoldingDeps, server: string, account: string): Promise<void> {
-  const { store, placement, signer, clock } = deps;
-  if (placement.rules.accounts.has(account)) return;
-  // The serial of an account's first rule is its time.
-  const serial = Math.floor(clock.now());
-  await store.commit([{ ns: NS, key: `${server}/${account}`, value: String(serial) }]);
-  await placement.rules.issue(signer, { account, isLocalOnly: true }, serial);
+/** @throws `import/too-many-accounts` */
+export function assertRoomToHold({ placement, signer, clock }: ImportHoldingDeps, accounts: readonly string[]): void {
+  const needed = accounts.filter((account) => !placement.rules.accounts.has(account)).length;
+  const room = placement.rules.countRoomForAccounts(signer, clock.now());
+  if (needed > room) throw importRunErrors('too-many-accounts', { needed, room });
+}
+
+/** Makes accounts local-only, before they are created. Safe to repeat. */
+export async function holdImportedAccounts(
+  { store, placement, signer, clock }: ImportHoldingDeps,
+  server: string,
+  accounts: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const unheld = accounts.filter((account) => !placement.rules.accounts.has(account));
+  for (const page of splitIntoPages(unheld, RULES_PER_CHANGE)) {
+    signal.throwIfAborted();
+    // The serial of an account's first rule is its time.
+    const serial = Math.floor(clock.now());
+    await store.commit(page.map((account) => ({ ns: NS, key: `${server}/${account}`, value: String(serial) })));
+    const rules = page.map((account) => ({ account, isLocalOnly: true }));
+    await placement.rules.issueAll(signer, rules, serial);
+  }
 }
 
 /** Lifts the import's own rules. An account for which an administrator has since signed another one is `kept`. */
@@ -32,7 +50,7 @@ export async function releaseImportedAccounts(
   signal: AbortSignal,
 ): Promise<{ released: number; kept: number }> {
   const counts = { released: 0, kept: 0 };
-  const range = { gt: `${server}/`, lt: `${server}0`, limit: ACCOUNTS_PER_RELEASE };
+  const range = { gt: `${server}/`, lt: `${server}0`, limit: RULES_PER_CHANGE };
   for (let isMore = true; isMore; ) {
     signal.throwIfAborted();
     const keys: string[] = [];
@@ -52,7 +70,7 @@ export async function releaseImportedAccounts(
     );
     await store.commit(keys.map((key) => ({ ns: NS, key, delete: true })));
     counts.released += accounts.length;
-    isMore = keys.length === ACCOUNTS_PER_RELEASE;
+    isMore = keys.length === RULES_PER_CHANGE;
   }
   return counts;
 }

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { access, constants } from 'node:fs/promises';
 import { deriveImportedId, type GalaxyTableWithIds } from '../../protocol/account/imported-ids.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { GalaxyImportContext } from './context.js';
 import { importRunErrors } from './errors.js';
 import type { GalaxyDatabase } from './source/database.js';
@@ -22,6 +23,8 @@ const MARKED_TABLES = [
   ...['history_user_share_association', 'stored_workflow_user_share_connection', 'page_user_share_association'],
   ...['visualization_user_share_association', 'history_tag_association', 'history_dataset_association_tag_association'],
 ];
+/** Galaxy does not remove the rows of these, and never sets their times back. */
+const GROWING_TABLES = ['galaxy_user', 'history', 'history_audit', 'dataset', 'job'];
 const NO_PARENT = '0000000000000000';
 
 /**
@@ -56,8 +59,14 @@ export async function readTableMarks(database: GalaxyDatabase): Promise<GalaxyTa
   const marks: GalaxyTableMarks = {};
   for (const table of MARKED_TABLES.filter((name) => database.has(name))) {
     const updated = database.has(table, 'update_time') ? ', MAX(update_time) AS updated' : '';
-    const [row] = await database.query(`SELECT MAX(id) AS id, COUNT(*) AS total${updated} FROM ${table}`);
-    marks[table] = { rows: Number(row?.total), lastRow: Number(row?.id ?? 0), updated: String(row?.updated) };
+    const [row] = await database
+      .query(`SELECT MAX(id) AS id, COUNT(*) AS total${updated} FROM ${table}`)
+      .catch((error: unknown) => {
+        if (!isDomainError(error, 'galaxy-source/unreadable')) throw error;
+        // This reads only the table's end. The units that need the damaged rows report them.
+        return database.query(`SELECT MAX(id) AS id FROM ${table}`);
+      });
+    marks[table] = { rows: Number(row?.total ?? 0), lastRow: Number(row?.id ?? 0), updated: String(row?.updated) };
   }
   // Since Galaxy 21.05, a change to a history, such as a withdrawn link, is recorded here instead of in its row.
   if (database.has('history_audit')) {
@@ -65,6 +74,19 @@ export async function readTableMarks(database: GalaxyDatabase): Promise<GalaxyTa
     marks.history_audit = { rows: 0, lastRow: 0, updated: String(row?.updated) };
   }
   return marks;
+}
+
+/**
+ * Returns the numbers that only grow while a server is in use: some tables' highest rows, and their latest update.
+ * @throws `import/older-database` if one is lower than `before`
+ */
+export function measureDatabaseAge(marks: GalaxyTableMarks, before: Record<string, number> = {}) {
+  const times = GROWING_TABLES.map((table) => Number(marks[table]?.updated) || 0);
+  const newest: Record<string, number> = { 'latest update': Math.max(...times) };
+  for (const table of GROWING_TABLES) newest[`last row of ${table}`] = marks[table]?.lastRow ?? 0;
+  const fallen = Object.entries(newest).flatMap(([name, value]) => (value < (before[name] ?? 0) ? name : []));
+  if (fallen.length > 0) throw importRunErrors('older-database', { tables: fallen.join(', ') });
+  return newest;
 }
 
 export function listChangedTables(before: GalaxyTableMarks, after: GalaxyTableMarks): string[] {

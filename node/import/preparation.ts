@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { readUserMapping, type UserMapping } from './accounts/user-mapping.js';
+import { LIBRARY_ACCOUNT_ROW } from './accounts/user-plan.js';
 import { importRunErrors } from './errors.js';
 import {
   assertPermittedToRead,
@@ -72,6 +73,7 @@ export async function withPreparedImport<T>(
       ...{ stage: 'importing', ...before, server: ids.server, file: settings.file, idCheck },
       // A name that was given once stays, so that a run without --host does not break links.
       hosts: [...new Set([...(before?.hosts ?? []), ...settings.hosts])],
+      libraryAccount: ids.idOf('galaxy_user', LIBRARY_ACCOUNT_ROW),
       runs: (before?.runs ?? 0) + 1,
       isHeld: deps.isInNetwork,
     };

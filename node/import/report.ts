@@ -2,6 +2,7 @@
  * Writes the report of a run, as JSON and as text. Its lines are collected on disk, so memory does not grow with them.
  * Each line about a user is a line of both files and contains the account's id, which is how erasure finds it.
  */
+import type { Dirent } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fsyncPath } from '../../protocol/runtime/folders.js';
@@ -15,6 +16,11 @@ export type ImportReportLine =
 
 const BUFFER_CHARS = 64 * 1024;
 const MODE = 0o600;
+const SERVER_FOLDER = /^[0-9a-f]{16}$/;
+const REPORT_FILE = /^((report|dry-run)\.(txt|json)|conflicts\.yml)(\.tmp)?$/;
+/** A large server has millions of these, and none is about a user's data. All are counted, and the first are listed. */
+const BULK_RULES = new Set(['history-without-owner', 'item-without-history', 'job-internal']);
+const BULK_LINES_MAX = 1000;
 
 export class ImportReportWriter {
   /** The number of findings by rule. */
@@ -40,7 +46,9 @@ export class ImportReportWriter {
   /** Call `flush` regularly. */
   add(line: ImportReportLine): void {
     if (line.type === 'finding') {
-      this.counts[line.rule] = (this.counts[line.rule] ?? 0) + 1;
+      const count = (this.counts[line.rule] ?? 0) + 1;
+      this.counts[line.rule] = count;
+      if (count > BULK_LINES_MAX && BULK_RULES.has(line.rule)) return;
       if (line.isTemporary) this.temporary[line.rule] = (this.temporary[line.rule] ?? 0) + 1;
     }
     this.buffer += `${JSON.stringify(line)}\n`;
@@ -96,24 +104,43 @@ function formatLine(line: ImportReportLine): string {
   return withoutControlCharacters(`${account} user ${line.row} (${line.email}): ${amounts.join(', ') || 'no data'}`);
 }
 
-/** Removes the lines that contain any of the texts from all reports under the folder. */
+/** Removes the lines that contain any of the texts from all reports. Other files in the folder are left alone. */
 export async function removeFromReports(folder: string, texts: readonly string[]): Promise<void> {
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(
-    (error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? [] : Promise.reject(error)),
-  );
   const wanted = texts.map((text) => text.toLowerCase());
-  for (const entry of entries.filter((one) => one.isFile())) {
-    const path = join(entry.parentPath, entry.name);
-    if (path.endsWith('.tmp')) await rm(path, { force: true });
-    else await replaceFile(path, readLinesWithout(path, wanted));
+  const isWanted = (line: string) => {
+    const lower = line.toLowerCase();
+    return wanted.some((text) => lower.includes(text));
+  };
+  for (const server of await listFolder(folder)) {
+    if (!server.isDirectory() || !SERVER_FOLDER.test(server.name)) continue;
+    for (const file of await listFolder(join(folder, server.name))) {
+      if (!file.isFile() || !REPORT_FILE.test(file.name)) continue;
+      const path = join(folder, server.name, file.name);
+      if (path.endsWith('.tmp')) await rm(path, { force: true });
+      else if (await hasLine(path, isWanted)) await replaceFile(path, readLinesWithout(path, isWanted));
+    }
   }
 }
 
-async function* readLinesWithout(path: string, texts: readonly string[]): AsyncIterable<string> {
-  for await (const line of (await open(path)).readLines()) {
-    const lower = line.toLowerCase();
-    if (!texts.some((text) => lower.includes(text))) yield `${line}\n`;
+/** The node can list every folder that it has written reports to. */
+function listFolder(folder: string): Promise<Dirent[]> {
+  return readdir(folder, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) =>
+    /^(ENOENT|ENOTDIR|EACCES)$/.test(String(error.code)) ? [] : Promise.reject(error),
+  );
+}
+
+async function hasLine(path: string, isWanted: (line: string) => boolean): Promise<boolean> {
+  const file = await open(path);
+  try {
+    for await (const line of file.readLines()) if (isWanted(line)) return true;
+    return false;
+  } finally {
+    await file.close();
   }
+}
+
+async function* readLinesWithout(path: string, isWanted: (line: string) => boolean): AsyncIterable<string> {
+  for await (const line of (await open(path)).readLines()) if (!isWanted(line)) yield `${line}\n`;
 }
 
 export async function replaceFile(path: string, content: AsyncIterable<string> | string): Promise<void> {

@@ -20,6 +20,7 @@ export const importRequestSchema = z.object({
   mode: z.enum(['preview', 'dry-run', 'import']),
   finish: z.boolean().default(false),
   acceptDifferences: z.boolean().default(false),
+  acceptOlder: z.boolean().default(false),
   inPlace: z.boolean().default(false),
   root: path.optional(),
   paths: z
@@ -34,12 +35,14 @@ export const importRequestSchema = z.object({
 });
 export type ImportRequest = z.output<typeof importRequestSchema>;
 
+export const finishRequestSchema = z.object({ server: path.optional() });
+
 /** `done` and `total` are in a unit of the stage's own. */
 export type ImportProgress = { doing: string; done: number; total: number };
 
 export interface GalaxyImportDeps
   extends Omit<UserPlanDeps, 'accounts'>,
-    Omit<GalaxyAccountImporterDeps, 'store' | 'log' | 'beforeFirstEntry'>,
+    Omit<GalaxyAccountImporterDeps, 'store' | 'log'>,
     ImportHoldingDeps,
     GalaxySetupDeps {
   store: KeyValueStore;

@@ -16,6 +16,7 @@ import {
   DIRECTORY_CALLS_PER_SECOND,
   type ImportedUserPlan,
   LIBRARY_ACCOUNT_ROW,
+  listNewAccounts,
   planImportedUsers,
 } from './accounts/user-plan.js';
 import { AccountComparer, type AccountComparison, COMPARED_AMOUNTS } from './compare.js';
@@ -24,12 +25,18 @@ import { importRunErrors } from './errors.js';
 import { createDatasetFileSource, type GalaxyFileSource } from './files/file-source.js';
 import { type DatasetFileProbe, estimateFileImportMs } from './files/totals.js';
 import { bringAccountHome, finishImport } from './finish.js';
-import { holdImportedAccount } from './holding.js';
-import { countOpenItems, type GalaxyTableMarks, listChangedTables, readTableMarks } from './old-server.js';
+import { assertRoomToHold, holdImportedAccounts } from './holding.js';
+import {
+  countOpenItems,
+  type GalaxyTableMarks,
+  listChangedTables,
+  measureDatabaseAge,
+  readTableMarks,
+} from './old-server.js';
 import { type PreparedImport, withPreparedImport } from './preparation.js';
 import { ImportProgressReporter } from './progress.js';
 import { reconcileDrafts } from './reconcile.js';
-import { findHistoriesWithoutOwner, importHistories } from './records/histories.js';
+import { findHistoriesWithoutOwner, findItemsWithoutHistory, importHistories } from './records/histories.js';
 import { importInvocations } from './records/invocations.js';
 import { importPages } from './records/pages.js';
 import { importPreferences } from './records/preferences.js';
@@ -40,7 +47,7 @@ import type { GalaxyImportDeps, ImportProgress, ImportRequest } from './request.
 import { applyGalaxySetup, type GalaxySetupReport, planGalaxySetup } from './setup/galaxy-setup.js';
 import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
 import { describeRules, formatImportSummary, type ImportSummary } from './summary.js';
-import { AccountUnitWriter, type UnitTotals } from './units.js';
+import { AccountUnitWriter, readIfIntact, type UnitTotals } from './units.js';
 
 /** Invocations need their workflows and jobs, and preferences the current history. */
 const USER_PARTS: Record<string, UserImportPart> = {
@@ -78,7 +85,6 @@ export function runGalaxyImport(
       progress.begin('making the accounts writable');
       await finishImport(
         deps,
-        ids,
         { ...state, runs: state.runs - 1 },
         { signal, onProgress: (...at) => progress.update(...at) },
       );
@@ -86,6 +92,7 @@ export function runGalaxyImport(
     }
     progress.begin('checking the users');
     const marks = await readTableMarks(prepared.database);
+    state.newest = measureDatabaseAge(marks, request.acceptOlder ? {} : state.newest);
     const plan = await planImportedUsers(deps, { ...prepared, ...ids, signal }, mapping);
     const folder = join(deps.dataFolder, IMPORT_REPORTS_FOLDER, ids.server);
     const report = await ImportReportWriter.open(folder);
@@ -154,6 +161,7 @@ class GalaxyImportRun {
     const conflicts = await this.writeConflicts();
     if (conflicts !== undefined && request.mode !== 'dry-run')
       throw importRunErrors('conflicts', { users: pluralise(plan.conflicts.length, 'user'), file: conflicts });
+    if (deps.isInNetwork) assertRoomToHold(deps, listNewAccounts(plan));
     const probe = await this.files.probe();
     if (request.mode === 'preview') return { text: this.describePlan(probe), isMatched: true };
     // An unusable object store must stop the run before its first change.
@@ -231,14 +239,8 @@ class GalaxyImportRun {
     progress.begin('accounts', plan.users.size);
     for (const { account, state } of deps.isInNetwork ? plan.users.values() : [])
       if (state.account !== undefined) await bringAccountHome(deps, account);
-    const beforeFirstEntry = async (account: string) => {
-      if (deps.isInNetwork) await holdImportedAccount(deps, context.server, account);
-    };
-    await new GalaxyAccountImporter({ ...deps, beforeFirstEntry }, context).importAccounts(
-      plan,
-      this.note,
-      progress.addSteps,
-    );
+    if (deps.isInNetwork) await holdImportedAccounts(deps, context.server, listNewAccounts(plan), context.signal);
+    await new GalaxyAccountImporter(deps, context).importAccounts(plan, this.note, progress.addSteps);
   }
 
   private async bringData(): Promise<void> {
@@ -264,9 +266,13 @@ class GalaxyImportRun {
       }
     }
     for (const { account, row } of plan.closed) await this.bringAccount(account, row, '', []);
-    for await (const finding of findHistoriesWithoutOwner(context.database)) {
-      this.note(finding);
-      await report.flush();
+    for (const find of [findHistoriesWithoutOwner, findItemsWithoutHistory]) {
+      await readIfIntact('rows without an owner', this.note, async () => {
+        for await (const finding of find(context.database)) {
+          this.note(finding);
+          await report.flush();
+        }
+      });
     }
   }
 
@@ -300,7 +306,9 @@ class GalaxyImportRun {
       writer.findings,
     );
     if (parts.length > 0) {
-      await (user === LIBRARY_ACCOUNT_ROW ? comparer.compareLibraries() : comparer.compareUser(user));
+      await writer.attempt('comparison', () =>
+        user === LIBRARY_ACCOUNT_ROW ? comparer.compareLibraries() : comparer.compareUser(user),
+      );
       report.add({ type: 'user', account, row: user, email, amounts: comparer.amounts, isDryRun });
     }
     for (const finding of writer.findings) report.add({ type: 'finding', account, ...finding });
@@ -327,6 +335,11 @@ class GalaxyImportRun {
         : [];
     const elapsedMs = Math.round(deps.clock.monotonic() - this.inputs.startedAt);
     const needs = isDryRun ? await this.estimate(elapsedMs, setup.bytes, probe) : undefined;
+    const shared = { published: 0, byLink: 0 };
+    if (!settings.requiresSignIn)
+      await readIfIntact('published items', this.note, async () =>
+        Object.assign(shared, await countOpenItems(database)),
+      );
     const unsettled = Object.entries({ ...report.temporary, 'entry-invalid': report.counts['entry-invalid'] ?? 0 })
       .filter(([, count]) => count > 0)
       .map(([rule, count]) => `${count} × ${rule}`);
@@ -359,7 +372,7 @@ class GalaxyImportRun {
       warnings: warnings.filter((text) => typeof text === 'string'),
       users: { imported: plan.users.size, conflicts: plan.conflicts.length, differing: this.differingUsers },
       ...{ rights, amounts, files: this.files.totals(), units, setup, elapsedMs, ...(needs && { needs }) },
-      shared: settings.requiresSignIn ? { published: 0, byLink: 0 } : await countOpenItems(database),
+      shared,
       findings: report.counts,
       rules: describeRules(report.counts),
       report: { json: `${name}.json`, text: `${name}.txt`, ...(conflicts && { conflicts }) },
@@ -388,7 +401,7 @@ class GalaxyImportRun {
   /** Writes the report before finishing, which cannot be repeated, and again to say that it has happened. */
   private async conclude(given: ImportSummary): Promise<ImportResult> {
     const { deps, isDryRun } = this;
-    const { request, ids, report, progress, signal } = this.inputs;
+    const { request, report, progress, signal } = this.inputs;
     let summary = given;
     const write = () =>
       deps.reportLock.run(() =>
@@ -404,7 +417,7 @@ class GalaxyImportRun {
       await saveImportState(deps.store, state);
       if (request.finish && (isMatched || request.acceptDifferences)) {
         progress.begin('making the accounts writable');
-        await finishImport(deps, ids, state, { signal, onProgress: (...at) => progress.update(...at) });
+        await finishImport(deps, state, { signal, onProgress: (...at) => progress.update(...at) });
         summary = { ...summary, isFinished: true };
         await write();
       }

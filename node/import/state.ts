@@ -21,6 +21,10 @@ export interface ImportedServerState {
   hosts: string[];
   /** A digest of an id that the server shows, which changes with its `id_secret`. */
   idCheck: string;
+  /** The id of the account for the libraries, which cannot be derived without the old server. */
+  libraryAccount: string;
+  /** How new the database was when the latest run began. See `measureDatabaseAge`. */
+  newest?: Record<string, number>;
   /** The number of runs that were begun. */
   runs: number;
   /** `finishing` lasts while the accounts are made writable. From then on, no rows are imported. */
@@ -48,7 +52,7 @@ export function describeOpenImport(state: ImportedServerState): { what: string; 
   if (stage !== 'finished') {
     return {
       what: `The import of ${file} is unfinished, so its accounts are read-only.`,
-      remedy: `Stop the old server, and run \`galaxy-node import galaxy ${file} --finish\`.`,
+      remedy: `Stop the old server, and run \`galaxy-node import galaxy ${file} --finish\`. If it is gone for good, run \`galaxy-node import finish\`.`,
     };
   }
   const what = `The accounts imported from ${file} are local-only, so no other institution has a copy.`;

@@ -197,7 +197,8 @@ export class AccountUnitWriter {
     }
   }
 
-  private async attempt(subject: string, work: () => Promise<void>): Promise<void> {
+  /** Reports a failure of `work`, unless it must stop the run. */
+  async attempt(subject: string, work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {
@@ -249,6 +250,24 @@ function sliceDrafts(drafts: readonly SizedDraft[]): DraftLogEntry[][] {
 
 function countDatasets(records: readonly string[]): number {
   return records.filter((name) => name.startsWith('dataset/')).length;
+}
+
+/** Runs `read`, which concerns no account, and reports it if it meets damaged rows. */
+export async function readIfIntact(
+  subject: string,
+  report: (finding: ImportFinding) => void,
+  read: () => Promise<unknown>,
+): Promise<void> {
+  await read().catch((error: unknown) => {
+    if (!isDomainError(error, 'galaxy-source/unreadable')) throw error;
+    report({
+      rule: 'unit-failed',
+      table: 'database',
+      row: 0,
+      detail: `${subject}: ${error.message}`,
+      isTemporary: true,
+    });
+  });
 }
 
 /** Whether every further unit would fail too: the disk is full, or the database, the store or the lease is lost. */

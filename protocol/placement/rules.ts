@@ -71,6 +71,12 @@ export class SignedDataPlacementRules {
     return this.cachedDigest;
   }
 
+  /** How many further account rules a bulk issuer may add. A quarter of the limit is left for everybody else. */
+  countRoomForAccounts(signer: Signer, now: number): number {
+    const sample = signToken(signer, KIND, { account: '0'.repeat(16), isLocalOnly: false, serial: Math.floor(now) });
+    return Math.max(0, Math.floor((0.75 * RULE_CHARS_MAX - this.chars) / sample.length));
+  }
+
   tokensSince(revision: number): string[] {
     return [...this.signed.values()].filter((one) => one.revision > revision).map(({ token }) => token);
   }

@@ -48,8 +48,6 @@ export interface GalaxyAccountImporterDeps
   /** An instance of the import's own, so that users who sign in never queue behind it. */
   passwords: Pick<PasswordHashingService, 'hash' | 'verify'>;
   random: Random;
-  /** Called before the first entry of each new account, once the directory has it. Must be safe to repeat. */
-  beforeFirstEntry(account: string): Promise<void>;
 }
 
 type Report = (finding: ImportFinding) => void;
@@ -177,7 +175,6 @@ export class GalaxyAccountImporter {
       if (!isDomainError(error, 'directory/account-exists')) throw error;
     });
     if (claimed?.passwordHash !== names.passwordHash) await directory.update(account, names);
-    await this.deps.beforeFirstEntry(account);
   }
 
   private async hasSamePassword(user: GalaxyUser, state: ImportedUserState, { passwordHash }: AccountRecord) {
@@ -196,10 +193,15 @@ export class GalaxyAccountImporter {
     return this.unusableHash;
   }
 
-  private async close({ account, isMerged, isPurged, row }: ImportedUserPlan['closed'][number]): Promise<void> {
+  private async close({ account, isMerged, isPurged, row, state }: ImportedUserPlan['closed'][number]): Promise<void> {
     const { accounts, directory, histories } = this.deps;
     const record = await this.recordOf(account);
     if (record === undefined) return;
+    // If the row comes back, the next run must write the user again, and enable the account that is disabled here.
+    const { digest, ...kept } = state;
+    if (!isMerged && !record.deleted) kept.isDeleted = true;
+    if (digest !== undefined || kept.isDeleted !== state.isDeleted)
+      await this.deps.store.commit([buildImportedUserStateOp(this.context.server, row, kept)]);
     await importCredentials(this.deps, this.context.server, account, { key: undefined, identities: [] });
     if (isMerged) return;
     if (!record.deleted) await accounts.setDeleted(account, true);

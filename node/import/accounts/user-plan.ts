@@ -56,7 +56,7 @@ export interface ImportedUserPlan {
   users: Map<number, PlannedAccount>;
   accountOf(row: number): string | undefined;
   /** Users of earlier runs whom the old server has since purged, or whose row is gone. */
-  closed: { row: number; account: string; isMerged: boolean; isPurged: boolean }[];
+  closed: { row: number; account: string; isMerged: boolean; isPurged: boolean; state: ImportedUserState }[];
   /** Users who are not imported until the mapping file decides. `formatUserMapping(plan)` writes that file. */
   conflicts: UserConflict[];
   /** The decisions about users who are not imported yet, from the mapping file and from earlier runs. */
@@ -92,6 +92,12 @@ export function planImportedUsers(
   mapping: UserMapping = new Map(),
 ): Promise<ImportedUserPlan> {
   return new UserPlanner(deps, source).run(mapping);
+}
+
+/** Lists the accounts that no earlier run is known to have created. */
+export function listNewAccounts({ users, libraryAccount }: ImportedUserPlan): string[] {
+  const fresh = [...users.values()].filter(({ isMerged, state }) => !isMerged && state.account === undefined);
+  return fresh.map(({ account }) => account).concat(libraryAccount ?? []);
 }
 
 class UserPlanner {
@@ -170,8 +176,9 @@ class UserPlanner {
     this.candidates.push({ user, planned, record, decision, reasons: {}, holders: {} });
   }
 
-  private close(row: number, { account, isMerged = false }: ImportedUserState, isPurged: boolean): void {
-    if (account !== undefined) this.plan.closed.push({ row, account, isMerged, isPurged });
+  private close(row: number, state: ImportedUserState, isPurged: boolean): void {
+    const { account, isMerged = false } = state;
+    if (account !== undefined) this.plan.closed.push({ row, account, isMerged, isPurged, state });
     this.report(isPurged ? 'user-purged' : 'user-removed', row);
   }
 

@@ -181,7 +181,8 @@ function parseMetadata(row: GalaxyRow): JsonObject | undefined {
 
 /** Returns the state that Galaxy shows, except that a file whose metadata is being set counts as complete. */
 function getGalaxyState({ row, dataset }: GalaxyDatasetItem): string {
-  const state = getText(row.state || dataset?.state) ?? 'discarded';
+  // A row without any state keeps its file, but must not count as a good result.
+  const state = getText(row.state || dataset?.state) ?? (dataset ? 'error' : 'discarded');
   return state === 'setting_metadata' && dataset?.state === 'ok' ? 'failed_metadata' : state;
 }
 
@@ -246,6 +247,7 @@ function decideContent(
   const declared = getGalaxyState(placed.item);
   const size = Math.max(0, Math.floor(Number(dataset?.file_size) || 0));
   if (dataset === undefined) note('dataset-damaged', 'It has no row in the table "dataset".');
+  else if (!placed.item.row.state && !dataset.state) note('dataset-damaged', 'It has no state, and arrives as failed.');
   if (placed.isUnreadable && !isPurged(placed)) {
     if (placed.isOnlyCopy && needsFiles({ ...placed, isUnreadable: false }))
       note('dataset-unreadable', ONLY_COPY_ADVICE, true);

@@ -27,6 +27,11 @@ export const galaxySourceErrors = defineErrors('galaxy-source', {
     say: "Galaxy's database {database} failed to answer a query: {reason}.",
     mend: 'Check the database, and run the command again. It continues where it stopped.',
   },
+  unreadable: {
+    kind: 'corrupt',
+    say: "Galaxy's database {database} cannot return some rows: {reason}.",
+    mend: 'Repair or remove those rows, and run the command again.',
+  },
   'unknown-schema': {
     kind: 'not-implemented',
     say: "The schema of Galaxy's database is unknown to this version: {schema}.",

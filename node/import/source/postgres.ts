@@ -46,6 +46,12 @@ const COLUMNS = `SELECT relname AS table_name, attname AS column_name, typname A
   WHERE relkind IN ('r', 'p', 'v') AND attnum > 0 AND NOT attisdropped AND pg_table_is_visible(pg_class.oid)
     AND relname NOT LIKE 'pg\\_%' ORDER BY attnum`;
 
+/**
+ * The errors after which other rows can still be read: damaged data or files, a value that is invalid or too large, a
+ * standby's conflict with recovery, and the further queries of a transaction that one of these has aborted.
+ */
+const UNREADABLE_STATES = /^(XX...|58...|22...|54...|40001|40P01|25P02)$/;
+
 type Parameters = Record<string, string | undefined>;
 
 export async function connectToPostgres(
@@ -155,9 +161,10 @@ class PostgresConnection implements GalaxyConnection {
       return await this.statements.run(request);
     } catch (cause) {
       this.signal?.throwIfAborted();
-      const code = this.tables.size === 0 ? 'unreachable' : 'query-failed';
       // A refused connection to a name with several addresses has no message.
       const { message, code: reason } = cause as NodeJS.ErrnoException;
+      const failure = UNREADABLE_STATES.test(String(reason)) ? 'unreadable' : 'query-failed';
+      const code = this.tables.size === 0 ? 'unreachable' : failure;
       throw galaxySourceErrors(code, { database: this.name, reason: message || reason }, { cause });
     }
   }

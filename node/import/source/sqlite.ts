@@ -132,7 +132,9 @@ class SqliteConnection implements GalaxyConnection {
         parameters.map((value) => (typeof value === 'boolean' || Number.isInteger(value) ? BigInt(value ?? 0) : value)),
       );
     } catch (cause) {
-      throw galaxySourceErrors('query-failed', { database: this.name, reason: (cause as Error).message }, { cause });
+      const reason = (cause as Error).message;
+      const code = /malformed|too big/.test(reason) ? 'unreadable' : 'query-failed';
+      throw galaxySourceErrors(code, { database: this.name, reason }, { cause });
     }
   }
 

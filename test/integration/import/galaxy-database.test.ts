@@ -130,6 +130,12 @@ for (const system of ['sqlite', 'postgres'] as const) {
 
     if (system === 'sqlite') return;
 
+    it('tells rows that cannot be returned from a database that is lost', async () => {
+      const database = await galaxy.open();
+      await expect(database.query('SELECT 1 / 0 AS id')).rejects.toMatchObject({ code: 'galaxy-source/unreadable' });
+      await expect(database.select('tag', {})).resolves.toBeInstanceOf(Array);
+    });
+
     it('connects again after losing the connection, but never within a snapshot', async () => {
       const database = await galaxy.open();
       const disconnect = () =>

@@ -1,11 +1,12 @@
 /** Whole runs of an import, on a running node in this process. */
-import { readdirSync, readFileSync, renameSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { ImportRequest } from '../../../../node/import/request.js';
 import type { ImportSummary } from '../../../../node/import/summary.js';
 import { createNode } from '../../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../node/options.js';
+import { SignedDataPlacementRules } from '../../../../protocol/placement/rules.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { type ControlCommandProgressCallback, sendControlCommand } from '../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
@@ -142,11 +143,51 @@ it('skips what is unchanged, withdraws what has vanished, and never revives an e
       )
       .map(({ name }) => name);
   expect(findTraces().sort()).toEqual(['report.json', 'report.txt']);
+  mkdirSync(join(dataFolder, 'imports/archives'));
+  const foreign = ['dump.tmp', 'archives/report.txt'].map((name) => join(dataFolder, 'imports', name));
+  const bytes = Buffer.from([0xff, 0x0d, 0x0a, 0x80]);
+  for (const path of foreign) writeFileSync(path, bytes);
   await ask('user-erase', { login: 'bob', yes: true, wait: true });
   await eventually('the reports do not name the user', () => findTraces().length === 0);
   const last = await run({ finish: true });
   expect(last).toMatchObject({ isFinished: true, users: { imported: 1 }, findings: { 'user-erased': 1 } });
   expect([await accountOf('bob'), await node.parts.log.vector(bob), findTraces()]).toEqual([undefined, {}, []]);
+  expect(foreign.map((path) => readFileSync(path))).toEqual([bytes, bytes]);
+});
+
+it('rejects an older database, and can be finished without the old server', async () => {
+  const { galaxy, rows, ask, run, request } = await openScene();
+  const loose = await galaxy.insert('job', { history_id: null });
+  const stateless = await galaxy.addDataset(rows.paper, { content: 'kept\n', dataset: { state: null } });
+  expect((await run()).findings).toMatchObject({ 'item-without-history': 1, 'dataset-damaged': 1 });
+  expect(await (await request('ada', 'datasets/ID', stateless.id)).json()).toMatchObject({
+    state: 'error',
+    file_size: 5,
+  });
+  await galaxy.remove('job', loose);
+  await expect(run()).rejects.toMatchObject({ code: 'import/older-database' });
+  expect(await run({ acceptOlder: true })).toMatchObject({ isMatched: true });
+
+  renameSync(galaxy.file, `${galaxy.file}.away`);
+  await expect(ask('import-finish', { server: 'another' })).rejects.toMatchObject({ code: 'import/not-one' });
+  await ask('import-finish');
+  expect((await request('ada', 'histories', 0, 'POST')).status).toBe(200);
+  expect((await ask('import-status')).imports).toMatchObject([{ stage: 'finished' }]);
+});
+
+it('imports the other users when the database cannot return a row', async () => {
+  const { galaxy, rows, run, request } = await openScene();
+  await galaxy.update('job', rows.job, { tool_stdout: '~'.repeat(20_000) });
+  await galaxy.execute('PRAGMA wal_checkpoint(TRUNCATE)');
+  // A long value continues on further pages, each of which begins with the number of the next.
+  const file = galaxy.databaseUrl.replace(/^sqlite:\/\/\/|\?.*$/g, '');
+  const bytes = readFileSync(file);
+  const pageBytes = bytes.readUInt16BE(16);
+  const inside = bytes.indexOf('~'.repeat(pageBytes - 4));
+  bytes.writeUInt32BE(0x7fffffff, inside - (inside % pageBytes));
+  writeFileSync(file, bytes);
+  expect(await run()).toMatchObject({ isMatched: false, findings: { 'unit-failed': 1 } });
+  expect(await (await request('bob', 'datasets/ID/display', rows.reads.id)).text()).toBe('ACGT\n');
 });
 
 it('reads a file again that was repaired, edited behind a link, or lost on this node', async () => {
@@ -183,7 +224,14 @@ it('keeps the accounts of a member local-only until they are released', async ()
   onTestFinished(() => coordinator.stop());
   await ask('join', { line: (await coordinator.invite({ name: 'Uppsala' })).line });
   expect((await run({ mode: 'dry-run' })).text.join('\n')).toContain('can open 1 published item');
+  const { prototype } = SignedDataPlacementRules;
+  const [room, issue] = [vi.spyOn(prototype, 'countRoomForAccounts'), vi.spyOn(prototype, 'issueAll')];
+  onTestFinished(() => void vi.restoreAllMocks());
+  room.mockReturnValueOnce(1);
+  await expect(run()).rejects.toMatchObject({ code: 'import/too-many-accounts' });
   expect(await run()).toMatchObject({ isMatched: true });
+  expect(issue.mock.calls.map(([, rules]) => rules.length)).toEqual([2]);
+  expect(room.mock.results.at(-1)?.value).toBeGreaterThan(140_000);
   await expect(ask('import-release')).rejects.toMatchObject({ code: 'import/unfinished' });
   await expect(ask('drain')).rejects.toMatchObject({ code: 'import/unfinished' });
   expect(await run({ finish: true })).toMatchObject({ isFinished: true });

@@ -250,14 +250,26 @@ describe('a later run', () => {
     expect([erased.accountOf(5), erased.conflicts]).toEqual([undefined, []]);
   });
 
+  it('enables an account again whose row has come back', async () => {
+    const { galaxy, run, signIn, accountOf } = await openAccountHarness();
+    await galaxy.addUser('ada');
+    await run();
+    await galaxy.execute('CREATE TABLE kept AS SELECT * FROM galaxy_user; DELETE FROM galaxy_user');
+    await run();
+    expect(await signIn('ada', 'password')).toBe('accounts/deleted');
+    await galaxy.execute('INSERT INTO galaxy_user SELECT * FROM kept');
+    await run();
+    expect(await signIn('ada', 'password')).toBe(accountOf(1));
+  });
+
   it('completes an account whose claim was interrupted', async () => {
     const { galaxy, deps, run, signIn, accountOf } = await openAccountHarness();
     await galaxy.addUser('Not Valid', { email: 'ada@example.org', password: PBKDF2[0] });
-    deps.beforeFirstEntry.mockRejectedValueOnce(new Error('killed'));
+    const append = vi.spyOn(deps.log, 'append').mockRejectedValueOnce(new Error('killed'));
     await expect(run('users: {1: {username: ada}}')).rejects.toThrow('killed');
     await galaxy.update('galaxy_user', 1, { password: PBKDF2[1] });
     expect((await run()).appended).toContain('account.imported');
-    expect(deps.beforeFirstEntry).toHaveBeenCalledTimes(2);
+    expect(append.mock.calls.slice(0, 2).map(([account]) => account)).toEqual([accountOf(1), accountOf(1)]);
     expect(await signIn('ada', 'second password')).toBe(accountOf(1));
   });
 });
