@@ -5,7 +5,11 @@
 
 import type { Server } from 'node:http';
 import { createFastTunnels } from '../../protocol/blobs/fast-channel.js';
-import { findOldestSupportedPeerVersion, listStoredImportedServers } from '../../protocol/log/imported-servers.js';
+import {
+  findOldestSupportedPeerVersion,
+  ImportedServerWatcher,
+  listStoredImportedServers,
+} from '../../protocol/log/imported-servers.js';
 import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { AccountProxyNodePolicy } from '../../protocol/placement/proxies.js';
 import { enforceProxySecret } from '../../protocol/runtime/http/proxy-secret.js';
@@ -133,6 +137,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
     },
     { listen: options.listen, trustedProxies },
   );
+  const imports = lifecycle.add('imports', new ImportedServerWatcher(core.store, () => core.repository.accounts));
   const registrations = new NodeRegistrationServer(
     {
       host,
@@ -146,6 +151,7 @@ export function createCoordinatorServers(deps: CoordinatorServersDeps): Coordina
       reports,
       erasures,
       findOldestVersion: () => findOldestSupportedPeerVersion(core.store),
+      hasImports: () => imports.hasAny,
       signer: key,
       clock,
       log,

@@ -83,6 +83,8 @@ export interface NodeRegistrationServerDeps {
   erasures: Pick<CoordinatorAccountErasureService, 'news'>;
   /** Returns the oldest version that a member may run, which an import raises. It replaces `versionMin`. */
   findOldestVersion?(): Promise<string>;
+  /** Whether the repository records an imported Galaxy server. */
+  hasImports?(): boolean;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -359,6 +361,7 @@ export class NodeRegistrationServer {
       witness: terms.witness(),
       roster: this.takeRosterUpdate(session),
       erasures: this.deps.erasures?.news(),
+      ...(this.deps.hasImports?.() && { hasImports: true }),
       time: clock.now(),
       members: version,
     });
@@ -476,6 +479,7 @@ export class NodeRegistrationServer {
         kind: 'beat',
         time,
         erasures,
+        ...(this.deps.hasImports?.() && { hasImports: true }),
         roster: this.takeRosterUpdate(session),
         ...(witness === undefined ? {} : { witness }),
       });

@@ -91,6 +91,8 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
   visitors?: Pick<AnonymousUsersDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   userHomes?: RemoteUserAdministrationDeps['userHomes'];
   isErased: (account: string) => boolean;
+  /** Whether the node or its network has imported a Galaxy server. */
+  hasImports?: () => boolean;
   /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
   rights?: RoleGroupQuotaStore;
   institutions: InstitutionRoleGroupQuotaLogs | undefined;

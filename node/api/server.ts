@@ -52,7 +52,7 @@ import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
 import type { ApiRouteDepsAndOptions, ApiServerOptions } from './http/route-file.js';
 import { installJsonStreaming } from './http/streamed-responses.js';
-import { installImportedIdTranslation } from './imported/old-ids.js';
+import { installImportedHostMarking, installImportedIdTranslation } from './imported/old-ids.js';
 import { API_ROUTE_MODULES } from './routes.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
@@ -212,7 +212,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     const resource = getApiResourceName(url);
     if (resource !== undefined) served.add(resource);
   });
-  installImportedIdTranslation(app, deps);
+  installImportedHostMarking(app, deps);
   installSignInHandOff(app, context);
   installHomeNodeProxying(app, context);
   installJsonStreaming(app, log);
@@ -223,6 +223,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installEmailAndTermsCheck(app, deps);
   if (deps.audit) installAuditLogHooks(app, deps.audit);
   installFairScheduling(app, clock);
+  installImportedIdTranslation(app, deps);
   await deps.web?.register(app, boot);
   for (const register of [...API_ROUTE_MODULES, ...(options.routes ?? [])]) register(app, context);
   app.setNotFoundHandler(async (request, reply) => {

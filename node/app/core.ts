@@ -371,7 +371,8 @@ async function openData(
     ...(await listStoredImportedServers(store)).map((server) => server.log),
     ...((await neighbours.now.findImportLogs?.()) ?? []),
   ];
-  const importedServers = new ImportedServerRegistry({ institutions, findLogs, clock });
+  const importedServers = new ImportedServerRegistry({ institutions, findLogs, store, clock });
+  await importedServers.load();
   return { origins, unmerged, log, blobs, institutions, importedServers, placement, evicted, gate };
 }
 
@@ -379,7 +380,7 @@ function createAccounts(
   { options, live, runtime, key, lifecycle }: CoreBase,
   { store, lineage }: Storage,
   { membership, ids, unclaimed, guests, neighbours, tombstones, keyRing, secrets }: Ownership,
-  { log, institutions }: Pick<NodeCore, 'log' | 'institutions'>,
+  { log, institutions, importedServers }: Pick<NodeCore, 'log' | 'institutions' | 'importedServers'>,
   isOwnUser: NodeCore['isOwnUser'],
 ) {
   const { clock, random, logger } = runtime;
@@ -431,6 +432,7 @@ function createAccounts(
         institutions,
         rights: new LogBackedRoleGroupQuotaStore({ self: key.peerId, store, institutions }),
         isErased: tombstones.has,
+        hasImports: () => importedServers.isInUse,
       },
       live.follow(() => ({
         passwordHashing: options.passwordHashing,

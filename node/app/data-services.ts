@@ -91,7 +91,9 @@ export function createShareableItemDeps(core: NodeCore) {
   const community = live.follow(
     (): UserDataAccessSettings => ({
       rolesOf: (account, owner) => ({
-        has: (role) => accounts.roles.has(account, role, owner) || core.importedServers.isUserOf(role, account),
+        has: (role) =>
+          accounts.roles.has(account, role, owner) ||
+          (owner !== undefined && core.importedServers.isUserOf(role, account, owner)),
       }),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],

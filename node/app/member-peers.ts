@@ -109,6 +109,7 @@ export function createNodePeerNetwork(
       // Accept HTTP tunnels from all members. Each may proxy for some users, and the API checks that per request.
       takesDetours: () => true,
       onErasures: (news) => self().onErasures?.(news),
+      onImports: () => core.importedServers.noteAnnouncement(),
       onAway: () => self().onAway(),
       onCommand: (command) => self().onCommand(command),
       onClone: deps.onClone,

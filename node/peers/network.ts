@@ -116,6 +116,8 @@ export interface NodePeerNetworkDeps {
   onAway: () => void;
   /** Programs written against 0.2.0 may omit it. */
   onErasures: (news: AccountErasureSyncDigest) => void;
+  /** Called whenever the coordinator says that the network has an imported Galaxy server. */
+  onImports?: () => Promise<void>;
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Kills the process immediately. Present only if the node allows game days (failure drills). */
@@ -371,6 +373,7 @@ export class NodePeerNetwork implements LifecycleService {
           deps.onAway();
         },
         onErasures: deps.onErasures,
+        onImports: () => this.background.run("note the network's imports", async () => deps.onImports?.()),
         onPeers: (statuses) => this.peers.update(statuses),
         onWitness: (witness) => this.background.run('note the witness', () => lineage.note(WITNESS, witness)),
         onReachable: (reachable) => {

@@ -93,6 +93,8 @@ export interface NodeRegistrationClientDeps {
   onAway: () => void;
   /** Programs written against 0.2.0 may omit it. */
   onErasures: (news: AccountErasureSyncDigest) => void;
+  /** Called with each message that says that the network has an imported Galaxy server. */
+  onImports?: () => void;
   onPeers: (peers: PeerStatus[]) => void;
   /**
    * Called with the coordinator's signed progress record. The node returns it at its next registration, so that the
@@ -309,6 +311,7 @@ export class NodeRegistrationClient implements LifecycleService {
       this.checkVersion(first.version ?? FIRST_RELEASE_VERSION, oldest);
       this.problem = undefined;
       this.isWelcome = true;
+      if (first.hasImports) this.deps.onImports?.();
       this.aheadMs = clock.now() - first.time;
       this.recordMessage();
       stop.push(...this.keepAlive(stream, first.digestIntervalMs));
@@ -454,6 +457,7 @@ export class NodeRegistrationClient implements LifecycleService {
       this.aheadMs = this.deps.clock.now() - message.time;
       if (message.roster !== undefined) await this.deps.checkTerm?.(message);
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
+      if (message.hasImports) this.deps.onImports?.();
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);
     // A rejection can also arrive after a successful registration, if the node's membership is revoked.

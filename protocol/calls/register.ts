@@ -183,6 +183,8 @@ export const nodeRegistrationWelcomeSchema = z.object({
   witness: signedTokenSchema.optional(),
   roster: coordinatorListTokenSchema.optional(),
   erasures: erasureState.optional(),
+  /** Present if a member has imported a Galaxy server. Until then, nodes look for no old ids, links or keys. */
+  hasImports: z.boolean().optional(),
   time: unixMillisSchema,
   members: memberListDigestSchema,
 });
@@ -269,6 +271,7 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
     witness: signedTokenSchema.optional(),
     roster: coordinatorListTokenSchema.optional(),
     erasures: erasureState.optional(),
+    hasImports: z.boolean().optional(),
   }),
   coordinatorCommandSchema,
 ]);

@@ -4,8 +4,11 @@
  */
 import { IMPORTED_SERVERS_INDEX_KEY } from '../account/kinds/imported.js';
 import type { StampedAccountRecord } from '../account/patch.js';
+import type { LifecycleService } from '../runtime/lifecycle.js';
 import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
+import { isRoleGroupQuotaLogId } from '../trust/institution.js';
 import { FIRST_VERSION_THAT_SERVES_IMPORTS, OLDEST_SUPPORTED_PEER_VERSION } from '../wire/versions.js';
+import type { AccountLog } from './account-log.js';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountRecordDbKey, keyRangeUnder } from './namespaces.js';
 
 type Store = Pick<KeyValueStore, 'get' | 'iterate'>;
@@ -18,11 +21,34 @@ export async function listStoredImportedServers(store: Store): Promise<{ log: st
   const servers = [];
   for await (const [key, value] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, { ...range, limit: SERVERS_MAX })) {
     const log = Buffer.from(value).toString('latin1');
+    if (!isRoleGroupQuotaLogId(log)) continue;
     const row = getAccountRecordDbKey(log, 'importedServer', key.slice(range.gte.length));
     const record = parseStoredJson<StampedAccountRecord>(await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, row));
     servers.push({ log, hosts: (record?.last.hosts?.[1] ?? []) as string[] });
   }
   return servers;
+}
+
+/** Keeps track of whether the logs in a store record an imported server. */
+export class ImportedServerWatcher implements LifecycleService {
+  hasAny = false;
+  private unsubscribe: (() => void) | undefined;
+
+  constructor(
+    private readonly store: Store,
+    private readonly logs: () => Pick<AccountLog, 'onApplied'>,
+  ) {}
+
+  async start(): Promise<void> {
+    this.unsubscribe = this.logs().onApplied(({ account, entries }) => {
+      this.hasAny ||= isRoleGroupQuotaLogId(account) && entries.some(({ type }) => type === 'server.imported');
+    });
+    if ((await listStoredImportedServers(this.store)).length > 0) this.hasAny = true;
+  }
+
+  async stop(): Promise<void> {
+    this.unsubscribe?.();
+  }
 }
 
 /** Returns the oldest version that a peer may run. Versions that cannot serve imported accounts are out after an import. */

@@ -11,6 +11,7 @@ import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { AccountRecordPatch, StampedAccountRecord } from '../account/patch.js';
+import { listImportedServers } from '../account/read-only.js';
 import type { RecordGroupIndex, RecordGrouping } from '../account/record-groups.js';
 import type {
   AccountRecordKind,
@@ -311,8 +312,10 @@ export class MaterialisedAccountView implements AccountView {
 
   /** Marks all visible histories as changed at the given time, except those whose time is the same on every node. */
   bumpHistories(applied: number): void {
+    // Only an imported account has such histories, and finding them reads every record.
+    const isImported = listImportedServers(this).length > 0;
     for (const id of this.outlines.inOrder('history'))
-      if (this.importedUpdateTime(id) === undefined) this.touch('history', id, applied, new Set());
+      if (!isImported || this.importedUpdateTime(id) === undefined) this.touch('history', id, applied, new Set());
   }
 
   /** Returns and clears the pending index changes. Call `saved` once they are on disk. */

@@ -34,6 +34,8 @@ export interface AccountApiKeysDeps {
   mustBeHere: WaitUntilAccountServedHere;
   /** Programs written against 0.2.0 omit this. */
   isErased: (account: string) => boolean;
+  /** Whether the node or its network has imported a Galaxy server. */
+  hasImports?: () => boolean;
 }
 
 export type ListedApiKey = Pick<ApiKeyRecord, 'id' | 'hash' | 'createdAt'> & { ending: string | undefined };
@@ -137,7 +139,7 @@ export class AccountApiKeys {
     whenHere: WaitUntilAccountServedHere = this.deps.mustBeHere,
   ): Promise<{ account: string; view: AccountView } | undefined> {
     const hash = hashApiKey(key);
-    const account = isImportedApiKey(key) ? await this.findImported(hash) : accountOfApiKey(key);
+    const account = this.mayBeImported(key) ? await this.findImported(hash) : accountOfApiKey(key);
     if (account === undefined || this.deps.isErased?.(account)) return undefined;
     // On the home node the account log is enough to validate a key. Otherwise the directory must know the key.
     const isKnown = this.known.get(hash) === account || hasAccountLeaseFromCoordinator(this.deps.leases, account);
@@ -156,6 +158,11 @@ export class AccountApiKeys {
     if (this.known.size >= KNOWN_KEYS_MAX) this.known.clear();
     this.known.set(hash, account);
     return { account, view };
+  }
+
+  /** Whether a key can be an imported one. Without an import, a key of that form is rejected without any lookup. */
+  mayBeImported(key: string): boolean {
+    return isImportedApiKey(key) && (this.deps.hasImports?.() ?? false);
   }
 
   /** Returns the account of an imported key if this node holds its log, without checking that the key is still valid. */

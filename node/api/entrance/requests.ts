@@ -4,12 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { getViewerLinkAccount } from '../../../protocol/wire/viewer-links.js';
-import {
-  accountOfApiKey,
-  getApiKeyHashFromLogin,
-  getApiKeyLogin,
-  isImportedApiKey,
-} from '../../accounts/auth/api-keys.js';
+import { accountOfApiKey, getApiKeyHashFromLogin, getApiKeyLogin } from '../../accounts/auth/api-keys.js';
 import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { parseBasicAuth } from '../users/user-keys.js';
@@ -33,7 +28,7 @@ export function getRequestUserRef(
   const token = request.cookies[SESSION_COOKIE];
   if (key !== undefined) {
     if (isMasterKey(key, options)) return undefined;
-    if (isImportedApiKey(key)) return { login: getApiKeyLogin(key) };
+    if (accounts.keys.mayBeImported(key)) return { login: getApiKeyLogin(key) };
     const account = accountOfApiKey(key);
     return account === undefined ? undefined : { account };
   }

@@ -11,5 +11,6 @@ export function createIdTranslator(
   if (!resolver?.isNeeded) return undefined;
   const named = (query as Record<string, unknown>)[IMPORTED_SERVER_PARAMETER];
   const host = String(headers['x-forwarded-host'] ?? headers.host ?? '');
-  return resolver.forRequest({ named: named ? String(named) : undefined, host, view: caller.view });
+  const isAnonymous = caller.via === 'anonymous' || caller.via === 'visitor';
+  return resolver.forRequest({ named: named ? String(named) : undefined, host, view: caller.view, isAnonymous });
 }

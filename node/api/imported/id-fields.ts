@@ -13,6 +13,7 @@ import {
   HDA,
   HDCA,
   ID_FIELD_KINDS,
+  toText,
 } from './id-kinds.js';
 
 export type IdReplacer = (id: string, kind: ImportedIdKind) => string;
@@ -100,7 +101,7 @@ export function replaceFieldIds(fields: Fields, context: FieldContext): Fields {
     const kind = getFieldIdKind(path, fields, name);
     if (kind) return withinJson(value, (all) => mapItems(all, (one) => replaceInText(one, kind, replace)));
     // Without this prefix, the field is the name of a new history.
-    const isHistory = name === 'history' && String(value).startsWith('hist_id=');
+    const isHistory = name === 'history' && toText(value).startsWith('hist_id=');
     return isHistory ? replaceInText(value, undefined, replace) : value;
   });
 }
@@ -140,7 +141,7 @@ function replaceReferenceIds(value: unknown, replace: IdReplacer): unknown {
 
 /** Replaces the ids in the values of list filters, such as `q=history_id-eq&qv=ID`. */
 function replaceFilterIds(filters: unknown, values: unknown, { path, replace }: FieldContext): unknown {
-  const attributes = [filters].flat().map((filter) => String(filter).split('-')[0] ?? '');
+  const attributes = [filters].flat().map((filter) => toText(filter).split('-')[0] ?? '');
   return mapItems(values, (value, index) => {
     const attribute = attributes[index] ?? '';
     if (attribute === 'type_id') return replaceInText(value, undefined, replace);

@@ -16,6 +16,9 @@ const named = (kind: ImportedIdKind | null, names: string): Kinds =>
 const lookUp = (kinds: Kinds, name: unknown) =>
   typeof name === 'string' && Object.hasOwn(kinds, name) ? kinds[name] : undefined;
 
+/** Converts a value that no route has validated yet. `String` throws for an object such as `{"toString": 0}`. */
+export const toText = (value: unknown): string => (typeof value === 'object' ? '' : String(value));
+
 /** The kind of an id in a path, by the segment before it. */
 const BY_SEGMENT: Kinds = {
   ...named('history', 'histories history'),
@@ -131,7 +134,7 @@ export function getPathIdKind(path: string, options: Values = {}): ImportedIdKin
       .at(-1) ?? '';
   const kind = exception ? exception[1] : WITHOUT_IDS.has(segment) ? null : lookUp(BY_SEGMENT, segment);
   if (kind === HDA && options.hda_ldda === 'ldda') return LDDA;
-  if (kind === HDA && segment === 'contents' && /^dataset_collection/.test(String(options.type))) return HDCA;
+  if (kind === HDA && segment === 'contents' && /^dataset_collection/.test(toText(options.type))) return HDCA;
   return withInstance(kind, options);
 }
 
@@ -155,5 +158,5 @@ export function getSourceKind(source: unknown): ImportedIdKind | undefined {
 
 /** With `instance=true`, a workflow's id is that of one of its versions. */
 function withInstance(kind: ImportedIdKind | null | undefined, { instance }: Values) {
-  return kind === 'stored_workflow' && /^(true|1|yes|on|t|y)$/i.test(String(instance)) ? 'workflow' : kind;
+  return kind === 'stored_workflow' && /^(true|1|yes|on|t|y)$/i.test(toText(instance)) ? 'workflow' : kind;
 }

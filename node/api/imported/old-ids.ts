@@ -29,16 +29,14 @@ import {
   replacePagePathIds,
   replaceParameterIds,
 } from './id-fields.js';
+import { toText } from './id-kinds.js';
 
-/** Installs the hooks. Call this before those that redirect a browser to another host. */
-export function installImportedIdTranslation(
+/** Keeps an old host name in a link. Call this before installing the hooks that redirect a browser to another host. */
+export function installImportedHostMarking(
   app: FastifyInstance,
-  deps: Pick<ApiDeps, 'importedIds' | 'toolbox' | 'userTools'>,
+  { importedIds: resolver }: Pick<ApiDeps, 'importedIds'>,
 ): void {
-  const { importedIds: resolver } = deps;
   if (resolver === undefined) return;
-  app.decorateRequest('translateFormIds');
-
   app.addHook('onRequest', (request, _reply, done) => {
     // A redirect to the user's home node or to the network's address would lose the old host name.
     if (resolver.hasServers && isPageLoad(request) && isLinkWithoutServer(request.url)) {
@@ -47,7 +45,16 @@ export function installImportedIdTranslation(
     }
     done();
   });
+}
 
+/** Call this after `installFairScheduling`, so that the lookups wait for the caller's turn. */
+export function installImportedIdTranslation(
+  app: FastifyInstance,
+  deps: Pick<ApiDeps, 'importedIds' | 'toolbox' | 'userTools'>,
+): void {
+  const { importedIds: resolver } = deps;
+  if (resolver === undefined) return;
+  app.decorateRequest('translateFormIds');
   app.addHook('preValidation', (request, reply, done) => {
     const { url: route, config } = request.routeOptions;
     // The requests to an interactive tool are the tool's own.
@@ -117,7 +124,7 @@ function createDataInputCheck(
   if (!/^\/api\/(tools(\/\*)?|jobs(\/search)?)$/.test(routeOptions.url ?? '')) return undefined;
   let finder: ParameterFinder | undefined;
   const createFinder = () => {
-    const id = String(fields.tool_uuid ?? fields.tool_id ?? (params as Fields)['*']).replace(/\/build$/, '');
+    const id = toText(fields.tool_uuid ?? fields.tool_id ?? (params as Fields)['*']).replace(/\/build$/, '');
     const version = typeof fields.tool_version === 'string' ? fields.tool_version : undefined;
     const own = caller.view && userTools.tool(caller.view, caller, id);
     return createParameterFinder((own ?? toolbox.tool(id, version) ?? toolbox.tool(id))?.inputs ?? []);

@@ -29,7 +29,7 @@ interface Server {
 }
 
 export interface ImportedIdResolverDeps extends SharedItemOwnerLookupDeps {
-  servers: { readonly hasAny: boolean; list(): Server[]; discover(): Promise<void> };
+  servers: { readonly hasAny: boolean; readonly isInUse: boolean; list(): Server[]; discover(): Promise<void> };
   isStandalone: () => boolean;
   /** Whether the id has the time and node number of one that a member has issued. */
   looksIssued: (id: string) => boolean;
@@ -43,6 +43,7 @@ export interface ImportedIdOrigin {
   host: string;
   /** The caller's account. */
   view: AccountView | undefined;
+  isAnonymous: boolean;
 }
 
 /** The record kinds that the network's index of owners covers. */
@@ -85,15 +86,21 @@ const PART_KINDS: readonly ImportedIdKind[] = [
 const INSTITUTION_KINDS: readonly ImportedIdKind[] = ['role', 'galaxy_group', 'quota'];
 /** Kinds of which a form sends thousands, and whose records are not in the caller's log. */
 const LISTED_KINDS: readonly ImportedIdKind[] = ['galaxy_user', ...INSTITUTION_KINDS];
-/** Limits what one request costs. It is the number of other users' items that a tool run accepts. */
-const REMOTE_LOOKUPS_PER_SERVER_MAX = 1000;
+/**
+ * Limits what one request costs before its route has authorised it. `ids` is how many are translated, and `remote` how
+ * many of them other members are asked about, for each server. A tool run accepts 1000 items of other users.
+ */
+const LIMITS = {
+  user: { ids: 200_000, remote: 1000, budget: 'old-ids' },
+  anonymous: { ids: 1000, remote: 10, budget: 'anonymous-old-ids' },
+} as const;
 
 export class ImportedIdResolver {
   constructor(private readonly deps: ImportedIdResolverDeps) {}
 
-  /** Whether any id can be an old one. A member learns of other institutions' servers only when it asks. */
+  /** Whether any id can be an old one. */
   get isNeeded(): boolean {
-    return this.hasServers || !this.deps.isStandalone();
+    return this.deps.servers.isInUse;
   }
 
   get hasServers(): boolean {
@@ -116,6 +123,7 @@ export class ImportedIdTranslator {
   /** What `indexParts` has returned, by account and kind of record. */
   private readonly parts = new Map<string, ReadonlyMap<string, string>>();
   private choice: Promise<{ servers: Server[]; isAddressed: boolean }> | undefined;
+  private lookups = 0;
   private remoteLookups = 0;
 
   constructor(
@@ -123,13 +131,17 @@ export class ImportedIdTranslator {
     private readonly origin: ImportedIdOrigin,
   ) {}
 
+  private get limits() {
+    return LIMITS[this.origin.isAnonymous ? 'anonymous' : 'user'];
+  }
+
   /**
    * Returns the id here of the item of this kind that an imported server showed as `id`. Undefined if there is none, as
    * for an id that is already ours.
    * @throws `imported/ambiguous`, `imported/unknown-server`, `sharing/unconfirmed`
    */
   async translate(id: string, kind: ImportedIdKind): Promise<string | undefined> {
-    if (await this.isOurs(id, kind)) return undefined;
+    if (++this.lookups > this.limits.ids || (await this.isOurs(id, kind))) return undefined;
     const { servers } = await this.chooseServers();
     const found = new Map<string, Server>();
     let failure: unknown;
@@ -224,12 +236,9 @@ export class ImportedIdTranslator {
     }
     if (PART_KINDS.includes(kind)) return undefined;
     let owner = await log.ownerOf(derived);
-    if (
-      owner === undefined &&
-      ++this.remoteLookups <= REMOTE_LOOKUPS_PER_SERVER_MAX * this.deps.servers.list().length
-    ) {
+    if (owner === undefined && ++this.remoteLookups <= this.limits.remote * this.deps.servers.list().length) {
       if (kind === 'galaxy_user' && (await hasAccount(derived))) return derived;
-      owner = await otherHomes?.().ownerOf(derived);
+      owner = await otherHomes?.().ownerOf(derived, this.limits.budget);
     }
     if (owner === undefined) return undefined;
     this.owners.add(owner);
@@ -249,7 +258,8 @@ export class ImportedIdTranslator {
   /** Returns the present public name of a user whom the import gave another name. */
   private async findPublicName(server: Server, oldName: string): Promise<string | undefined> {
     const alias = deriveImportedId(server.id, 'username', oldName);
-    const account = (await this.deps.log.ownerOf(alias)) ?? (await this.deps.otherHomes?.().ownerOf(alias));
+    const account =
+      (await this.deps.log.ownerOf(alias)) ?? (await this.deps.otherHomes?.().ownerOf(alias, this.limits.budget));
     if (account === undefined) return undefined;
     const view = await new SharedItemOwnerLookup(this.deps).viewOf(account);
     return view.get('account', account)?.username;

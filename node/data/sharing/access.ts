@@ -105,13 +105,23 @@ export function getSharingLinkKey({ id = '', slug }: Pick<SharingFields, 'slug'>
   return id + deriveEntityId(id, 'link', slug ?? '').slice(0, 8);
 }
 
-/** Whether the reader may read a history, page, visualization or workflow. */
+/** Whether an id is enough. The ids of an imported server are in papers and scripts, and may be guessable. */
+function isReadById(owner: string | AccountView, policy: Pick<UserDataAccessSettings, 'isReadById'>): boolean {
+  if (typeof owner === 'string') return policy.isReadById?.(owner);
+  return policy.isReadById?.(owner.account) && listImportedServers(getOwnerView(owner)).length === 0;
+}
+
+/**
+ * Whether the reader may read a history, page, visualization or workflow. `ownedBy` is the owner's view; programs
+ * written against 0.3.0 pass the account's id.
+ */
 export function mayRead(
   reader: UserRequestingDataAccess,
-  owner: string,
+  ownedBy: string | AccountView,
   record: SharingFields & { id?: string },
   policy: Pick<UserDataAccessSettings, 'admitsVisitors' | 'isReadById' | 'isLocalOnly' | 'rolesOf'>,
 ): boolean {
+  const owner = typeof ownedBy === 'string' ? ownedBy : ownedBy.account;
   if (isReadBlockedByDataPlacement(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
@@ -120,7 +130,7 @@ export function mayRead(
   if (account !== undefined && Object.hasOwn(record.sharedWith, account)) return true;
   if (!isInAudience(reader, owner, record, policy)) return false;
   if (record.published) return true;
-  return Boolean(record.importable && (reader.links?.has(getSharingLinkKey(record)) || policy.isReadById?.(owner)));
+  return Boolean(record.importable && (reader.links?.has(getSharingLinkKey(record)) || isReadById(ownedBy, policy)));
 }
 
 /** Whether the reader is among those for whom an item is published or accessible by link, if it is. */
@@ -132,12 +142,7 @@ export function isInAudience(
 ): boolean {
   if (!audience) return true;
   const account = getSignedInAccount(reader);
-  return account !== undefined && (isImportedFrom(reader, audience) || policy.rolesOf(account, owner).has(audience));
-}
-
-/** Whether the reader was a user of the imported server. An account of another institution can be, after a merge. */
-function isImportedFrom({ view }: UserRequestingDataAccess, server: string): boolean {
-  return view !== undefined && listImportedServers(view).includes(server);
+  return account !== undefined && policy.rolesOf(account, owner).has(audience);
 }
 
 /**
@@ -151,9 +156,9 @@ export function mayReadShareable(
   policy: UserDataAccessSettings,
   embedded = record.id,
 ): boolean {
-  if (mayRead(reader, view.account, record, policy)) return true;
+  if (mayRead(reader, view, record, policy)) return true;
   if (!record.importable || !isReferenced(reader, getOwnerView(view), embedded, policy)) return false;
-  return mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, view.account, record, policy);
+  return mayRead({ ...reader, links: new Set([getSharingLinkKey(record)]) }, view, record, policy);
 }
 
 const referencesOfRequests = new WeakMap<UserRequestingDataAccess, { view: AccountView; ids: ReadonlySet<string> }>();
@@ -166,11 +171,7 @@ function isReferenced(
 ): boolean {
   const known = referencesOfRequests.get(reader);
   if (known?.view === view) return known.ids.has(id);
-  const ids = getIndirectlySharedIds(
-    view,
-    (shown) => mayRead(reader, view.account, shown, policy),
-    policy.findUnsharedPageIds,
-  );
+  const ids = getIndirectlySharedIds(view, (shown) => mayRead(reader, view, shown, policy), policy.findUnsharedPageIds);
   if (reader.request !== undefined) referencesOfRequests.set(reader, { view, ids });
   return ids.has(id);
 }
@@ -214,7 +215,7 @@ function findReferenceStarts(
   const known = startsOfRequests.get(reader);
   if (known?.view === view) return known.starts;
   const starts = new Map<string, HybridTimeWriterStamp>();
-  const isReadable = (shown: SharingFields) => mayRead(reader, view.account, shown, policy);
+  const isReadable = (shown: SharingFields) => mayRead(reader, view, shown, policy);
   for (const share of iterateIndirectShares(view, isReadable, policy.findUnsharedPageIds)) {
     const start = findSharingStart(reader, view, share.kind, share.record, policy);
     for (const id of share.ids) if (start < (starts.get(id) ?? NEVER_SHARED)) starts.set(id, start);
@@ -261,8 +262,7 @@ export function mayReadItem(
   }
   if (reader.admin || reader.view?.account === view.account) return true;
   const hasPathTo = (dataset: DatasetRecord) => {
-    // The ids of an imported server are in papers and scripts, and can be guessed if it had the default secret.
-    if (policy.isReadById?.(view.account) && listImportedServers(view).length === 0) return true;
+    if (isReadById(view, policy)) return true;
     if (mayManagePermissions(reader, view, dataset, policy)) return true;
     if (findContainingLibrary(view, dataset.history)) {
       // Users who may restore a deleted library dataset can still see it.
@@ -293,7 +293,7 @@ export function mayReadItem(
     case 'invocation': {
       const run = findShareableRun(view, id);
       if (!run || !reader.links?.has(getRunLinkKey(run.root)) || !isRunShared(view, run)) return false;
-      return [run.history, run.workflow].every((part) => mayRead(reader, view.account, part, policy));
+      return [run.history, run.workflow].every((part) => mayRead(reader, view, part, policy));
     }
   }
 }
@@ -424,9 +424,7 @@ export function mayAccessLibrary(
   const account = getSignedInAccount(reader);
   if (deleted) return false;
   if (!access?.length) return account !== undefined || policy.admitsVisitors;
-  return (
-    account !== undefined && access.some((role) => isImportedFrom(reader, role) || hasRole(account, view, role, policy))
-  );
+  return account !== undefined && access.some((role) => hasRole(account, view, role, policy));
 }
 
 /** Whether an account other than the owner's has all the roles of a dataset's restriction. */

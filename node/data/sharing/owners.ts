@@ -34,6 +34,9 @@ export interface ShareableItemWithOwner<K extends ShareableItemKind> {
 }
 export type HistoryWithOwner = ShareableItemWithOwner<'history'>;
 
+/** Lookups of each purpose have their own rate limit, so that the search for old ids cannot hide shared items. */
+export type OwnerLookupBudget = 'items' | 'old-ids' | 'anonymous-old-ids';
+
 /**
  * Access to the items of accounts whose home is another node. Programs written against 0.2.0 omit `confirm`,
  * `isForbidden` and `currentAmong`.
@@ -43,7 +46,7 @@ export interface OtherNodeSharedItemAccess {
    * Looks up in the network which account owns an entity id.
    * @throws `sharing/unconfirmed`
    */
-  ownerOf(id: string): Promise<string | undefined>;
+  ownerOf(id: string, budget?: OwnerLookupBudget): Promise<string | undefined>;
   /** Fetches an account's new entries from reachable holders, unless the local copy is newer than `freshMs`. */
   refresh(account: string, freshMs?: number): Promise<void>;
   refreshSharedWith(account: string): Promise<void>;

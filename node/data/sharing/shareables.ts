@@ -110,7 +110,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
       if ((own !== slug && record.id !== slug) || deleted || purged) continue;
       // Readers get the id in place of a slug that is withheld from them. Unlike the slug, it grants nothing.
       const invited = own === slug ? { ...reader, links: new Set([getSharingLinkKey(record)]) } : reader;
-      if (!mayRead(invited, account, record, this.deps.community)) continue;
+      if (!mayRead(invited, view, record, this.deps.community)) continue;
       auditNonOwnerRead(this.deps.community, reader, view, this.kind, record.id);
       return this.showTo(invited, { account, view, record });
     }
@@ -124,6 +124,9 @@ export class ItemSharingService<K extends ShareableItemKind> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
     if (reader === undefined) return this.filterLocalOnly(found, undefined).filter(({ record }) => !record.audience);
+    // An audience depends on the owner's institution, which the id of an imported account does not reveal.
+    const limiting = new Set(found.filter(({ record }) => record.audience).map(({ account }) => account));
+    await Promise.all([...limiting].map((account) => this.deps.refreshRights?.(account)));
     const isAdmitted = ({ account, record }: ShareableItemWithOwner<K>) =>
       reader.admin || reader.view?.account === account || isInAudience(reader, account, record, this.deps.community);
     return found

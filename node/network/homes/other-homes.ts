@@ -13,7 +13,7 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserDirectoryAccount } from '../../accounts/directory.js';
 import { remoteAccountReadErrors } from '../../data/sharing/errors.js';
-import type { OtherNodeSharedItemAccess } from '../../data/sharing/owners.js';
+import type { OtherNodeSharedItemAccess, OwnerLookupBudget } from '../../data/sharing/owners.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 export interface RemoteAccountReaderDeps {
@@ -62,15 +62,17 @@ interface Check {
 export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   private readonly checks = new LruCache<string, Check>(CACHED_CHECKS_MAX);
   private publishers: { at: number; owners: Promise<string[]> } | undefined;
-  private lookups = { since: 0, count: 0 };
+  private readonly lookups = new Map<OwnerLookupBudget, { since: number; count: number }>();
 
   constructor(private readonly deps: RemoteAccountReaderDeps) {}
 
-  async ownerOf(id: string): Promise<string | undefined> {
+  async ownerOf(id: string, budget: OwnerLookupBudget = 'items'): Promise<string | undefined> {
     const now = this.deps.clock.monotonic();
-    if (now - this.lookups.since > 60_000) this.lookups = { since: now, count: 0 };
-    this.lookups.count += 1;
-    if (this.lookups.count > LOOKUPS_PER_MINUTE) return undefined;
+    let used = this.lookups.get(budget) ?? { since: 0, count: 0 };
+    if (now - used.since > 60_000) used = { since: now, count: 0 };
+    this.lookups.set(budget, used);
+    used.count += 1;
+    if (used.count > LOOKUPS_PER_MINUTE) return undefined;
     return this.deps.directory.ownerOf(id).catch((cause: unknown) => {
       throw remoteAccountReadErrors('unconfirmed', {}, { cause });
     });

@@ -1,11 +1,21 @@
 /** An imported server whose node joins a network and leaves it again. */
-import { expect, it } from 'vitest';
-import { buildImportedAliasDraft } from '../../../protocol/account/kinds/imported.js';
+import { expect, it, vi } from 'vitest';
+import {
+  buildImportedAccountDraft,
+  buildImportedAliasDraft,
+  buildImportedServerDraft,
+} from '../../../protocol/account/kinds/imported.js';
 import { findOldestSupportedPeerVersion } from '../../../protocol/log/imported-servers.js';
 import { ImportedTestServer, OLD_ID } from '../../fixtures/node/api/imported-server.js';
 import { runSimScenario } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimHttpServers } from '../../sim/web.js';
+
+interface Outsider {
+  at: NodeMachine;
+  account: string;
+  key: string;
+}
 
 it('old ids, links and audiences hold at every node after the importing node has left', () =>
   runSimScenario({
@@ -27,7 +37,7 @@ it('old ids, links and audiences hold at every node after the importing node has
       const get = (path: string, key: string, at?: NodeMachine, headers: Record<string, string> = {}) =>
         world.until((scene.web as SimHttpServers).call('GET', path, { key, headers, ...(at && { at }) }));
       const members = [...world.nodes];
-      const outsiders: { at: NodeMachine; key: string }[] = [];
+      const outsiders: Outsider[] = [];
       for (const at of members) outsiders.push({ at, ...(await createUser(at, at.name.toLowerCase())) });
 
       const importer = world.addNode();
@@ -85,6 +95,48 @@ it('old ids, links and audiences hold at every node after the importing node has
       world.coordinator.kill();
       await world.pass(15_000);
       await expectServed(members[0]);
+      await scene.restart(world.coordinator);
+
+      // Another institution gains nothing by recording the same server, as the import of a clone would.
+      const [{ at, key, account }] = outsiders as [Outsider];
+      await world.until(
+        at.ask(async () => {
+          const { institutions, log } = at.services.core;
+          await institutions.append(() => [buildImportedServerDraft(closed.id, [])]);
+          await log.append(account, () => [buildImportedAccountDraft(account, closed.id, { isReadOnly: false })]);
+        }),
+      );
+      expect(await get(`/api/histories/${limited}`, key, at)).toMatchObject({ status: 403 });
+      expect(await get('/api/histories/published', key, at)).toMatchObject({ body: [{ id: free }] });
+    },
+  }));
+
+it('a member looks for old ids, links and keys only after the coordinator has announced an import', () =>
+  runSimScenario({
+    nodes: 2,
+    hasWeb: true,
+    async play(scene) {
+      const { world } = scene;
+      const [at, importer] = [...world.nodes] as [NodeMachine, NodeMachine];
+      const get = (path: string, key = '') => world.until((scene.web as SimHttpServers).call('GET', path, { key, at }));
+      const { importedServers, neighbours } = at.services.core;
+      const lookups = [vi.spyOn(importedServers, 'discover'), vi.spyOn(neighbours.directory, 'byKeyHash')];
+      await get('/u/anna/h/reads');
+      await get(`/api/dataset_collection_element/${OLD_ID}`);
+      world.coordinator.kill();
+      await world.pass(15_000);
+      expect(await get('/api/histories', 'ab'.repeat(16))).toMatchObject({ status: 401 });
+      for (const lookup of lookups) expect(lookup).not.toHaveBeenCalled();
+
+      await scene.restart(world.coordinator);
+      await world.pass(10_000);
+      await world.until(importer.ask(() => new ImportedTestServer(importer.services.core, 'old.example').record()));
+      await world.pass(5000);
+      expect(importedServers.isInUse).toBe(true);
+      world.coordinator.kill();
+      at.kill();
+      await world.until(at.start());
+      expect(at.services.core.importedServers.isInUse).toBe(true);
       await scene.restart(world.coordinator);
     },
   }));

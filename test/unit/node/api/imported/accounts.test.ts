@@ -1,5 +1,5 @@
 /** Imported accounts: they are read-only until the import is finished, and their shares keep their audience. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { removeErasedAccountFromShares } from '../../../../../node/network/erasure/shares.js';
 import type { AccountLogEntry } from '../../../../../protocol/account/entry.js';
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../../../protocol/account/kind.js';
@@ -155,4 +155,15 @@ it('still revokes access to a read-only account, and purges it', async () => {
   expect((await admin.delete(`/api/users/${user.account}`)).status).toBe(200);
   expect((await admin.delete(`/api/users/${user.account}?purge=true`)).status).toBe(200);
   expect((await api.core.log.view(user.account)).get('history', history)?.purged).toBe(true);
+});
+
+it('reads the histories of an account that has moved here only if it was imported', async () => {
+  const [ordinary, { user }] = [await api.user('hana'), await importUser('ida')];
+  await ordinary.post('/api/histories', { name: 'New' });
+  const read = vi.spyOn(MaterialisedAccountView.prototype, 'importedUpdateTime');
+  await api.core.log.adopted(ordinary.account);
+  expect(read).not.toHaveBeenCalled();
+  await api.core.log.adopted(user.account);
+  expect(read).toHaveBeenCalled();
+  read.mockRestore();
 });

@@ -1,6 +1,6 @@
 /** The ids and links of two imported servers that had the same `id_secret`, and so the same ids. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { listRouteParameters, replaceFieldIds } from '../../../../../node/api/imported/id-fields.js';
 import { ID_FIELD_KINDS, SOURCE_FIELDS } from '../../../../../node/api/imported/id-kinds.js';
 import { deriveElementId } from '../../../../../node/data/collections/traversal.js';
@@ -104,12 +104,15 @@ it('gives a private item the same response under both ids', async () => {
   }
 });
 
-it("keeps an imported dataset private although the node lets ids open other users' data", async () => {
+it("keeps imported datasets and link-only items closed although the node lets ids open other users' data", async () => {
   const open = await openTestApi({ 'sharing.readById': true });
   const [owner, reader] = [await open.user('owner'), await open.user('reader')];
   const server = await new ImportedTestServer(open.core, 'north.example').record(owner.account);
   await server.addHistory(owner.account);
   expect((await reader.get(`/api/datasets/${OLD_ID}`)).status).toBe(403);
+  await server.share(owner.account, 'history', { importable: true, slug: 'reads' });
+  for (const path of ['histories', 'datasets']) expect((await reader.get(`/api/${path}/${OLD_ID}`)).status).toBe(403);
+  expect((await reader.get('/u/owner/h/reads')).status).toBe(302);
 });
 
 it('accepts old ids in queries and filters', async () => {
@@ -252,6 +255,26 @@ it("replaces only the references among a workflow run's inputs", () => {
   expect(replaceFieldIds({ inputs: { 'a|reads': OLD_ID, 'a|label': OLD_ID } }, tool)).toEqual({
     inputs: { 'a|reads': HDA, 'a|label': OLD_ID },
   });
+});
+
+it('leaves it to the route to reject an object in the place of a text', async () => {
+  const odd = { toString: 0 };
+  const body = { history: odd, q: [odd], qv: ['x'], type: odd, instance: odd, tool_id: odd, workflow_id: OLD_ID };
+  for (const path of ['/api/histories', '/api/tools', `/api/histories/${OLD_ID}/contents/${OLD_ID}`]) {
+    const send = path.includes('contents') ? api.anonymous.put : api.anonymous.post;
+    expect((await send(path, body)).status, path).toBeLessThan(500);
+  }
+});
+
+it('limits the lookups for a caller who is not signed in', async () => {
+  const ownerOf = vi.spyOn(api.core.log, 'ownerOf');
+  const remote = vi.spyOn(api.core.neighbours.now.otherHomes, 'ownerOf');
+  const ids = Array.from({ length: 3000 }, (_, row) => encodeTestId(row + 10));
+  await api.anonymous.post('/api/histories?old_server=north.example', { job_ids: ids.join(',') });
+  // Each id is looked up as it is and as derived. The fixture has two servers.
+  expect(ownerOf).toHaveBeenCalledTimes(2 * 1000);
+  expect(remote.mock.calls.map(([, budget]) => budget)).toEqual(Array(2 * 10).fill('anonymous-old-ids'));
+  vi.restoreAllMocks();
 });
 
 const listApiSources = () =>

@@ -24,7 +24,7 @@ beforeEach(() => {
     self: 'here',
     directory: {
       byId: async (account) => ({ account, home: 'there' }) as UserDirectoryAccount,
-      ownerOf: async () => undefined,
+      ownerOf: async () => owners[0],
       sharedWith: async () => sharing,
       published: async () => {
         queries += 1;
@@ -56,6 +56,12 @@ it('items published on other nodes are fetched before listing, and refreshed aft
   clock.advance(5000);
   await homes.refreshPublished();
   expect([queries, pulled.length]).toEqual([3, 8]);
+});
+
+it('lookups of old ids do not use up those of shared items', async () => {
+  for (let count = 0; count < 6000; count++) await homes.ownerOf('id', 'anonymous-old-ids');
+  expect(await homes.ownerOf('id', 'anonymous-old-ids')).toBeUndefined();
+  expect([await homes.ownerOf('id'), await homes.ownerOf('id', 'old-ids')]).toEqual([owners[0], owners[0]]);
 });
 
 it('a listing does not wait for an unresponsive home node', async () => {
