@@ -25,6 +25,7 @@ interface ImportFlags extends CommonCliFlags {
   finish?: boolean;
   acceptDifferences?: boolean;
   acceptOlder?: boolean;
+  acceptOpenRegistration?: boolean;
   yes?: boolean;
   inPlace?: boolean;
   root?: string;
@@ -55,6 +56,7 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
     .option('--accept-older', "import a database that is older than the last run's, and withdraw what is newer")
     .option('--yes', 'do not ask for confirmation')
+    .option('--accept-open-registration', 'import a server that required a sign-in, although anybody can register here')
     .option('--root <folder>', "Galaxy's root folder, if it is not found")
     .option('--path <old=new>', 'a folder or file that has moved; may be repeated', collectMovedPath, [])
     .option('--database <url>', "the database's address, without a password, in place of database_connection")
@@ -139,6 +141,7 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
   const variables = Object.entries(process.env).filter(([name]) => PASSED_VARIABLES.test(name));
   const request: Omit<ImportRequest, 'mode'> = {
     ...{ file: resolve(file), finish, acceptDifferences, acceptOlder, inPlace, paths: flags.path, hosts: flags.host },
+    acceptOpenRegistration: flags.acceptOpenRegistration ?? false,
     root: flags.root && resolve(flags.root),
     mapping: flags.mapping && resolve(flags.mapping),
     databaseUrl: flags.database,

@@ -5,6 +5,7 @@ import type { OpenedOfflineNodeDataFolder } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { promptPassword } from '../cli/prompt.js';
@@ -37,7 +38,10 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n')
     .action((flags: CommonCliFlags & { email: string; username?: string; admin?: boolean; passwordStdin?: boolean }) =>
       runCommandAndExit(async () => {
-        const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
+        const fromStdin = flags.passwordStdin ?? false;
+        // An existing user's password is not changed, so it is not asked for.
+        const isPromotion = flags.admin && !fromStdin && (await isExistingUser(optionsOf(flags), flags.email));
+        const password = isPromotion ? '' : await promptPassword({ fromStdin, confirm: true });
         const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
         const result = (await runCommandOnLiveOrStoppedNode(optionsOf(flags), 'user-create', args)) as CreatedUser;
         printResult(flags, result, () => createdText(result, flags.email, flags.admin ?? false));
@@ -97,6 +101,17 @@ function describeValidKeys(login: string, count: number | undefined, isRevoking:
   if (count === 0) return isRevoking ? ['All API keys were revoked.'] : [];
   const keys = count === undefined ? 'API keys' : pluralise(count, 'API key');
   return [`The user can still use ${keys}. If someone else may have one, run \`galaxy-node user revoke ${login}\`.`];
+}
+
+async function isExistingUser(node: { options: NodeOptions; folder: string }, login: string): Promise<boolean> {
+  try {
+    await runCommandOnLiveOrStoppedNode(node, 'user-show', { login });
+    return true;
+  } catch (error) {
+    // Creating the user reports whatever else is wrong.
+    if (isDomainError(error)) return false;
+    throw error;
+  }
 }
 
 function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {

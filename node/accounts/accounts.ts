@@ -31,7 +31,12 @@ import { checkEmail, checkUsername, validateNewPassword } from './account-rules.
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
-import { isEmailUnverified, SignUpAndSignInGuard, type SignUpAndSignInGuardDeps } from './admission/admission.js';
+import {
+  buildEmailUnprovenDraft,
+  isEmailUnproven,
+  SignUpAndSignInGuard,
+  type SignUpAndSignInGuardDeps,
+} from './admission/admission.js';
 import type { EmailAddressSource, SignUpAndSignInRules } from './admission/policy.js';
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
 import {
@@ -362,9 +367,11 @@ export class Accounts implements LifecycleService {
     // A password reset may mean that the real owner of an unverified e-mail address is reclaiming the account, so
     // revoke the credentials of the person who registered it.
     const record = (await this.deps.accountLog.view(account)).get('account', account);
-    if (isReset && record && isEmailUnverified(record)) {
+    if (isReset && record && this.admission.isAddressInDoubt(record)) {
       await this.identities.unlink(account);
       await this.keys.revokeAll(account);
+      if (isEmailUnproven(record))
+        await this.deps.accountLog.append(account, () => [buildEmailUnprovenDraft(account, false)]);
     }
     await this.append(account, 'account.updated', {
       id: account,

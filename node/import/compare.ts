@@ -36,7 +36,7 @@ const LDDA = 'library_dataset_dataset_association';
 const HISTORIES_PER_QUERY = 50;
 const ROWS_PER_PAGE = 500;
 const EXPLAINS_ABSENCE = /^(job-internal|document-damaged|library-damaged)$/;
-const EXPLAINS_SIZE = /^(dataset-(file-missing|unreadable|unfinished|damaged)|file-.*)$/;
+const EXPLAINS_SIZE = /^(dataset-(file-missing|history-purged|unreadable|unfinished|damaged)|file-.*)$/;
 const STATES_WITH_FILE = new Set<unknown>(['ok', 'empty', 'error', 'failed_metadata']);
 const FILE_COLUMNS = 'd.file_size AS size, d.state AS state, CASE WHEN d.purged OR i.purged THEN 1 ELSE 0 END AS gone';
 

@@ -62,6 +62,11 @@ export const importRunErrors = defineErrors('import', {
     say: 'An import in a network needs the coordinator, which this node has not reached within {seconds} s.',
     mend: 'Run `galaxy-node doctor`, and repeat the command once the node is connected.',
   },
+  'open-registration': {
+    kind: 'conflict',
+    say: 'The old server required a sign-in, but anybody can register at this node, and could then read its published items and libraries.',
+    mend: 'Run `galaxy-node config set allowRegistration false`, or add --accept-open-registration.',
+  },
   conflicts: {
     kind: 'conflict',
     say: 'Nothing was imported, because the address or name of {users} cannot be used.',

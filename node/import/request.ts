@@ -21,6 +21,7 @@ export const importRequestSchema = z.object({
   finish: z.boolean().default(false),
   acceptDifferences: z.boolean().default(false),
   acceptOlder: z.boolean().default(false),
+  acceptOpenRegistration: z.boolean().default(false),
   inPlace: z.boolean().default(false),
   root: path.optional(),
   paths: z

@@ -6,7 +6,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buildImportedServerDraft } from '../../protocol/account/kinds/imported.js';
+import { describeError } from '../../protocol/runtime/errors.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { isSignUpOpenToAnyone } from '../accounts/admission/policy.js';
 import { GalaxyAccountImporter } from './accounts/account-importer.js';
 import { importLibraries } from './accounts/libraries.js';
 import { importRights } from './accounts/rights.js';
@@ -48,6 +50,7 @@ import { applyGalaxySetup, type GalaxySetupReport, planGalaxySetup } from './set
 import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
 import { describeRules, formatImportSummary, type ImportSummary } from './summary.js';
 import { AccountUnitWriter, readIfIntact, type UnitTotals } from './units.js';
+import type { RemovalOptions } from './vanished.js';
 
 /** Invocations need their workflows and jobs, and preferences the current history. */
 const USER_PARTS: Record<string, UserImportPart> = {
@@ -67,7 +70,7 @@ const DIRECTORY_CALLS_PER_USER = 5;
 /** A preview, and the end of an interrupted finish, have no summary. */
 export type ImportResult = { text: string[]; isMatched: boolean } & Partial<ImportSummary>;
 
-/** @throws the errors of `withPreparedImport`, `import/conflicts`, and those that `isFatalForImport` accepts */
+/** @throws the errors of `withPreparedImport`, `import/open-registration`, `import/conflicts`, and those that `isFatalForImport` accepts */
 export function runGalaxyImport(
   deps: GalaxyImportDeps,
   request: ImportRequest,
@@ -158,6 +161,7 @@ class GalaxyImportRun {
   async run(): Promise<ImportResult> {
     const { deps, context, isDryRun } = this;
     const { request, plan, state, progress } = this.inputs;
+    if (this.isOpenToStrangers() && request.mode !== 'dry-run') throw importRunErrors('open-registration');
     const conflicts = await this.writeConflicts();
     if (conflicts !== undefined && request.mode !== 'dry-run')
       throw importRunErrors('conflicts', { users: pluralise(plan.conflicts.length, 'user'), file: conflicts });
@@ -192,6 +196,13 @@ class GalaxyImportRun {
     const account = finding.table === 'galaxy_user' ? this.context.accountOf(finding.row) : undefined;
     this.inputs.report.add({ type: 'finding', account, ...finding });
   };
+
+  /** What a server behind a sign-in has published is limited to this institution's users, whoever they are. */
+  private isOpenToStrangers(): boolean {
+    const { settings, request } = this.inputs;
+    const { rules } = this.deps.accounts.admission;
+    return settings.requiresSignIn && !request.acceptOpenRegistration && isSignUpOpenToAnyone(rules);
+  }
 
   /** Returns the path of the mapping file to complete, if there are conflicts. */
   private async writeConflicts(): Promise<string | undefined> {
@@ -265,7 +276,8 @@ class GalaxyImportRun {
         await this.bringAccount(account, row.id, email, parts);
       }
     }
-    for (const { account, row } of plan.closed) await this.bringAccount(account, row, '', []);
+    for (const { account, row, isMerged, isPurged } of plan.closed)
+      await this.bringAccount(account, row, '', [], { keepsItems: isMerged || !isPurged });
     for (const find of [findHistoriesWithoutOwner, findItemsWithoutHistory]) {
       await readIfIntact('rows without an owner', this.note, async () => {
         for await (const finding of find(context.database)) {
@@ -282,6 +294,7 @@ class GalaxyImportRun {
     user: number,
     email: string,
     parts: readonly (readonly [string, AsyncIterable<ImportUnit>])[],
+    removal: RemovalOptions = {},
   ) {
     const { deps, context, isDryRun } = this;
     const { marks, report, progress } = this.inputs;
@@ -294,7 +307,7 @@ class GalaxyImportRun {
     try {
       if (!isDryRun && !deps.isErased(account)) await bringAccountHome(deps, account);
       for (const [name, units] of parts) await writer.writeAll(name, units);
-      await writer.removeVanished();
+      await writer.removeVanished(removal);
     } catch (error) {
       if (!deps.isErased(account)) throw error;
     }
@@ -346,6 +359,7 @@ class GalaxyImportRun {
     const missing =
       unsettled.length > 0 && `Some data ${isDryRun ? 'would be' : 'is'} missing: ${unsettled.join(', ')}.`;
     const problems = [
+      isDryRun && this.isOpenToStrangers() && describeError(importRunErrors('open-registration')),
       conflicts &&
         `The address or name of ${pluralise(plan.conflicts.length, 'user')} cannot be used. Decide in a copy of ${conflicts}, and give it with --mapping.`,
       needs &&

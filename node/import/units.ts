@@ -14,7 +14,7 @@ import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../..
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from './context.js';
 import { reconcileDrafts } from './reconcile.js';
 import { IMPORT_NAMESPACES } from './state.js';
-import { buildRemovalDrafts, hasRecord, listRemovableRecords } from './vanished.js';
+import { buildRemovalDrafts, hasRecord, listRemovableRecords, type RemovalOptions } from './vanished.js';
 
 export const UNIT_IMPORT_RULES = {
   'entry-invalid':
@@ -102,7 +102,7 @@ export class AccountUnitWriter {
   }
 
   /** Withdraws the records whose rows have vanished. Call it after all of the account's units. */
-  async removeVanished(): Promise<void> {
+  async removeVanished(options: RemovalOptions = {}): Promise<void> {
     // After a failure, a record that no unit has described may still have its row.
     if (!this.isComplete) return;
     const stale = [...this.rows].filter(([key, { former }]) => !this.seen.has(key) || former.length > 0);
@@ -115,8 +115,8 @@ export class AccountUnitWriter {
     const view = await this.deps.log.view(this.target.account, { inPassing: true });
     const drafts: DraftLogEntry[] = [];
     for (const name of vanished) {
-      const removal = buildRemovalDrafts(view, name);
-      if (removal.length > 0) this.report('row-vanished', name);
+      const removal = buildRemovalDrafts(view, name, options);
+      if (removal.length > 0 && !options.keepsItems) this.report('row-vanished', name);
       drafts.push(...removal);
     }
     const ops = stale.map(

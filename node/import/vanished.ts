@@ -30,12 +30,21 @@ export function hasRecord(view: AccountView, name: string): boolean {
   return view.get(kind, id) !== undefined;
 }
 
+export interface RemovalOptions {
+  /** Closes the records to other users, but does not mark them as deleted. */
+  keepsItems?: boolean;
+}
+
 /** Returns no entries if the record is already withdrawn. */
-export function buildRemovalDrafts(view: AccountView, name: string): DraftLogEntry[] {
+export function buildRemovalDrafts(
+  view: AccountView,
+  name: string,
+  { keepsItems }: RemovalOptions = {},
+): DraftLogEntry[] {
   const [kind, id] = name.split('/') as [RemovableKind, string];
   const record = view.get(kind, id);
   if (record === undefined) return [];
-  const fields: JsonObject = record.deleted ? {} : { deleted: true };
+  const fields: JsonObject = record.deleted || keepsItems ? {} : { deleted: true };
   if ('published' in record && record.published) fields.published = false;
   if ('importable' in record && record.importable) fields.importable = false;
   // The readers of a history or library may still open a dataset that was deleted.

@@ -208,6 +208,8 @@ describe('CLI commands', () => {
         /^ada \(ada@example.org\) already exists\. .*\nThe user is now an administrator of this node\.$/,
       ),
     });
+    const withoutPassword = await command(folder, ['user', 'create', '--admin', '--email', 'ada@example.org']);
+    expect(withoutPassword).toMatchObject({ code: 0, stdout: expect.stringContaining('already an administrator') });
     expect(await create('linus')).toMatchObject({ code: 0 });
     for (const [name, admin] of [
       ['grace', true],

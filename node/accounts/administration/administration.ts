@@ -8,7 +8,6 @@ import type { AccountRecord, AccountView } from '../../../protocol/account/recor
 import { parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
-import { isEmailUnverified } from '../admission/admission.js';
 import { getNextSessionCutoff } from '../auth/revocations.js';
 import { getSessionRevocationCutoff, isSessionRevoked, type SessionTokenClaims } from '../auth/session.js';
 import { accountErrors } from '../errors.js';
@@ -76,7 +75,8 @@ export class UserAdministration {
     const { accounts } = this.deps;
     const source = (await accounts.remote.has(account)) ? accounts.remote : this.deps.accountLog;
     const record = (await source.view(account)).get('account', account);
-    if (record && isEmailUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
+    if (record && accounts.admission.isAddressInDoubt(record))
+      throw accountErrors('unverified-admin', { email: record.email });
     await accounts.admins.grant(account);
   }
 

@@ -22,6 +22,7 @@ import {
 
 export const SIGN_UP_STATUS_PREFERENCE_PREFIX = 'admission:';
 const UNVERIFIED = `${SIGN_UP_STATUS_PREFERENCE_PREFIX}unverified`;
+const UNPROVEN = `${SIGN_UP_STATUS_PREFERENCE_PREFIX}unproven`;
 
 export type PendingSignUpRequirement = 'verify-email' | 'accept-terms';
 type WithPreferences = Pick<AccountRecord, 'preferences'>;
@@ -60,6 +61,14 @@ export class SignUpAndSignInGuard {
     return this.rules['accounts.verifyEmail'] && isEmailUnverified(record);
   }
 
+  /**
+   * Whether the address may be someone else's. An imported address that nobody has confirmed does not keep its user from
+   * working, but counts as unconfirmed wherever an address that a user types would.
+   */
+  isAddressInDoubt(record: WithPreferences): boolean {
+    return isEmailUnverified(record) || (isEmailUnproven(record) && needsEmailVerification(this.rules, 'user'));
+  }
+
   pendingStep(record: WithPreferences): PendingSignUpRequirement | undefined {
     if (this.awaitsVerification(record)) return 'verify-email';
     const url = this.rules['accounts.termsUrl'];
@@ -67,7 +76,7 @@ export class SignUpAndSignInGuard {
   }
 
   setVerified(account: string): Promise<void> {
-    return this.save(account, 'email.verified', { [UNVERIFIED]: null });
+    return this.save(account, 'email.verified', { [UNVERIFIED]: null, [UNPROVEN]: null });
   }
 
   acceptTerms(account: string, url: string): Promise<void> {
@@ -100,6 +109,15 @@ export function isEmailUnverified({ preferences }: WithPreferences): boolean {
 
 export function buildEmailUnverifiedDraft(account: string, isUnverified: boolean): DraftLogEntry {
   return preferenceDraft(account, { [UNVERIFIED]: isUnverified || null });
+}
+
+/** Whether the address was imported from a server that never asked its users to confirm theirs. */
+export function isEmailUnproven({ preferences }: WithPreferences): boolean {
+  return preferences[UNPROVEN] === true;
+}
+
+export function buildEmailUnprovenDraft(account: string, isUnproven: boolean): DraftLogEntry {
+  return preferenceDraft(account, { [UNPROVEN]: isUnproven || null });
 }
 
 /**

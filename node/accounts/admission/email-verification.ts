@@ -13,6 +13,7 @@ import type { SecretCipher } from '../auth/api-keys.js';
 import { SignInThrottle } from '../auth/attempts.js';
 import { accountErrors } from '../errors.js';
 import type { OutgoingMailQueue } from '../mail/mail.js';
+import { isEmailUnproven } from './admission.js';
 
 export const EMAIL_VERIFICATION_PATH = '/user/activate';
 const LINK_LIFETIME_HOURS = 24;
@@ -95,7 +96,8 @@ export class EmailVerification {
     const record = await accounts.record(account);
     if (until <= clock.now() || ![email, currentEmail].includes(record.email)) throw accountErrors('bad-verification');
     await accounts.rename(account, { email }, 'user');
-    if (accounts.admission.awaitsVerification(record)) await accounts.admission.setVerified(account);
+    if (accounts.admission.awaitsVerification(record) || isEmailUnproven(record))
+      await accounts.admission.setVerified(account);
   }
 }
 

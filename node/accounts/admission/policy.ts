@@ -58,6 +58,11 @@ export function needsEmailVerification(rules: SignUpAndSignInRules, source: Emai
   return source === 'user' || (source === 'provider' && rules['accounts.emailDomains'] !== null);
 }
 
+/** Whether a stranger may get an account. A provider may be a public one, and an unconfirmed domain proves nothing. */
+export function isSignUpOpenToAnyone(rules: SignUpAndSignInRules): boolean {
+  return rules.allowRegistration && (rules['accounts.emailDomains'] === null || !needsEmailVerification(rules, 'user'));
+}
+
 /** Whether any admission rule is set that anonymous use would bypass. */
 export function hasSignUpOrSignInRestrictions(rules: SignUpAndSignInRules): boolean {
   return (

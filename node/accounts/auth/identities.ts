@@ -53,6 +53,14 @@ export class LinkedIdentities {
     return listLinkedIdentities(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
   }
 
+  /** Whether the identity was linked to the account, and no longer is. */
+  async wasUnlinked(account: string, identity: Pick<OpenIdIdentity, 'issuer' | 'subject'>): Promise<boolean> {
+    const hashes = new Set(listHashes(identity));
+    const view = await this.deps.accountLog.view(account, { inPassing: true });
+    const links = [...view.list('identity')].filter(({ hash }) => hashes.has(hash));
+    return links.length > 0 && links.every(({ revoked }) => revoked);
+  }
+
   async hasAny(account: string): Promise<boolean> {
     return listLinkedIdentities(await this.deps.accountLog.view(account)).length > 0;
   }

@@ -16,7 +16,7 @@ import { ThroughputLimiter } from '../../../protocol/runtime/waiting/throttle.js
 import { getArgon2Hash } from '../../../protocol/trust/wrapped-password.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import { redactIfPurged } from '../../accounts/administration/administration.js';
-import { buildEmailUnverifiedDraft } from '../../accounts/admission/admission.js';
+import { buildEmailUnprovenDraft, buildEmailUnverifiedDraft } from '../../accounts/admission/admission.js';
 import type { PasswordHashingService } from '../../accounts/auth/passwords.js';
 import { getNextSessionCutoff } from '../../accounts/auth/revocations.js';
 import type { UserDirectory } from '../../accounts/directory.js';
@@ -126,11 +126,22 @@ export class GalaxyAccountImporter {
 
   private async write(user: GalaxyUser, planned: PlannedAccount, role: number | undefined, report: Report) {
     const { server, signal, encodeId } = this.context;
-    const { passwordStamp, isDeleted, isInactive, key, identities } = user;
+    const { passwordStamp, isDeleted, isInactive, isUnproven, key, identities } = user;
     const { account, isMerged, state: before } = planned;
     const chosen = before.chosen ?? [];
-    const state = { account, isMerged, chosen, isDeleted, isInactive, ...(isMerged ? {} : { passwordStamp }) };
-    const digest = hash('sha256', JSON.stringify([state, user.username, key, identities, role]));
+    const state = {
+      account,
+      isMerged,
+      chosen,
+      isDeleted,
+      isInactive,
+      ...(isMerged ? {} : { passwordStamp, isUnproven }),
+    };
+    // A merged account stays enabled, so a user who is locked out of the old server must lose the way into it. Nor may
+    // the old server's credentials administer this node.
+    const isLockedOut = isMerged && (isDeleted || isInactive || this.deps.accounts.isAdmin(account));
+    const credentials = isLockedOut ? { key: undefined, identities: [] } : { key, identities };
+    const digest = hash('sha256', JSON.stringify([state, user.username, credentials, role]));
     if (digest === before.digest && !planned.isRenamed) return;
     if (this.deps.isInNetwork) await this.pace.take(DIRECTORY_CALLS_PER_ACCOUNT, signal);
     const drafts = isMerged ? [] : await this.writeOwnAccount(user, planned);
@@ -140,8 +151,6 @@ export class GalaxyAccountImporter {
     if (user.username !== '' && (isMerged || user.username !== planned.username))
       drafts.push(buildImportedAliasDraft(server, 'username', user.username, account));
     await this.append(account, drafts, user.row, state);
-    // A merged account stays enabled, so a user who is locked out of the old server must lose the way into it.
-    const credentials = isMerged && (isDeleted || isInactive) ? { key: undefined, identities: [] } : user;
     const problems = await importCredentials(this.deps, server, account, credentials);
     for (const rule of problems) report(createFinding(rule, 'galaxy_user', user.row));
     if (problems.length === 0)
@@ -161,10 +170,14 @@ export class GalaxyAccountImporter {
     const change: LogEntryPayload<'account.updated'> = { id, ...names };
     if (user.isDeleted !== (state.isDeleted ?? false)) change.deleted = user.isDeleted;
     if (record !== undefined && (!isSamePassword || change.deleted)) change.sessionsNotBefore = await this.cutoffOf(id);
+    // A confirmation on this node holds until the address changes.
+    const isSameProof =
+      user.isUnproven === (state.isUnproven ?? false) && !(user.isUnproven && record?.email !== email);
     return [
       ...(isNew ? [createDraftEntry('account.created', { id, ...names, createdAt: user.createdAt })] : []),
       ...(record === undefined && !change.deleted ? [] : [createDraftEntry('account.updated', change)]),
       ...(user.isInactive === (state.isInactive ?? false) ? [] : [buildEmailUnverifiedDraft(id, user.isInactive)]),
+      ...(isSameProof ? [] : [buildEmailUnprovenDraft(id, user.isUnproven)]),
     ];
   }
 

@@ -17,15 +17,17 @@ export interface CredentialImportDeps extends Pick<UserPlanDeps, 'providers'> {
   sealer: Pick<SecretCipher, 'seal'>;
 }
 
+type CredentialProblem = 'key-taken' | 'identity-taken' | 'identity-unlinked';
+
 /** Returns the rules of the credentials that could not be added. Those that the account got elsewhere are left alone. */
 export async function importCredentials(
   deps: CredentialImportDeps,
   server: string,
   account: string,
   { key, identities }: Pick<GalaxyUser, 'key' | 'identities'>,
-): Promise<('key-taken' | 'identity-taken')[]> {
+): Promise<CredentialProblem[]> {
   const { log, accounts, providers } = deps;
-  const problems: ('key-taken' | 'identity-taken')[] = [];
+  const problems: CredentialProblem[] = [];
   // A record's id shows whether it came from this server.
   const idOf = (hash: string) => deriveEntityId(server, 'credential', hash);
   const isImported = ({ id, hash }: { id: string; hash: string }) => id === idOf(hash);
@@ -38,6 +40,11 @@ export async function importCredentials(
 
   await accounts.identities.unlinkOthers(account, identities, isImported);
   for (const identity of identities) {
+    // Like a revoked key, an unlinked identity may have been withdrawn because it is in the wrong hands.
+    if (await accounts.identities.wasUnlinked(account, identity)) {
+      problems.push('identity-unlinked');
+      continue;
+    }
     const provider = providers.find(({ issuer }) => issuer === identity.issuer)?.id ?? identity.provider;
     try {
       await accounts.identities.link(account, { ...identity, provider }, { idOf });

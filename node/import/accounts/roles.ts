@@ -6,7 +6,6 @@ import { getTime, groupRows, listNumbers } from '../records/row-values.js';
 import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
 
 const SHARING_ROLE_USERS_MAX = 1000;
-const NAME_CHARS_MAX = 1024;
 const CACHED_ROLES_MAX = 200_000;
 
 export interface GalaxyRole {
@@ -60,7 +59,8 @@ export function createImportedRoles(
     if (row.type !== 'sharing') return { id };
     // A sharing role that became the institution's is emptied, because an earlier run may have written members.
     const members = form === 'sharing' ? holders.sort() : [];
-    const name = String(row.name ?? 'Sharing role').slice(0, NAME_CHARS_MAX);
+    // Galaxy's name lists the members' addresses, which erasing a member could not remove from the owners' logs.
+    const name = 'Sharing role';
     return {
       id,
       draft: createDraftEntry('role.created', { id, name, createdAt: getTime(row.create_time), users: members }),

@@ -6,19 +6,21 @@ export const ACCOUNT_IMPORT_RULES = {
     'The address or public name is taken or not valid. The user is not imported until the mapping file decides.',
   'user-skipped': 'The mapping file skips this user. Nothing that the user owns is imported.',
   'user-purged':
-    'A purged user is not imported. An account that an earlier run created is purged too; a merged account only loses the old key and identities.',
+    'A purged user is not imported. An account that an earlier run created is purged too; a merged account keeps its data, which is no longer shared, and loses the old key and identities.',
   'user-erased': 'The account was erased or purged on this node, and is never imported again.',
   'user-removed':
-    "The user's row has disappeared. The account is disabled and keeps its data; a merged account only loses the old key and identities.",
+    "The user's row has disappeared. The account keeps its data, which is no longer shared, and loses the old key and identities. Unless it was merged, it is disabled.",
   'user-merged':
     'The data, key, identities and old ids lead to the existing account, which keeps its address, name and password. It is read-only until the import is finished.',
+  'user-merged-administrator':
+    'The existing account administers this node, so it gets neither the old API key nor the old identities.',
   'user-renamed': 'The mapping file gave the user another address or public name.',
   'user-name-kept':
     'The new address or public name on the old server is taken or not valid, so the account keeps its former one. The mapping file can choose another.',
   'user-not-written': 'The account could not be created or changed on this node. The next run tries again.',
   'user-inactive': 'The user never activated the account, and must confirm the address before using it.',
   'user-administrator':
-    'An administrator of the old server is an ordinary user here. Grant the right with `galaxy-node user create --admin --email ADDRESS`.',
+    'An administrator of the old server is an ordinary user here. Grant the right with `galaxy-node user create --admin --email ADDRESS`. If the address is not confirmed, check whose it is, and first run `galaxy-node user verify ADDRESS`.',
   'password-external':
     'The old server did not accept a stored password from this user, because a proxy, LDAP or PAM signed them in. The user needs an identity provider or a password reset.',
   'password-unreadable': 'The password hash is damaged or needs over a million iterations. The user needs a reset.',
@@ -27,6 +29,8 @@ export const ACCOUNT_IMPORT_RULES = {
   'identity-unproven':
     "The row has no ID token that names the provider's issuer and subject, so it is not linked. The user links it again after signing in.",
   'identity-taken': 'The sign-in identity is linked to another account, and stays there.',
+  'identity-unlinked':
+    'The identity was unlinked from the account here, by a person or an earlier run, and stays so. The user links it again after signing in.',
   'identity-provider': 'Users can sign in with their identities at this issuer once it is in `openid.providers`.',
   'rights-renamed': 'A role, group or quota with this name exists, so the imported one has its id added to its name.',
   'rights-deleted': 'A deleted role or group arrives as deleted. Unlike in Galaxy, it no longer grants anything.',

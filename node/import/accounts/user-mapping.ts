@@ -14,6 +14,8 @@ const decisionSchema = z.strictObject({
   username: z.string().optional(),
   /** The address or public name of the existing account. */
   merge: z.string().min(1).max(255).optional(),
+  /** States that the administrator has checked that a merge joins two accounts of one person. */
+  verified: z.boolean().optional(),
 });
 export type UserDecision = z.output<typeof decisionSchema>;
 
@@ -25,6 +27,8 @@ export interface UserConflict {
   /** The address and public name on the old server. */
   email: string;
   username: string;
+  /** Whether the old server let the user type any address. */
+  isUnproven: boolean;
   /** Why each field cannot be used, as the end of a sentence. */
   reasons: { [F in UserNameField]?: string };
 }
@@ -32,6 +36,7 @@ export interface UserConflict {
 const HEADER = `# Each entry has the number of a user on the old server. Give it one of these decisions:
 #   email: ADDRESS, username: NAME   import the user under another address, public name, or both
 #   merge: ADDRESS                   add the user's data and API key to this existing account of the same person
+#   verified: true                   with merge: you have checked that it is the same person
 #   skip: true                       leave the user and their data out
 # A decision cannot be changed once the user is imported.
 `;
@@ -71,10 +76,13 @@ function readDecision(node: unknown): UserDecision {
   if (node === null || (isScalar(node) && node.value === null)) return {};
   const { data } = decisionSchema.safeParse(isMap(node) ? node.toJSON() : undefined);
   if (data === undefined || !isMap(node))
-    throw new Error('an entry may only have `skip` (true or false), and `email`, `username` or `merge` (text)');
+    throw new Error(
+      'an entry may only have `skip` or `verified` (true or false), and `email`, `username` or `merge` (text)',
+    );
   if (node.items.length > Object.keys(data).length) throw new Error('a key appears twice');
   const kinds = [data.skip === true, data.merge !== undefined, (data.email ?? data.username) !== undefined];
   if (kinds.filter(Boolean).length > 1) throw new Error('choose only one of `skip`, `merge` and new names');
+  if (data.verified !== undefined && data.merge === undefined) throw new Error('`verified` needs `merge`');
   if (data.email !== undefined) data.email = checkEmail(data.email);
   if (data.username !== undefined) data.username = checkUsername(data.username);
   return data;
@@ -99,6 +107,8 @@ function formatEntry(row: number, decision: UserDecision, conflict: UserConflict
       const suggestion = `username: ${quote(`${base.slice(0, 200) || 'user'}-${row}`)}`;
       lines.push(reasons.email === undefined ? suggestion : `# ${suggestion}`);
     }
+    if (reasons.email !== undefined && conflict.isUnproven)
+      lines.push('# Anybody could have typed this address on the old server, so a merge also needs `verified: true`.');
     if (reasons.email !== undefined) lines.push('# email: ""', `# merge: ${quote(email)}`, '# skip: true');
   }
   return `  ${row}:\n${lines.map((line) => `    ${line}\n`).join('')}`;

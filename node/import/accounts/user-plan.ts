@@ -12,7 +12,6 @@ import { ThroughputLimiter } from '../../../protocol/runtime/waiting/throttle.js
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import { checkEmail, checkUsername } from '../../accounts/account-rules.js';
 import type { Accounts } from '../../accounts/accounts.js';
-import { isEmailUnverified } from '../../accounts/admission/admission.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { rejectMappingProblems } from './errors.js';
 import { createFinding } from './rules.js';
@@ -30,7 +29,7 @@ import { type ImportedUserState, readImportedUserStates } from './user-state.js'
 export interface UserPlanDeps {
   store: Pick<KeyValueStore, 'iterate'>;
   log: Pick<AccountLog, 'census' | 'view'>;
-  accounts: Pick<Accounts, 'byLogin' | 'isHome'>;
+  accounts: Pick<Accounts, 'admission' | 'byLogin' | 'isAdmin' | 'isHome'>;
   clock: Clock;
   isErased(account: string): boolean;
   isOwnUser(account: string): boolean;
@@ -72,7 +71,10 @@ const CONCURRENT_LOOKUPS = 16;
 /** Galaxy numbers its rows from 1. */
 export const LIBRARY_ACCOUNT_ROW = 0;
 
-type ListedUser = Pick<GalaxyUser, 'row' | UserNameField | 'isDeleted' | 'isPurged' | 'isInactive' | 'findings'>;
+type ListedUser = Pick<
+  GalaxyUser,
+  'row' | UserNameField | 'isDeleted' | 'isPurged' | 'isInactive' | 'isUnproven' | 'findings'
+>;
 
 /** A user who gets an account of their own if the wanted names are free. */
 interface Candidate {
@@ -166,7 +168,7 @@ class UserPlanner {
     } else {
       if (Object.keys(decision).length > 0) this.plan.decisions.set(row, decision);
       if (decision.skip) return this.report('user-skipped', row);
-      if (decision.merge !== undefined) return this.decideMerge(user, decision.merge);
+      if (decision.merge !== undefined) return this.decideMerge(user, decision.merge, decision.verified === true);
     }
     const chosen = USER_NAME_FIELDS.filter((field) => state.chosen?.includes(field) || decision[field] !== undefined);
     const nameOf = (field: UserNameField) =>
@@ -192,11 +194,14 @@ class UserPlanner {
       this.problems.push(`user ${row}: already imported into the account ${record.id}, so the decision cannot change`);
   }
 
-  private async decideMerge(user: ListedUser, login: string): Promise<void> {
+  private async decideMerge(user: ListedUser, login: string, isVerified: boolean): Promise<void> {
     const account = await this.findHolder(login);
     const record =
       account !== undefined && this.deps.accounts.isHome(account) ? await this.recordOf(account) : undefined;
-    const obstacle = account === undefined ? 'there is no such account' : await this.findMergeObstacle(user, record);
+    const obstacle =
+      account === undefined
+        ? 'there is no such account'
+        : await this.findMergeObstacle({ ...user, isUnproven: user.isUnproven && !isVerified }, record);
     if (obstacle === undefined && record !== undefined) this.merge(user, record, {});
     else this.problems.push(`user ${user.row}: cannot be merged into ${login}, because ${obstacle}`);
   }
@@ -208,7 +213,10 @@ class UserPlanner {
     if (this.used.has(record.id)) return 'that account already has a user of this server';
     if (record.deleted || user.isDeleted) return 'one of the two is deleted';
     // Anyone can register an address that is not theirs, and would get the other person's data.
-    if (isEmailUnverified(record) || user.isInactive) return 'one of the two has not confirmed its address';
+    if (this.deps.accounts.admission.isAddressInDoubt(record) || user.isInactive)
+      return 'one of the two has not confirmed its address';
+    if (user.isUnproven)
+      return 'the old server did not confirm addresses; check that both are the same person, and add `verified: true`';
     if (isInNetwork && !isLocalOnly(record.id))
       return 'the data would leave the institution at once; first run `galaxy-node user local-only` for that account';
     const [job] = (await this.deps.log.view(record.id)).openJobs();
@@ -220,6 +228,7 @@ class UserPlanner {
     this.used.add(account);
     this.plan.users.set(user.row, { account, email, username, isMerged: true, isRenamed: false, state });
     this.report('user-merged', user.row, account);
+    if (this.deps.accounts.isAdmin(account)) this.report('user-merged-administrator', user.row, account);
     this.plan.findings.push(...user.findings.filter(({ rule }) => !rule.startsWith('password-')));
   }
 
@@ -273,10 +282,10 @@ class UserPlanner {
   }
 
   private conclude({ user, planned, record, reasons }: Candidate): void {
-    const { row, email, username } = user;
+    const { row, email, username, isUnproven } = user;
     const detail = describeUserConflict({ reasons });
     if (detail !== '' && record === undefined) {
-      this.plan.conflicts.push({ row, email, username, reasons });
+      this.plan.conflicts.push({ row, email, username, isUnproven, reasons });
       this.report('user-conflict', row, detail);
       return;
     }

@@ -23,6 +23,8 @@ export interface GalaxyUser {
   isDeleted: boolean;
   isPurged: boolean;
   isInactive: boolean;
+  /** Whether the user could have typed any address, because the server never asked for a confirmation. */
+  isUnproven: boolean;
   /** Undefined if no password signs the user in. */
   password: GalaxyPasswordHash | undefined;
   /**
@@ -71,6 +73,7 @@ export async function* readGalaxyUsers({
       return {
         ...{ row: row.id, email, username: String(row.username ?? ''), createdAt: getTime(row.create_time) },
         ...{ isDeleted: row.deleted === true, isPurged: row.purged === true, isInactive, password, findings },
+        isUnproven: !needsActivation && row.external !== true,
         passwordStamp: [password?.recipe ?? 'none', ...times].join(' '),
         key: selectValidKey(keys(row.id), findings),
         identities: [...readIdentities(OIDC_TABLE, oidc(row.id)), ...readIdentities(CUSTOS_TABLE, custos(row.id))],

@@ -20,6 +20,7 @@ export interface ImportedUserState {
   passwordStamp?: string;
   isDeleted?: boolean;
   isInactive?: boolean;
+  isUnproven?: boolean;
   /** A digest of everything that the last run copied, if it had no problem. */
   digest?: string;
 }

@@ -1,6 +1,7 @@
 /**
  * This folder turns a user's rows into log entries. This file imports histories. Small histories are read together,
- * and each large one alone. A history is created first and shared last, so that readers never see what was deleted.
+ * and each large one alone. Withdrawn sharing is written first and new sharing last, so that readers see neither
+ * what was added after a withdrawal nor what was deleted.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
@@ -23,7 +24,7 @@ import { HistoryGroup } from './history-group.js';
 import { generateJobUnits, JOB_IMPORT_RULES } from './history-jobs.js';
 import { readHistoryOutline } from './history-outline.js';
 import { readItemOrigins } from './item-origins.js';
-import { buildSharingDrafts, readItemShares } from './item-sharing.js';
+import { buildSharingDrafts, buildWithdrawalDrafts, readItemShares } from './item-sharing.js';
 import { NOTES_IMPORT_RULES, type RowNotes, readTagsAndAnnotations } from './row-notes.js';
 import { getText, getTime, groupRows, indexRows, listNumbers, splitIntoPages } from './row-values.js';
 
@@ -137,15 +138,18 @@ async function* generateBlockUnits(
   histories: readonly GalaxyHistory[],
 ): AsyncIterable<ImportUnit> {
   const { database, idOf } = context;
+  const rows = histories.map(({ row }) => row);
+  const shares = await readItemShares(database, 'history', rows);
+  const recipients = Object.values(shares).flat().map(context.accountOf);
   yield {
     key: blockKey,
-    source: histories,
+    source: [histories, shares, recipients],
     build: async (view, report) => [
+      ...rows.flatMap((row) => buildWithdrawalDrafts(context, view, 'history', row, shares)),
       ...listRoleDrafts(histories.map(({ newAccess }) => newAccess)),
       ...histories.map((history) => buildHistory(context, view, history, report)),
     ],
   };
-  const rows = histories.map(({ row }) => row);
   const isLarge = (row: GalaxyRow) => Number(row.hid_counter) > SMALL_HISTORY_ITEMS_MAX;
   const groups = [
     { key: `${blockKey}/small`, members: rows.filter((row) => !isLarge(row)) },
@@ -157,7 +161,7 @@ async function* generateBlockUnits(
       const group = await database.snapshot(async () => {
         const outline = await readHistoryOutline(context, members, owned);
         const origins = await readItemOrigins(database, outline, owned, access);
-        return new HistoryGroup(context, { key, user, access, outline, origins });
+        return new HistoryGroup(context, { key, user, access, outline, origins, shares });
       });
       yield* generateDatasetUnits(group);
       yield* generateDrsAliasUnits(group);
@@ -169,11 +173,10 @@ async function* generateBlockUnits(
       yield { key: `${key}/failure`, source: null, build: () => Promise.reject(error) };
     }
   }
-  const shares = await readItemShares(database, 'history', rows);
-  const recipients = Object.values(shares).flat().map(context.accountOf);
   yield {
     key: `${blockKey}/sharing`,
-    source: [rows, nextHids, shares, recipients, context.settings.requiresSignIn],
+    // The final run restores what an interrupted one withdrew, if Galaxy has shared it again since.
+    source: [rows, nextHids, shares, recipients, context.settings.requiresSignIn, context.isFinal],
     build: async (view, report) =>
       rows.flatMap((row) => {
         const id = idOf('history', row.id);

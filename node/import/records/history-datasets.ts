@@ -3,6 +3,7 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from '../context.js';
+import type { GalaxyRow } from '../source/database.js';
 import { findDatasetsWithReader, listRoleDrafts, type TranslatedRoles } from './dataset-access.js';
 import {
   buildDatasetDrafts,
@@ -13,8 +14,8 @@ import {
   readDatasetItems,
 } from './dataset-rows.js';
 import type { HistoryGroup } from './history-group.js';
-import { type ElementCopy, HDA, LDDA, type PlacedRow, selectByIds } from './history-outline.js';
-import { getNumber, groupRows, listNumbers, splitIntoPages } from './row-values.js';
+import { type ElementCopy, findElementsInUse, HDA, LDDA, type PlacedRow, selectByIds } from './history-outline.js';
+import { getNumber, groupRows, indexRows, listNumbers, splitIntoPages } from './row-values.js';
 
 const DATASETS_PER_UNIT = 250;
 const COPIED_FROM_LDDA = 'copied_from_library_dataset_dataset_association_id';
@@ -37,6 +38,8 @@ interface HistoryDataset {
   isUnreadable: boolean;
   isOnlyCopy: boolean;
   isNarrowed: boolean;
+  /** Whether the dataset is purged only because its history is. */
+  isLeftBehind: boolean;
 }
 
 export async function* generateDatasetUnits(group: HistoryGroup): AsyncIterable<ImportUnit> {
@@ -92,6 +95,14 @@ async function readDatasets(
   const itemsByRow = new Map(items.map((item) => [item.row.id, item]));
   const unreadable = items.filter((item) => !access.mayRead(item.access)).map(({ row }) => row);
   const withReader = await findDatasetsWithReader(group.context, listNumbers(unreadable, 'dataset_id'));
+  const histories = indexRows(group.parts.outline.histories);
+  // Galaxy's clean-up scripts purge a history without its items, and Galaxy then counts them against nobody's quota.
+  const remaining = places.filter(({ row, history }) => {
+    const item = histories.get(history)?.purged ? itemsByRow.get(row.id) : undefined;
+    return item !== undefined && !item.row.purged && !item.dataset?.purged;
+  });
+  const inUse = await findElementsInUse(database, areCopies ? [] : remaining.map(({ row }) => row.id), user.row.id);
+  const leftBehind = new Set(remaining.filter(({ row }) => !inUse.has(row.id)));
   const datasets: HistoryDataset[] = [];
   for (const place of places) {
     const item = itemsByRow.get(place.row.id);
@@ -105,11 +116,13 @@ async function readDatasets(
     // A manager can open the record here, whereas in Galaxy the role belongs to the file that all copies share.
     const keepsManagers = !isCopy && !isUnreadable && access.hasAnyRole(item.manage);
     const roles = await access.translate(isUnreadable ? [] : item.access);
-    const manage = await access.translate(keepsManagers ? item.manage : []);
+    const managers = await access.translate(keepsManagers ? item.manage : []);
+    const manage = limitManagers(group, histories.get(history) as GalaxyRow, row, managers);
     const losesManagers = !keepsManagers && item.manage.length > Number(access.hasAnyRole(item.manage));
     datasets.push({
       ...{ item, history, hid, isUnreadable, manage, libraryDataset },
       isOnlyCopy: isUnreadable && !withReader.has(Number(row.dataset_id)),
+      isLeftBehind: leftBehind.has(place),
       copyId: 'id' in place ? place.id : undefined,
       originals: [...new Set([chain[0], chain.at(-1)].flatMap((one) => one?.id ?? []))],
       convertedFrom: getNumber(conversionsOf(row.id)[0]?.hda_parent_id),
@@ -123,6 +136,20 @@ async function readDatasets(
   return datasets;
 }
 
+/** A manager can read a dataset by its id, so only those stay to whom its history shows it anyway. */
+function limitManagers(
+  { context, parts: { user, shares } }: HistoryGroup,
+  history: GalaxyRow,
+  row: GalaxyRow,
+  managers: TranslatedRoles,
+): TranslatedRoles {
+  const isShown = !history.deleted && !history.purged && !row.deleted;
+  if (isShown && history.published && history.importable) return managers;
+  const isRecipient = (id: string) => isShown && shares[history.id]?.some((one) => context.accountOf(one) === id);
+  const ids = managers.ids.filter((id) => id === user.account || isRecipient(id));
+  return ids.length === managers.ids.length ? managers : { ids, drafts: [], isNarrowed: true };
+}
+
 async function buildDrafts(
   context: GalaxyImportContext,
   view: AccountView,
@@ -130,10 +157,11 @@ async function buildDrafts(
   report: (finding: ImportFinding) => void,
 ): Promise<DraftLogEntry[]> {
   const placed = datasets.map((one) => place(context, view, one));
-  for (const { item, hid, copyId, isNarrowed } of datasets) {
+  for (const { item, hid, copyId, isNarrowed, isLeftBehind } of datasets) {
     const about = { table: item.table, row: item.row.id };
     if (copyId !== undefined) report({ rule: 'element-copied', ...about, detail: `number ${hid}` });
     else if (hid !== item.row.hid) report({ rule: 'item-renumbered', ...about, detail: `number ${hid}` });
+    if (isLeftBehind) report({ rule: 'dataset-history-purged', ...about });
     if (isNarrowed) report({ rule: 'permissions-narrowed', ...about });
   }
   return [
@@ -172,5 +200,5 @@ function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: Histor
     ...dataset.producer,
     ...(copyId !== undefined && { visible: false, annotation: null, ...(isUnreadable && { tags: [] }) }),
   };
-  return { item, fields, isOnlyCopy: dataset.isOnlyCopy, isUnreadable };
+  return { item, fields, isOnlyCopy: dataset.isOnlyCopy, isUnreadable, isPurged: dataset.isLeftBehind };
 }

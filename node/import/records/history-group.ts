@@ -3,6 +3,7 @@ import type { GalaxyImportContext, ImportedUser } from '../context.js';
 import type { HistoryOwnerAccess } from './dataset-access.js';
 import type { HistoryOutline } from './history-outline.js';
 import { deriveJobId, type ItemOrigins, type ItemProducer } from './item-origins.js';
+import type { ItemShares } from './item-sharing.js';
 
 /** A job of another user, as it is recorded in one of the owner's histories. */
 export interface JobCopy {
@@ -26,6 +27,7 @@ export class HistoryGroup {
       access: HistoryOwnerAccess;
       outline: HistoryOutline;
       origins: ItemOrigins;
+      shares: ItemShares;
     },
   ) {}
 

@@ -144,6 +144,43 @@ export async function extendCollectionStructure(
   }
 }
 
+/** Returns those of the dataset rows that a collection in one of the user's unpurged histories has, at any depth. */
+export async function findElementsInUse(
+  database: Pick<GalaxyDatabase, 'select'>,
+  datasets: readonly number[],
+  user: number,
+): Promise<Set<number>> {
+  const readElements = (by: string, ids: readonly number[]) =>
+    selectByIds(database, 'dataset_collection_element', ids, ['id', 'dataset_collection_id', by], by);
+  const inUse = new Set<number>();
+  let level = await readElements('hda_id', datasets);
+  for (let depth = 0; depth <= COLLECTION_NESTING_MAX && level.length > 0; depth += 1) {
+    const collections = listNumbers(level, 'dataset_collection_id');
+    const items = await selectByIds(
+      database,
+      HDCA,
+      collections,
+      ['id', 'collection_id', 'history_id'],
+      'collection_id',
+    );
+    const histories = await selectByIds(database, 'history', listNumbers(items, 'history_id'), [
+      'id',
+      'user_id',
+      'purged',
+    ]);
+    const kept = new Set<unknown>(histories.flatMap((one) => (one.user_id === user && !one.purged ? one.id : [])));
+    const used = new Set(items.filter((one) => kept.has(one.history_id)).map((one) => one.collection_id));
+    for (const one of level) if (used.has(one.dataset_collection_id)) inUse.add(Number(one.hda_id));
+    const parentsOf = groupRows(await readElements('child_collection_id', collections), 'child_collection_id');
+    level = level
+      .filter((one) => !inUse.has(Number(one.hda_id)))
+      .flatMap((one) =>
+        parentsOf(one.dataset_collection_id).map((parent) => ({ ...parent, hda_id: Number(one.hda_id) })),
+      );
+  }
+  return inUse;
+}
+
 /** Yields the elements that are not collections, at any depth. */
 function* iterateElements(
   structure: CollectionStructure,

@@ -82,6 +82,24 @@ export function buildSharingDrafts(
   ];
 }
 
+/** Builds the entries that withdraw what Galaxy no longer shares, and grant nothing. Append them before any content. */
+export function buildWithdrawalDrafts(
+  context: SharingContext,
+  view: AccountView,
+  kind: ShareableItemKind,
+  row: GalaxyRow,
+  shares: ItemShares,
+): DraftLogEntry[] {
+  const before = view.get(kind, context.idOf(TABLES[kind].items, row.id));
+  if (before === undefined) return [];
+  const flags = {
+    importable: Boolean(row.importable && before.importable),
+    published: Boolean(row.published && before.published),
+  };
+  const kept = (shares[row.id] ?? []).filter((user) => Object.hasOwn(before.sharedWith, context.accountOf(user) ?? ''));
+  return buildSharingDrafts(context, view, kind, { ...row, ...flags, slug: before.slug ?? null }, { [row.id]: kept });
+}
+
 function chooseSlug(server: string, view: AccountView, kind: ShareableItemKind, id: string, row: GalaxyRow) {
   const { slug } = row;
   if (typeof slug !== 'string' || slug === '') return null;

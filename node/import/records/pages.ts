@@ -54,6 +54,9 @@ export const importPages: UserImportPart = (context, user) =>
       if (unsharedIds.length > PAGE_UNSHARED_IDS_MAX) report('page-not-shared');
       return unsharedIds.length <= PAGE_UNSHARED_IDS_MAX;
     },
+    // `unsharedIds` fit only the current revision, so the page is closed while any other is its newest here.
+    isOutdated: (view, { item, current }) =>
+      view.get('page', item) !== undefined && view.get('pageRevision', current) === undefined,
     async prepareRevisions(revisions) {
       const embedded = revisions.flatMap((revision) => listEmbeddedRows(context, revision));
       const collectionOf = await readJobGroupCollections(context, embedded);

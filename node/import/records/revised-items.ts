@@ -9,7 +9,7 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { GalaxyImportContext, ImportedUser, ImportUnit } from '../context.js';
 import type { GalaxyRow } from '../source/database.js';
 import { createRowReporter, type DocumentReporter, tryBuildDrafts } from './document-rules.js';
-import { buildSharingDrafts, type ItemShares, readItemShares } from './item-sharing.js';
+import { buildSharingDrafts, buildWithdrawalDrafts, type ItemShares, readItemShares } from './item-sharing.js';
 import { type RowNotes, readTagsAndAnnotations } from './row-notes.js';
 import { getTime, groupRows, listNumbers, splitIntoPages } from './row-values.js';
 
@@ -36,6 +36,8 @@ export interface RevisedItemKind<Details> {
   buildRecord(row: GalaxyRow, common: CommonFields, details: Details): DraftLogEntry;
   /** Called for an item that Galaxy shares. Without it, all such items are shared. */
   mayShare?(details: Details, report: DocumentReporter): boolean;
+  /** Whether the record would be wrong for the revisions that it has here, until `current` is among them. */
+  isOutdated?(view: AccountView, ids: { item: string; current: string }): boolean;
   /** Reads what the revisions refer to, and returns the function that builds each. */
   prepareRevisions(rows: readonly GalaxyRow[]): Promise<RevisionBuilder>;
 }
@@ -44,7 +46,7 @@ interface Item<Details> {
   row: GalaxyRow;
   notes: RowNotes;
   details: Details;
-  hasRevisions: boolean;
+  current: PlannedRevision | undefined;
 }
 
 interface PlannedRevision {
@@ -97,7 +99,7 @@ async function readUnits<Details>(
         const { row, notes, details } = item;
         const reportRow = createRowReporter(report, kind.table, row.id);
         for (const finding of notes.findings) report(finding);
-        if (!item.hasRevisions) reportRow('document-without-content');
+        if (item.current === undefined) reportRow('document-without-content');
         const common = {
           id: context.idOf(kind.table, row.id),
           createdAt: getTime(row.create_time),
@@ -109,16 +111,24 @@ async function readUnits<Details>(
           () => [kind.buildRecord(clipName(row, reportRow), common, details)],
           (reason) => reportRow('document-damaged', reason),
         );
-        const sharing = limitSharing(kind, item, shares, () => {});
-        return [...buildWithdrawals(context, view, kind, sharing), ...(record ?? [])];
+        const sharing = limitSharing(context, view, kind, item, shares, () => {});
+        return [...buildWithdrawalDrafts(context, view, kind.kind, sharing.row, sharing.shares), ...(record ?? [])];
       }),
   };
   const shared: ImportUnit = {
     key: `${kind.table}-sharing/${page[0]?.id}`,
-    source,
+    // The final run restores what an interrupted one withdrew, if Galaxy has shared it again since.
+    source: [source, context.isFinal],
     build: async (view, report) =>
       items.flatMap((item) => {
-        const sharing = limitSharing(kind, item, shares, createRowReporter(report, kind.table, item.row.id));
+        const sharing = limitSharing(
+          context,
+          view,
+          kind,
+          item,
+          shares,
+          createRowReporter(report, kind.table, item.row.id),
+        );
         const drafts = buildSharingDrafts(context, view, kind.kind, sharing.row, sharing.shares, report);
         const id = context.idOf(kind.table, item.row.id);
         const time = getTime(item.row.update_time, item.row.create_time);
@@ -145,22 +155,23 @@ async function readItems<Details>(
   const revisionsOf = groupRows(revisionRows, column);
   // In the order of the rows, a new revision changes only the last unit.
   const revisions = revisionRows.map((row): PlannedRevision => ({ row: row.id, item: Number(row[column]) }));
-  const current = new Map<number, number>();
+  const current = new Map<number, PlannedRevision>();
   for (const row of rows) {
     const newest = revisionsOf(row.id).at(-1);
     if (newest === undefined) continue;
     const chosen = revisionsOf(row.id).find(({ id }) => id === row[kind.currentColumn]) ?? newest;
-    current.set(row.id, chosen.id);
-    if (chosen !== newest) revisions.push({ row: chosen.id, item: row.id, after: newest.id });
+    const planned = { row: chosen.id, item: row.id, ...(chosen !== newest && { after: newest.id }) };
+    current.set(row.id, planned);
+    if (chosen !== newest) revisions.push(planned);
   }
   const notes = await readTagsAndAnnotations(database, kind.table, rows, user.row.id);
-  const details = await kind.readDetails(rows, current);
+  const details = await kind.readDetails(rows, new Map(Array.from(current, ([item, { row }]) => [item, row])));
   const items = rows.map(
     (row, index): Item<Details> => ({
       row,
       notes: notes[row.id] as RowNotes,
       details: details[index] as Details,
-      hasRevisions: current.has(row.id),
+      current: current.get(row.id),
     }),
   );
   return { items, revisions, shares: await readItemShares(database, kind.kind, rows) };
@@ -184,8 +195,7 @@ function createRevisionUnit<Details>(
         if (row === undefined) return [];
         const reportRow = createRowReporter(report, table, number);
         if (after !== undefined) reportRow('document-current-revision');
-        const own = context.idOf(table, number);
-        const id = after === undefined ? own : deriveEntityId(own, 'repeated', after);
+        const id = deriveRevisionId(context.idOf(table, number), after);
         const drafts = tryBuildDrafts(
           () =>
             build(
@@ -205,6 +215,10 @@ function createRevisionUnit<Details>(
   };
 }
 
+function deriveRevisionId(own: string, after: number | undefined): string {
+  return after === undefined ? own : deriveEntityId(own, 'repeated', after);
+}
+
 function clipName(row: GalaxyRow, report: DocumentReporter): GalaxyRow {
   const column = 'title' in row ? 'title' : 'name';
   const name = String(row[column] ?? '');
@@ -219,29 +233,19 @@ interface Sharing {
 }
 
 function limitSharing<Details>(
+  { idOf }: GalaxyImportContext,
+  view: AccountView,
   kind: RevisedItemKind<Details>,
-  { row, details }: Item<Details>,
+  { row, details, current }: Item<Details>,
   shares: ItemShares,
   report: DocumentReporter,
 ): Sharing {
   const isShared = row.importable || shares[row.id] !== undefined;
-  if (!isShared || (kind.mayShare?.(details, report) ?? true)) return { row, shares };
-  return { row: { ...row, importable: false, published: false }, shares: {} };
-}
-
-/** Builds the entries that withdraw what Galaxy no longer shares, and grant nothing. */
-function buildWithdrawals<Details>(
-  context: GalaxyImportContext,
-  view: AccountView,
-  { kind, table }: RevisedItemKind<Details>,
-  { row, shares }: Sharing,
-): DraftLogEntry[] {
-  const before = view.get(kind, context.idOf(table, row.id));
-  if (before === undefined) return [];
-  const flags = {
-    importable: Boolean(row.importable && before.importable),
-    published: Boolean(row.published && before.published),
+  if (!isShared) return { row, shares };
+  const ids = current && {
+    item: idOf(kind.table, row.id),
+    current: deriveRevisionId(idOf(kind.revisionTable, current.row), current.after),
   };
-  const kept = (shares[row.id] ?? []).filter((user) => Object.hasOwn(before.sharedWith, context.accountOf(user) ?? ''));
-  return buildSharingDrafts(context, view, kind, { ...row, ...flags, slug: before.slug ?? null }, { [row.id]: kept });
+  if ((kind.mayShare?.(details, report) ?? true) && !(ids && kind.isOutdated?.(view, ids))) return { row, shares };
+  return { row: { ...row, importable: false, published: false }, shares: {} };
 }

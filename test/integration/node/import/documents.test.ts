@@ -83,6 +83,20 @@ describe('an imported page', () => {
     expect(await canRead(other, [...shown, ...ofCollection])).not.toContain(true);
   });
 
+  it('is closed while a later run replaces the revision that embeds a private collection', async () => {
+    const { galaxy, other, idOf, addPage, run } = await openDocumentServer();
+    const page = await addPage([directive('x(history_dataset_collection_id=1)')], PUBLISHED);
+    await run();
+    const revision = await galaxy.insert('page_revision', { page_id: page, title: 'Results', content: 'Nothing' });
+    await galaxy.update('page', page, { latest_revision_id: revision });
+    const steps = (await run()).entries.flatMap(({ type, payload }) => {
+      if ('unsharedIds' in payload) return 'collections';
+      return type === 'page.revised' ? 'revision' : 'published' in payload ? `published ${payload.published}` : [];
+    });
+    expect(steps).toEqual(['published false', 'collections', 'revision', 'published true']);
+    expect(await canRead(other, [`/api/pages/${idOf('page', page)}`])).toEqual([true]);
+  });
+
   it('is not shared if it cannot keep all its collections private', async () => {
     const { other, idOf, addPage, run } = await openDocumentServer();
     const calls = Array.from({ length: 1001 }, (_, row) => `x(history_dataset_collection_id=${row + 1})`);

@@ -218,6 +218,25 @@ it('reads a file again that was repaired, edited behind a link, or lost on this 
   });
 });
 
+it('needs consent to open a closed server to anybody who registers, and keeps the data of a merged user', async () => {
+  const { galaxy, rows, node, run, request, accountOf } = await openScene({ settings: { require_login: true } });
+  const { accounts, log } = node.parts;
+  const { account } = await accounts.signUp({ email: 'own@example.org', username: 'own', password: 'long enough' });
+  expect((await run({ mode: 'dry-run' })).problems).toEqual([expect.stringContaining('--accept-open-registration')]);
+  await expect(run()).rejects.toMatchObject({ code: 'import/open-registration' });
+  expect(await accountOf('bob')).toBeUndefined();
+  const mapping = galaxy.writeFile('mapping.yml', `users: {${rows.ada.id}: {merge: own, verified: true}}`);
+  expect(await run({ mapping, acceptOpenRegistration: true })).toMatchObject({ isMatched: true });
+  const listKept = async () => [...(await log.view(account)).list('dataset')].filter(({ deleted }) => !deleted);
+  const before = (await listKept()).length;
+
+  Object.assign(accounts.admission, { rules: { ...accounts.admission.rules, allowRegistration: false } });
+  await galaxy.update('galaxy_user', rows.ada.id, { deleted: true, purged: true });
+  expect(await run()).toMatchObject({ isMatched: true, findings: { 'user-purged': 1 } });
+  expect([before > 0, (await listKept()).length]).toEqual([true, before]);
+  expect((await request('bob', 'datasets/ID/display', rows.figure.id)).ok).toBe(false);
+});
+
 it('keeps the accounts of a member local-only until they are released', async () => {
   const { path, node, ask, run, accountOf } = await openScene();
   const coordinator = await startCoordinator(join(path, 'coordinator'));

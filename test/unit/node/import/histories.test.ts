@@ -207,7 +207,47 @@ describe('datasets', () => {
   });
 });
 
+it("purges the datasets of a purged history, except the elements of the owner's other collections", async () => {
+  const { galaxy, ada, history, run, addElements, addCollection } = await open();
+  const purged = await galaxy.addHistory(ada.id, { deleted: true, purged: true });
+  const [left, needed] = [await galaxy.addDataset(purged), await galaxy.addDataset(purged)];
+  await addCollection(purged, 3, await addElements('list', { a: left.id }));
+  await addCollection(history, 1, await addElements('list:list', { outer: { inner: { a: needed.id } } }));
+  expect((await run()).findings).toMatchObject([{ rule: 'dataset-history-purged', row: left.id }]);
+  expect((await show(ada, left.id)).body).toMatchObject({ purged: true });
+  expect((await show(ada, needed.id)).body).toMatchObject({ purged: false });
+  expect((await server.as(ada).get('/api/users/current')).body).toMatchObject({ total_disk_usage: 'a line\n'.length });
+});
+
 describe('access', () => {
+  it('is withdrawn before newer datasets are written', async () => {
+    const { galaxy, ada, history, run } = await open();
+    await galaxy.update('history', history, { importable: true, published: true });
+    await galaxy.insert('history_user_share_association', { history_id: history, user_id: server.ben.id });
+    await run();
+    await galaxy.update('history', history, { importable: false, published: false });
+    await galaxy.remove('history_user_share_association', {});
+    await galaxy.addDataset(history, { owner: ada.id });
+    const { entries } = await run();
+    const isSharing = ({ type, payload }: (typeof entries)[number]) =>
+      type === 'history.shared' || 'published' in payload;
+    const order = entries.filter((one) => isSharing(one) || one.type === 'dataset.created').map(({ type }) => type);
+    expect(order).toEqual(['history.updated', 'history.shared', 'dataset.created']);
+  });
+
+  it('is not given to managers to whom the history is closed', async () => {
+    const { galaxy, harness, ada, ben, cy, history, run, id, permit } = await open();
+    const item = await galaxy.addDataset(history);
+    for (const { role } of [ada, ben, cy]) await permit(item, role, 'manage permissions');
+    await galaxy.insert('history_user_share_association', { history_id: history, user_id: ben.id });
+    expect(rulesOf(await run())).toEqual(['permissions-narrowed']);
+    const { manage } = (await harness.view(ada.id)).get('dataset', id(HDA, item.id)) ?? {};
+    expect([manage, (await show(cy, item.id)).status]).toEqual([[ada, ben].map((one) => server.as(one).account), 403]);
+    await galaxy.remove('history_user_share_association', {});
+    await run();
+    expect((await show(ben, item.id)).status).toBe(403);
+  });
+
   it('is not given by a public dataset, by default roles, or by managing the original of a copy', async () => {
     const { galaxy, harness, ada, ben, cy, history, run, addRole, addCopy, permit } = await open();
     const team = await addRole('sharing', [ada, ben]);

@@ -23,11 +23,12 @@ async function openWithUsers(settings: Record<string, unknown> = {}) {
 it('translates each kind of role without admitting anybody else', async () => {
   const { galaxy, accounts, addRole, group, run, idOf, accountOf } = await openWithUsers();
   const skipped = await galaxy.addUser('skipped');
-  const sharing = await addRole({ type: 'sharing' }, [1, 2, skipped.id]);
+  const sharing = await addRole({ type: 'sharing', name: 'Sharing role for: bo@example.org' }, [1, 2, skipped.id]);
   const deleted = await addRole({ deleted: true }, [1]);
   await galaxy.insert('group_role_association', { group_id: group, role_id: 3 });
   const { context, rowsOf } = await run(`users: {${skipped.id}: {skip: true}}`);
   const { ids, drafts } = await context.roles.translate([1, 3, skipped.role, sharing, deleted, 99], accountOf(1));
+  expect(JSON.stringify(drafts)).not.toContain('@');
   expect(ids).toEqual([accountOf(1), ...[3, skipped.role, sharing, deleted, 99].map((row) => idOf('role', row))]);
   expect(drafts).toMatchObject([{ payload: { id: ids[3], users: [accountOf(1), accountOf(2)].sort() } }]);
   expect([1, 2, 3].map((user) => [...accounts.roles.of(accountOf(user))])).toEqual([[], [ids[1]], [ids[1]]]);

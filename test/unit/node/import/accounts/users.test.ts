@@ -87,6 +87,28 @@ describe('passwords', () => {
   });
 });
 
+it('does not trust an address that the old server never confirmed, on a node that confirms them', async () => {
+  const { galaxy, accounts, run, ownerOfKey, accountOf, finish } = await openAccountHarness();
+  for (const name of ['ada', 'bo']) await galaxy.addUser(name);
+  await galaxy.insert('api_keys', { user_id: 1, key: KEY_A });
+  await run();
+  const [ada, bo] = [accountOf(1), accountOf(2)];
+  const rules = { ...accounts.admission.rules, 'accounts.verifyEmail': true, 'mail.server': 'smtp://127.0.0.1' };
+  Object.assign(accounts.admission, { rules });
+  expect(accounts.admission.pendingStep(await accounts.record(ada))).toBeUndefined();
+  await accounts.admission.setVerified(bo);
+  await galaxy.update('galaxy_user', 2, { email: 'head@example.org' });
+  await run();
+  for (const account of [ada, bo])
+    await expect(accounts.grantAdmin(account)).rejects.toMatchObject({ code: 'accounts/unverified-admin' });
+  await accounts.admission.setVerified(bo);
+  await accounts.grantAdmin(bo);
+  await finish(ada);
+  expect(await ownerOfKey(KEY_A)).toBe(ada);
+  await accounts.changePassword(ada, { password: 'a new password' });
+  expect(await ownerOfKey(KEY_A)).toBeUndefined();
+});
+
 describe('credentials', () => {
   it('include only the newest undeleted key, and follow its replacement', async () => {
     const { galaxy, accounts, run, get, ownerOfKey, accountOf } = await openAccountHarness();
@@ -135,6 +157,11 @@ describe('credentials', () => {
       undefined,
       accountOf(1),
     ]);
+
+    await galaxy.remove('custos_authnz_token', { user_id: 2 });
+    await accounts.identities.unlink(accountOf(1));
+    await galaxy.insert('api_keys', { user_id: 1, key: KEY_A });
+    expect([(await run()).rowsOf('identity-unlinked'), await ownerOf(ISSUER, 's1')]).toEqual([[1], undefined]);
   });
 });
 
@@ -186,12 +213,16 @@ describe('conflicts', () => {
     await galaxy.addUser('bo', { deleted: true });
     await galaxy.addUser('cy');
     await galaxy.insert('api_keys', { user_id: 1, key: KEY_A });
-    const merge = 'users: {1: {merge: ada}}';
+    const merge = 'users: {1: {merge: ada, verified: true}}';
+    expect(formatUserMapping(await plan())).toContain('Anybody could have typed this address');
+    await expect(plan('users: {1: {merge: ada}}')).rejects.toThrow(/did not confirm addresses/);
     await expect(plan(merge, { isInNetwork: true })).rejects.toThrow(/local-only/);
     await expect(plan(merge, { isOwnUser: () => false })).rejects.toThrow(/another institution/);
     await expect(plan('users: {2: {merge: ada}}')).rejects.toThrow(/deleted/);
     await expect(plan('users: {1: {merge: nobody}}')).rejects.toThrow(/no such account/);
-    await expect(plan('users: {1: {merge: ada}, 3: {merge: ada}}')).rejects.toThrow(/user 3: .* already has a user/);
+    await expect(plan('users: {1: {merge: ada, verified: true}, 3: {merge: ada}}')).rejects.toThrow(
+      /user 3: .* already has a user/,
+    );
 
     await run(merge);
     expect((await run()).plan.accountOf(1)).toBe(existing.account);
@@ -203,6 +234,16 @@ describe('conflicts', () => {
     await galaxy.update('galaxy_user', 1, { deleted: true });
     await run();
     expect([await ownerOfKey(KEY_A), await ownerOfKey(existing.key)]).toEqual([undefined, existing.account]);
+  });
+
+  it("give an administrator's account no old key", async () => {
+    const { galaxy, api, accounts, run, ownerOfKey } = await openAccountHarness();
+    const existing = await api.user('ada');
+    await accounts.grantAdmin(existing.account);
+    await galaxy.addUser('lovelace');
+    await galaxy.insert('api_keys', { user_id: 1, key: KEY_A });
+    const { rowsOf } = await run('users: {1: {merge: ada, verified: true}}');
+    expect([rowsOf('user-merged-administrator'), await ownerOfKey(KEY_A)]).toEqual([[1], undefined]);
   });
 
   it.each([
