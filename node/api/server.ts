@@ -6,6 +6,7 @@
  */
 
 import type { Server } from 'node:http';
+import { finished } from 'node:stream';
 import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { isAddressInRanges, parseCidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
@@ -85,7 +86,7 @@ export interface ApiServer {
 }
 
 const HEADERS_TIMEOUT_MS = 30_000;
-const SUBMISSION_PACE = { idleShare: 0.65, pauseMsMax: 40, groupSize: 6 };
+const SUBMISSION_PACE = { idleShare: 0.65, pauseMsMax: 65, groupSize: 4 };
 const STOP_GRACE_MS = 5_000;
 
 export async function createApiServer(deps: ApiServerDeps, options: ApiServerOptions): Promise<ApiServer> {
@@ -138,9 +139,14 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (!request.routeOptions.config?.public) await options.opening;
     if (!isJobSubmission(request.raw)) return submissions.noteOtherRequest();
     const isInBurst = getTunnelPeer(request.raw) !== undefined && SUBMISSION_BURST_HEADER in request.headers;
-    const isBackedUp = await submissions.turn(isInBurst);
-    // Only accepted submissions count, so that a caller who may not run jobs cannot slow them down.
-    if (isBackedUp) reply.raw.once('finish', () => reply.statusCode < 300 && deps.jobs.throttleStarts?.());
+    const close = submissions.open();
+    let isBackedUp = false;
+    finished(reply.raw, () => {
+      const wasCrowded = close();
+      // Only accepted submissions count, so that a caller who may not run jobs cannot slow them down.
+      if ((isBackedUp || wasCrowded) && reply.raw.writableEnded && reply.statusCode < 300) deps.jobs.throttleStarts?.();
+    });
+    isBackedUp = await submissions.turn(isInBurst);
   });
   const shedding = createLoadSheddingHooks();
   app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);

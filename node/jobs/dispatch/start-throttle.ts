@@ -4,7 +4,8 @@
  */
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 
-export const THROTTLED_START_INTERVAL_MS = 1000;
+/** Longer than the gaps between the responses of a saturated node, in which the throttle would otherwise lapse. */
+export const THROTTLED_START_INTERVAL_MS = 3000;
 
 export class JobStartThrottle {
   private engagedUntil = Number.NEGATIVE_INFINITY;

@@ -15,6 +15,8 @@ export const SUBMISSION_SLOT_WAIT_MS = 90_000;
 const BURST_MIN = 24;
 /** Waiting time from which submissions count as backed up. */
 const BACKED_UP_MS = 250;
+/** Response time from which a burst counts as backed up although nothing paces it. */
+const CROWDED_MS = 1000;
 /** How long after another request further ones are expected. The web client polls every 3 s. */
 const OTHERS_ACTIVE_MS = 5000;
 /** The longest time for which arriving submissions postpone the next start. */
@@ -54,6 +56,7 @@ export interface SubmissionPace {
 export class SubmissionQueue {
   private readonly waiting: { start: (isBackedUp: boolean) => void; since: number; isInBurst: boolean }[] = [];
   private isRunning = false;
+  private openCount = 0;
   private othersActiveUntil = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -67,6 +70,16 @@ export class SubmissionQueue {
 
   noteOtherRequest(): void {
     this.othersActiveUntil = this.deps.clock.monotonic() + OTHERS_ACTIVE_MS;
+  }
+
+  /**
+   * Counts a submission as open until the returned function is called, once. That returns whether the submission was
+   * slow among many others, as in a burst that saturates the machine while nobody reads.
+   */
+  open(): () => boolean {
+    const since = this.deps.clock.monotonic();
+    this.openCount++;
+    return () => this.openCount-- > BURST_MIN && this.deps.clock.monotonic() - since >= CROWDED_MS;
   }
 
   /**

@@ -77,6 +77,16 @@ describe('job submissions', () => {
     expect(starts).toEqual([0, 80, 100, 120, 140, 400, 420, 440, 460, 720, 740]);
   });
 
+  it('count as crowded only if they are both many and slow', () => {
+    const clock = new ManualClock();
+    const queue = new SubmissionQueue({ clock }, PACE);
+    const [quick, slow, ...others] = Array.from({ length: 40 }, () => queue.open());
+    expect(quick?.()).toBe(false);
+    clock.advance(1000);
+    expect(slow?.()).toBe(true);
+    expect(others.map((close) => close()).at(-1)).toBe(false);
+  });
+
   it.each([
     ['a client', new PerClientConcurrencyLimiter({ clock: new ManualClock() }, { streamsPerClientMax: 2 })],
     ['a node', new KeyedSemaphore({ placesMax: 2, waitingMax: 10 })],
