@@ -1,3 +1,7 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+
 /**
  * The integration test files that only the full run includes, so that `.ci/run` keeps its time limit. A slow file
  * belongs here if it tests our own test tools, or if a file that runs for every change covers its area too.
@@ -22,3 +26,9 @@ export const SLOW_INTEGRATION_FILES = [
   // A new SeaweedFS server can take twenty seconds to accept a second object.
   'node/import/files/bucket',
 ];
+
+export function listQuickIntegrationFiles(): string[] {
+  return readdirSync(join(packageRoot(), 'test/integration'), { recursive: true, encoding: 'utf8' })
+    .flatMap((path) => /^(.+)\.test\.ts$/.exec(path)?.[1] ?? [])
+    .filter((file) => !SLOW_INTEGRATION_FILES.includes(file));
+}

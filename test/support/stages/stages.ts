@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { TestTier } from '../tiers.js';
 import { CORE_E2E_FILES, NETWORK_E2E_FILES, NODE_E2E_FILES } from './e2e-lists.js';
 import { SUPPORTED_NODE_MAJORS } from './node-majors.js';
-import { SLOW_INTEGRATION_FILES } from './slow-list.js';
+import { listQuickIntegrationFiles, SLOW_INTEGRATION_FILES } from './slow-list.js';
 import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 /** The groups of stages. `npm test` runs the first, `.ci/run` the first three, and `.ci/run --all` all of them. */
@@ -38,11 +38,10 @@ export interface TestStage {
  * its own, so that the full runs together cover many.
  */
 export function listStages(scratch: string, commit: string): TestStage[] {
-  const vitest = (tier: TestTier, name = `${tier} tests`, files?: readonly string[], excluded: string[] = []) => {
+  const vitest = (tier: TestTier, name = `${tier} tests`, files?: readonly string[]) => {
     const report = join(scratch, `${name}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-    const getPath = (file: string) => `test/${tier}/${file}.test.ts`;
-    const paths = [...excluded.map((file) => `--exclude=${getPath(file)}`), ...(files?.map(getPath) ?? [])];
+    const paths = files?.map((file) => `test/${tier}/${file}.test.ts`) ?? [];
     return {
       name,
       args: ['node_modules/vitest/vitest.mjs', 'run', '--project', tier, ...reporters, ...paths],
@@ -72,6 +71,8 @@ export function listStages(scratch: string, commit: string): TestStage[] {
     group,
     deadlineMinutes,
   });
+  // The files are named, because vitest does not pass `--exclude` on to its projects. They are too many to print.
+  const { files: _, ...quickIntegration } = vitest('integration', 'integration tests', listQuickIntegrationFiles());
   const otherMajors = SUPPORTED_NODE_MAJORS.filter((major) => !process.version.startsWith(`v${major}.`));
   return [
     stage('fast', 3, check('format and lint', 'node_modules/@biomejs/biome/bin/biome check --error-on-warnings .')),
@@ -84,7 +85,7 @@ export function listStages(scratch: string, commit: string): TestStage[] {
       check('dashboard types', 'node_modules/vue-tsc/bin/vue-tsc.js -p coordinator/dashboard/app'),
     ),
     stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
-    stage('integration', 45, vitest('integration', 'integration tests', undefined, SLOW_INTEGRATION_FILES)),
+    stage('integration', 45, quickIntegration),
     stage('core', 15, buildReleases('release 0.3.0', '0.3.0')),
     stage('core', 15, simulate('simulator', '1-2')),
     stage('core', 40, vitest('e2e', 'core e2e tests', Object.values(CORE_E2E_FILES).flat())),

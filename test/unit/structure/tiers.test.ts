@@ -23,8 +23,8 @@ describe('the tiers', () => {
       if (!args.includes('--project')) return [];
       const tier = args[args.indexOf('--project') + 1] as string;
       // vitest runs every file whose path contains one of its arguments, and ignores an argument that matches none.
-      const filters = args.filter((argument) => /^test\/.*\.test\.ts$/.test(argument));
-      return filters.length > 0 ? filters : listFiles(tier).filter((file) => !args.includes(`--exclude=${file}`));
+      const filters = args.filter((argument) => argument.endsWith('.test.ts'));
+      return filters.length > 0 ? filters : listFiles(tier);
     });
     const hint = 'Add a new end-to-end file to one list in test/support/stages/e2e-lists.ts';
     expect(run.sort(), hint).toEqual(TEST_TIERS.flatMap(listFiles).sort());
