@@ -43,7 +43,7 @@ export function createRemoteSharingServices(
       const announced = followersOf(home) ?? (placement.isLocalOnly(account) ? [] : undefined);
       return announced?.filter((peer) => placement.mayPlace(account, peer));
     },
-    syncAnnouncements: (peer, signal) => detection.compare(peer, signal),
+    syncAnnouncements: (peer) => detection.syncWith(peer),
     extent: (account, signal) => calls.extent(account, signal),
   });
   const owners = new NetworkSharedItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) });

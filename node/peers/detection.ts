@@ -51,6 +51,7 @@ const PEERS_NOTIFIED_OF_STOP = 3;
 const GOSSIP_FIRST_MS = 100;
 /** Maximum number of response pages in one state exchange with a peer. The rest follows in the next exchange. */
 const EXCHANGE_PAGES_MAX = 40;
+const SYNC_SHARED_MS = 2000;
 
 export type OwnAnnouncedNodeStatus = Omit<MemberNodeAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
@@ -72,6 +73,7 @@ export class FailureDetectionService implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
   private readonly listeners = new Listeners<string>();
+  private readonly syncs = new Map<string, { at: number; isDone: Promise<boolean> }>();
   private sequence = 0;
   private refutation = 0;
   private isLeaving = false;
@@ -189,6 +191,7 @@ export class FailureDetectionService implements LifecycleService {
   private forget(peer: string): void {
     this.detector.forget(peer);
     this.standings.forget(peer);
+    this.syncs.delete(peer);
   }
 
   private validateGossip(from: string, bytes: Uint8Array): GossipValidationResult {
@@ -237,7 +240,8 @@ export class FailureDetectionService implements LifecycleService {
   private applyEffects(effects: readonly FailureDetectorAction[]): void {
     for (const effect of effects) {
       if (effect.do === 'probe') this.background.run('probe', () => this.probe(effect.peer));
-      else if (effect.do === 'compare') this.background.run('compare', (signal) => this.compare(effect.peer, signal));
+      else if (effect.do === 'compare')
+        this.background.run('compare', async (signal) => void (await this.compare(effect.peer, signal)));
       else if (effect.do === 'accuse') this.publishLater(encodeMembershipGossip({ accusation: effect.accusation }));
       else if (effect.do === 'refute') this.refute(effect.above);
       else if (effect.do === 'warn') this.refute(this.refutation);
@@ -274,8 +278,20 @@ export class FailureDetectionService implements LifecycleService {
     }
   }
 
-  /** Exchanges announcements and failure reports with a peer. Never rejects. */
-  async compare(peer: string, signal: AbortSignal): Promise<void> {
+  /**
+   * Learns the announcements that a peer has, and returns whether that succeeded. Callers share a recent exchange,
+   * because a peer accepts only a few of these calls.
+   */
+  syncWith(peer: string): Promise<boolean> {
+    const now = this.deps.clock.monotonic();
+    const recent = this.syncs.get(peer);
+    if (recent !== undefined && now - recent.at < SYNC_SHARED_MS) return recent.isDone;
+    const isDone = this.compare(peer, this.background.signal);
+    this.syncs.set(peer, { at: now, isDone });
+    return isDone;
+  }
+
+  private async compare(peer: string, signal: AbortSignal): Promise<boolean> {
     const { host, clock, log } = this.deps;
     try {
       for (let pages = 0; pages < EXCHANGE_PAGES_MAX; pages++) {
@@ -295,14 +311,14 @@ export class FailureDetectionService implements LifecycleService {
         for (const token of announcements) this.learn(token, false);
         for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
         // Stop if the response had no new announcements, because the same request would get the same response.
-        if (!hasMore || this.standings.groups().join() === request.groups.join()) return;
+        if (!hasMore || this.standings.groups().join() === request.groups.join()) return true;
       }
     } catch (error) {
       // Older versions do not support this call; their heartbeats show that they are alive.
-      if (!isDomainError(error, 'wire/unknown-method')) {
-        log.debug({ peer, reason: describeError(error) }, 'failed to exchange membership state with a peer');
-      }
+      if (isDomainError(error, 'wire/unknown-method')) return true;
+      log.debug({ peer, reason: describeError(error) }, 'failed to exchange membership state with a peer');
     }
+    return false;
   }
 
   /** Refutes a claim that this node has failed. One refutation covers all concurrent accusations. */

@@ -35,8 +35,8 @@ export interface SharedItemOwnerLogRefresherDeps {
   extent(account: string, signal: AbortSignal): Promise<ExpectedAccountLogPositions>;
   /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
-  /** Learns the announcements that a peer has and this node lacks. Never rejects. Programs written against 0.3.0 omit it. */
-  syncAnnouncements: (peer: string, signal: AbortSignal) => Promise<void>;
+  /** Learns a peer's announcements, and returns whether that succeeded. Programs written against 0.3.0 omit it. */
+  syncAnnouncements: (peer: string) => Promise<boolean>;
   courier: Pick<AccountLogTransport, 'pull'>;
   holders: ReplicaHolderList;
   log: AccountLogReplicaReader;
@@ -152,17 +152,23 @@ export class SharedItemOwnerLogRefresher implements LifecycleService {
     const askCoordinator = async () => {
       if (registration.registered) extent = await this.attempt(this.deps.extent(account, signal));
     };
+    // After a partition, only a peer may know that the home has dropped it, or this node, as a follower.
+    const unsynced = new Set<string>();
     const askHolder = async (peer: string) => {
-      // After a partition, only the peer may know that the home has dropped it, or this node, as a follower.
+      const pulled = pull(peer);
       const holder = findHolder(this.deps.holders, peer);
-      if (holder?.kind === 'node' && isHolderReachable(holder)) await this.deps.syncAnnouncements?.(peer, signal);
-      await pull(peer);
+      if (holder?.kind === 'node' && isHolderReachable(holder)) {
+        unsynced.add(peer);
+        if ((await this.deps.syncAnnouncements?.(peer)) !== false) unsynced.delete(peer);
+      }
+      await pulled;
     };
     const all = Promise.all([askCoordinator(), ...[...peers].map(askHolder)]);
     const decide = async () => {
       const silent = (extent ? likely : [coordinator, ...likely]).filter((peer) => !theirs.has(peer)).length;
       const ours = await log.vector(account);
-      const followers = followersOf(home, account);
+      const announced = followersOf(home, account);
+      const followers = announced && [...unsynced].some((peer) => theirs.has(peer)) ? [] : announced;
       return isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }) && isAccountLogGapFree(log, account);
     };
     await waitAtMost(clock, NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS, all);

@@ -9,7 +9,7 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 const VECTOR = { segment: { seq: 7 } };
 
 /** Checks a copy while only one log partner responds, which has heard the home announce `newestFollowers`. */
-async function checkWithPartner(newestFollowers: string[]): Promise<boolean> {
+async function checkWithPartner(newestFollowers: string[] | undefined): Promise<boolean> {
   let followers = ['self', 'partner'];
   const refresher = new SharedItemOwnerLogRefresher({
     self: 'self',
@@ -19,7 +19,8 @@ async function checkWithPartner(newestFollowers: string[]): Promise<boolean> {
     whereabouts: async () => ({}),
     followersOf: () => followers,
     syncAnnouncements: async () => {
-      followers = newestFollowers;
+      followers = newestFollowers ?? followers;
+      return newestFollowers !== undefined;
     },
     courier: {
       pull: async (_peer: string, _account: string, _signal: AbortSignal, onVector: (vector: unknown) => void) => {
@@ -41,4 +42,8 @@ it("lets a follower confirm the copy of an absent home's log", async () => {
 
 it('lets no former follower confirm it, even if this node missed the announcement that dropped it', async () => {
   expect(await checkWithPartner(['another'])).toBe(false);
+});
+
+it("trusts no follower if a partner's announcements cannot be learnt", async () => {
+  expect(await checkWithPartner(undefined)).toBe(false);
 });
