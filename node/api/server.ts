@@ -6,7 +6,6 @@
  */
 
 import type { Server } from 'node:http';
-import { finished } from 'node:stream';
 import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { isAddressInRanges, parseCidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
@@ -139,14 +138,13 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (!request.routeOptions.config?.public) await options.opening;
     if (!isJobSubmission(request.raw)) return submissions.noteOtherRequest();
     const isInBurst = getTunnelPeer(request.raw) !== undefined && SUBMISSION_BURST_HEADER in request.headers;
-    const close = submissions.open();
-    let isBackedUp = false;
-    finished(reply.raw, () => {
-      const wasCrowded = close();
-      // Only accepted submissions count, so that a caller who may not run jobs cannot slow them down.
-      if ((isBackedUp || wasCrowded) && reply.raw.writableEnded && reply.statusCode < 300) deps.jobs.throttleStarts?.();
+    const isBackedUp = await submissions.turn(isInBurst);
+    // Only accepted submissions count, so that a caller who may not run jobs cannot slow them down.
+    reply.raw.once('finish', () => {
+      if (reply.statusCode >= 300) return;
+      const isCrowded = submissions.noteAccepted(request.caller?.account ?? '', reply.elapsedTime);
+      if (isBackedUp || isCrowded) deps.jobs.throttleStarts?.();
     });
-    isBackedUp = await submissions.turn(isInBurst);
   });
   const shedding = createLoadSheddingHooks();
   app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);

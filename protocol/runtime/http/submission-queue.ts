@@ -56,7 +56,8 @@ export interface SubmissionPace {
 export class SubmissionQueue {
   private readonly waiting: { start: (isBackedUp: boolean) => void; since: number; isInBurst: boolean }[] = [];
   private isRunning = false;
-  private openCount = 0;
+  /** When each user last had a slow submission, oldest first. */
+  private readonly slowUsers = new Map<string, number>();
   private othersActiveUntil = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -73,13 +74,19 @@ export class SubmissionQueue {
   }
 
   /**
-   * Counts a submission as open until the returned function is called, once. That returns whether the submission was
-   * slow among many others, as in a burst that saturates the machine while nobody reads.
+   * Records an accepted submission, and returns whether many users have just waited long for theirs, as in a burst that
+   * saturates the machine while nobody reads. Users are counted, so that no single one can cause this.
    */
-  open(): () => boolean {
-    const since = this.deps.clock.monotonic();
-    this.openCount++;
-    return () => this.openCount-- > BURST_MIN && this.deps.clock.monotonic() - since >= CROWDED_MS;
+  noteAccepted(account: string, tookMs: number): boolean {
+    if (tookMs < CROWDED_MS) return false;
+    const now = this.deps.clock.monotonic();
+    this.slowUsers.delete(account);
+    this.slowUsers.set(account, now);
+    for (const [user, at] of this.slowUsers) {
+      if (now - at < OTHERS_ACTIVE_MS) break;
+      this.slowUsers.delete(user);
+    }
+    return this.slowUsers.size > BURST_MIN;
   }
 
   /**

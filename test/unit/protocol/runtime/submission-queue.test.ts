@@ -77,14 +77,14 @@ describe('job submissions', () => {
     expect(starts).toEqual([0, 80, 100, 120, 140, 400, 420, 440, 460, 720, 740]);
   });
 
-  it('count as crowded only if they are both many and slow', () => {
+  it('count as crowded only while many different users wait long', () => {
     const clock = new ManualClock();
     const queue = new SubmissionQueue({ clock }, PACE);
-    const [quick, slow, ...others] = Array.from({ length: 40 }, () => queue.open());
-    expect(quick?.()).toBe(false);
-    clock.advance(1000);
-    expect(slow?.()).toBe(true);
-    expect(others.map((close) => close()).at(-1)).toBe(false);
+    const accept = (users: number, tookMs: number) =>
+      Array.from({ length: 40 }, (_, number) => queue.noteAccepted(`user ${number % users}`, tookMs)).at(-1);
+    expect([accept(40, 100), accept(1, 2000), accept(40, 2000)]).toEqual([false, false, true]);
+    clock.advance(5000);
+    expect(accept(1, 2000)).toBe(false);
   });
 
   it.each([
