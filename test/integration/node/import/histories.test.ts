@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { readDatasetItems } from '../../../../node/import/records/dataset-rows.js';
 import { findHistoriesWithoutOwner } from '../../../../node/import/records/histories.js';
 import { GalaxyIdCipher } from '../../../../node/import/source/id-cipher.js';
-import { buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
+import { buildImportedAccountDraft, buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import {
   HDA,
@@ -72,7 +72,11 @@ describe('histories', () => {
     await run();
     galaxy.writeDatasetFile(item.dataset, 'a\n');
     await run();
-    await harness.api.core.log.adopted(as(ada).account);
+    const { account } = as(ada);
+    // A whole run marks the account, but the harness runs only one part.
+    const mark = buildImportedAccountDraft(account, '0123456789abcdef', { isReadOnly: false });
+    await harness.api.core.log.append(account, () => [mark]);
+    await harness.api.core.log.adopted(account);
     expect(await order()).toEqual([history, third, second].map((row) => id('history', row)));
     expect((await list())[0].update_time).toMatch(/^2024-06-09T00:00:00/);
     await as(ada).put(`/api/histories/${id('history', second)}/contents/${id(HDA, item.id)}`, { name: 'Renamed' });
