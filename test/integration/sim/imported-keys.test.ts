@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { importCredentials } from '../../../node/import/accounts/credentials.js';
+import { buildImportedServerDraft } from '../../../protocol/account/kinds/imported.js';
 import { runSimScenario } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimHttpServers } from '../../sim/web.js';
@@ -27,6 +28,9 @@ it('an imported key works at the gateway and at entrances, after a move and with
       const expectAt = async (places: (NodeMachine | undefined)[], status: number, key = KEY) => {
         for (const at of places) expect([at?.name, await statusAt(at, key)]).toEqual([at?.name, status]);
       };
+      // A run records its server first. Until then, no node looks up a key of this form.
+      const server = buildImportedServerDraft('0123456789abcdef', []);
+      await world.until(uppsala.ask(() => uppsala.services.core.institutions.append(() => [server])));
       await setKey(uppsala, { key: KEY, createdAt: 0 });
       for (const { name } of entrances)
         await world.until(world.coordinator.command((coordinator) => coordinator.setEntrance(name, true)));
