@@ -50,7 +50,7 @@ export interface DatasetFileResult {
   files: DatasetContentFile[];
   /** Why each file that is absent from `files` could not be read. A later run tries again. */
   problems: string[];
-  /** What differs from the old server for good, such as a checksum that does not match. The caller reports these. */
+  /** Permanent differences between the files and their rows, such as a checksum mismatch, for the report. */
   findings?: Pick<ImportFinding, 'rule' | 'detail'>[];
 }
 
