@@ -1,5 +1,5 @@
 /** Reads the old server's further configuration files. One that is unusable is a finding. */
-import { existsSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -37,7 +37,7 @@ export async function readEachFile<T>(
 ): Promise<T[]> {
   const found: T[] = [];
   for (const file of files) {
-    if (!isWritten(context.settings, setting) && !existsSync(file)) continue;
+    if (!isWritten(context.settings, setting) && !mayExist(file)) continue;
     try {
       found.push(await read(file));
     } catch (error) {
@@ -48,13 +48,22 @@ export async function readEachFile<T>(
   return found;
 }
 
+/** A file in a folder that the node may not enter counts, so that reading it fails and is reported. */
+export function mayExist(file: string): boolean {
+  try {
+    return statSync(file, { throwIfNoEntry: false }) !== undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'ENOTDIR';
+  }
+}
+
 export function isWritten({ written }: GalaxyServerSettings, setting: string): boolean {
   return written[setting] !== undefined && written[setting] !== null;
 }
 
 /** Resolves a path from one of the server's files. Galaxy runs in its root folder. */
 export function resolveServerPath(settings: GalaxyServerSettings, path: string, base = settings.root): string {
-  return path.startsWith('/') ? settings.relocate(resolve(path)) : resolve(base, path);
+  return settings.relocate(resolve(base, path));
 }
 
 export function isTrue(value: unknown): boolean {

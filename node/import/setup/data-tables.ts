@@ -21,7 +21,7 @@ import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 import { ignoreAbsent, planFile, readPathsOption } from './changes.js';
-import { isWritten, readConfigText, readEachFile, resolveServerPath } from './config-files.js';
+import { isWritten, mayExist, readConfigText, readEachFile, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import { describeFile, type FileTree, planTree } from './trees.js';
 
@@ -157,7 +157,7 @@ function locateFile({ settings }: GalaxySetupContext, { attributes, file, line }
   }
   const exact = resolveServerPath(settings, path);
   const byName = join(settings.paths('tool_data_path')[0] ?? settings.root, basename(path));
-  return (path.startsWith('/') ? undefined : [exact, byName, `${byName}.sample`].find(existsSync)) ?? exact;
+  return (path.startsWith('/') ? undefined : [exact, byName, `${byName}.sample`].find(mayExist)) ?? exact;
 }
 
 /** Reads a file's rows, with the paths that they have from this machine. Galaxy treats a missing file as empty. */
@@ -171,10 +171,11 @@ async function readRows(
     if (!isExpected) context.report('table-left-out', SETTING, `${file}: ${describeError(error)}`);
     return '';
   });
+  // A field can list several paths, and a wrapper may append a name to a final slash.
   const toField = (field: string) =>
-    field.startsWith('/')
-      ? context.settings.relocate(field)
-      : field.replace(DATA_TABLE_HERE_VARIABLE_PATTERN, () => dirname(file));
+    field
+      .replace(/(?<=^|,)\/[^,]*[^,/]/g, (path) => context.settings.relocate(path))
+      .replace(DATA_TABLE_HERE_VARIABLE_PATTERN, () => dirname(file));
   return text
     .split(/\r?\n|\r/)
     .filter((line) => line.trim() !== '' && !line.trimStart().startsWith(comment))
@@ -228,7 +229,10 @@ async function planDirectFiles(context: GalaxySetupContext, node: DataTables, co
       const [source, path] = [join(folder, name), join(TABLES, name)];
       const target = join(context.dataFolder, path);
       if (!context.wasImported(path) && (taken.has(target) || existsSync(target))) continue;
-      if (((await stat(source).catch(ignoreAbsent))?.size ?? 0) > LOC_FILE_BYTES_MAX) continue;
+      if (((await stat(source).catch(ignoreAbsent))?.size ?? 0) > LOC_FILE_BYTES_MAX) {
+        context.report('table-left-out', 'tool_data_path', `${source}: It exceeds ${LOC_FILE_BYTES_MAX} bytes.`);
+        continue;
+      }
       const rows = await readRows(context, source, { separator: '\t', comment: '#' });
       if (rows.length > 0) context.propose(await planFile(context.dataFolder, path, formatRows(rows, '\t')));
     }

@@ -2,7 +2,6 @@
  * Copies the job configuration, as YAML and with its TPV files, because a node does not start if these files disappear.
  * If it is unusable, the copy makes jobs wait: they may be meant for a cluster.
  */
-import { existsSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { loadRouting, parseJobConf, readRoutingFileText } from '../../jobs/routing/load.js';
@@ -10,7 +9,7 @@ import { isUrlString } from '../../jobs/routing/plan.js';
 import { formatJobRoutingConfigProblem, JobRoutingProblemCollector } from '../../jobs/routing/problems.js';
 import { isMapping, parseJobRoutingYaml, stringifyJobRoutingYaml } from '../../jobs/routing/source.js';
 import { digestOf, formatConfigCommand, planFile, planOption, readOption, readPathsOption } from './changes.js';
-import { isWritten, resolveServerPath } from './config-files.js';
+import { isWritten, mayExist, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 
 type Mapping = Record<string, unknown>;
@@ -94,11 +93,10 @@ async function readOldRules(
   { settings }: GalaxySetupContext,
   problems: JobRoutingProblemCollector,
 ): Promise<Mapping | undefined> {
-  const { job_config: inline } = settings.written;
-  if (isMapping(inline)) return structuredClone(inline);
   const [named] = settings.paths(SETTING);
   const usual = named === undefined ? [] : ['job_conf.yml', 'job_conf.xml'].map((name) => join(dirname(named), name));
-  const file = isWritten(settings, SETTING) ? named : usual.find(existsSync);
+  const separate = isWritten(settings, SETTING) ? named : usual.find(mayExist);
+  const file = isMapping(settings.written.job_config) ? settings.file : separate;
   if (file === undefined) return undefined;
   // The environment of the old server's process is unknown.
   const variables = { environ: {}, config: settings.written };

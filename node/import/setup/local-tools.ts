@@ -42,10 +42,11 @@ export interface PlannedLocalTools {
 
 const SETTING = 'tool_config_file';
 const MANAGER_CONFIG = 'data_manager_conf.xml';
+const PRIVATE_FOLDERS = ['config_dir', 'managed_config_dir', 'data_dir', 'file_path'];
 const HEAD_BYTES = 64 * 1024;
 /** The places of Galaxy's own wrappers, in its source tree or its Python packages. Sites add folders beside them. */
 const STOCK_PATH =
-  /\/galaxy\/(?:tools|datatypes)\/(?:[^/]+\/)?[^/]+$|\/(?:tools|bundled)\/(?:data_export|data_source|expression_tools|extract|filters|interactive|maf|meme|metag_tools|next_gen_conversion|ngs_simulation|phenotype_association|plotting|solid_tools|sr_assembly|sr_mapping|stats|visualization)\//;
+  /\/(?:lib|\w+-packages)\/galaxy\/(?:tools|datatypes)\/(?:[^/]+\/)?[^/]+$|\/(?:tools|bundled)\/(?:data_export|data_source|expression_tools|extract|filters|interactive|maf|meme|metag_tools|next_gen_conversion|ngs_simulation|phenotype_association|plotting|solid_tools|sr_assembly|sr_mapping|stats|visualization)\//;
 
 export async function planLocalTools(
   context: GalaxySetupContext,
@@ -70,6 +71,9 @@ export async function planLocalTools(
         if (version && !version.includes('@') && context.toolbox.tool(id, version) === undefined) {
           context.report('tool-version', SETTING, `${id} ${version} becomes ${context.toolbox.tool(id)?.version}.`);
         }
+      } else if (verdict.kind === 'tool' && hasOtherWrapper(context, id, verdict.head.version)) {
+        planned.ids.set(listed, id);
+        context.report('setup-kept', SETTING, `${id} ${version}: The node has its own wrapper, and not ${listed}.`);
       } else if (verdict.kind === 'tool') {
         const managerConfig = managers.get(listed);
         const { managesData, dataSource } = verdict.head;
@@ -121,6 +125,12 @@ function listBundledIds({ toolbox }: GalaxySetupContext): Set<string> {
   return new Set(toolbox.tools().flatMap(({ id, bundled }) => (bundled ? id : [])));
 }
 
+/** Whether the administrator or another import added this version. Of two such wrappers, one would hide the other. */
+function hasOtherWrapper({ toolbox, label }: GalaxySetupContext, id: string, version: string): boolean {
+  const tool = toolbox.tool(id, version);
+  return tool?.id === id && tool.version === version && !tool.bundled && !tool.file.includes(`/${label}-`);
+}
+
 function isStock({ settings }: GalaxySetupContext, file: string): boolean {
   // The root folder itself is often called galaxy.
   const path = isOutsideFolder(settings.root, file) ? file : `/${relative(settings.root, file)}`;
@@ -160,10 +170,14 @@ async function listGroupFiles(
   const { settings } = context;
   const files: FileTree = new Map();
   const text = wrappers.map((one) => one.text).join('\n');
+  const guarded = [settings.file, ...PRIVATE_FOLDERS.flatMap((name) => settings.paths(name))];
+  const secrets = await Promise.all(guarded.map((one) => realpath(one).catch(() => one)));
   const add = async (path: string) => {
+    const real = await realpath(path);
     if (!(await stat(path)).isDirectory()) files.set(path, await describeFile(path));
-    // A folder with the server's configuration has secrets, so only the files that a wrapper names are taken from it.
-    else if (!isOutsideFolder(path, await realpath(settings.file))) {
+    // Every job can read the copy, so a folder with secrets or users' data gives only the files that a wrapper names.
+    else if (secrets.some((one) => !isOutsideFolder(real, one))) {
+      context.report('tool-file-left-out', SETTING, `Of ${path}, only the files that a wrapper names are copied.`);
       for (const [name] of text.matchAll(/\w[\w.-]*\.\w+/g)) {
         if (name !== basename(settings.file) && existsSync(join(path, name))) await add(join(path, name));
       }

@@ -1,4 +1,5 @@
 /** Lets the node use the old server's conda environments and container images, where they are. */
+import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
@@ -24,6 +25,7 @@ export async function planConda(context: GalaxySetupContext): Promise<number> {
     const detail = `The resolver ${type} is not imported. Load modules with the option tools.environment.`;
     context.report('tool-needs-galaxy', 'dependency_resolvers', detail);
   }
+  await reportManualPackages(context);
   const used: string[] = [];
   let total = 0;
   const count = async (prefix: string) => {
@@ -37,6 +39,20 @@ export async function planConda(context: GalaxySetupContext): Promise<number> {
   await readEachFile(context, 'conda_prefix', (prefix) => count(prefix).catch(ignoreEmpty(prefix)), candidates);
   if (used.length > 0) context.propose(planOption(config, 'tools.condaReadOnly', used));
   return total;
+}
+
+/** Galaxy prefers these to conda, so a tool would run with another build here. */
+async function reportManualPackages({ settings, report }: GalaxySetupContext): Promise<void> {
+  const list = async (folder: string) =>
+    (await readdir(folder).catch(() => [])).flatMap((name) => (name.startsWith('_') ? [] : join(folder, name)));
+  for (const folder of settings.paths('tool_dependency_dir')) {
+    for (const versions of await list(folder)) {
+      for (const one of await list(versions)) {
+        if (existsSync(join(one, 'env.sh')) || existsSync(join(one, 'bin')))
+          report('tool-needs-galaxy', 'tool_dependency_dir', `The package in ${one} is not used.`);
+      }
+    }
+  }
 }
 
 /** An installation without environments has no folder for them. */

@@ -17,7 +17,6 @@ import {
   shedInstallRecordSchema,
 } from '../../toolbox/shed/installed.js';
 import { getShedRepositoryKey, shedHost, tryParseShedOrigin } from '../../toolbox/shed/names.js';
-import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { createToolbox } from '../../toolbox/toolbox.js';
 import { childElements } from '../../toolbox/wrapper/wrapper-xml.js';
@@ -61,7 +60,7 @@ export async function planRepositories(
   const old = await listOldRepositories(context, listed);
   const records = await buildRecords(context, old, configuration);
   const onNode = new Set(context.toolbox.tools().map(({ id }) => id));
-  const offered = new Set(configuration.tools.flatMap(({ guid }) => (guid ? stripToolIdVersion(guid) : [])));
+  const offered = new Set(configuration.tools.map(({ guid }) => guid));
   const planned: PlannedRepositories = { repositories: 0, tools: new Set() };
   for (const [one, record] of records) {
     context.signal.throwIfAborted();
@@ -89,9 +88,8 @@ export async function planRepositories(
           continue;
         }
         for (const { id, file, dataManager } of toolbox.tools()) {
-          // An administrator disables a single tool by removing its entry, and it must not come back.
-          if (dataManager || offered.has(stripToolIdVersion(id)) || entries.some((entry) => entry.file === file))
-            continue;
+          // An administrator disables a single tool or version by removing its entry, and it must not come back.
+          if (dataManager || offered.has(id) || entries.some((entry) => entry.file === file)) continue;
           tree.delete(relative(source, file));
           report('tool-file-left-out', TABLE, file, one.row);
         }

@@ -97,7 +97,8 @@ export const GALAXY_SETTING_COUNTERPARTS = new Map<string, Counterpart>(
 
 const words = (list: string) => new Set(list.trim().split(/\s+/));
 const IMPORTED = words(`
-  root config_dir managed_config_dir data_dir database_connection database_file install_database_connection id_secret
+  root_dir galaxy_external_url shed_tools_dir
+  config_dir managed_config_dir data_dir database_connection database_file install_database_connection id_secret
   file_path object_store_config object_store_config_file object_store_store_by admin_users enable_quotas
   galaxy_infrastructure_url galaxy_url_prefix tool_config_file shed_tool_config_file migrated_tools_config tool_path
   integrated_tool_panel_config data_manager_config_file shed_data_manager_config_file tool_data_path shed_tool_data_path

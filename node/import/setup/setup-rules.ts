@@ -12,7 +12,7 @@ export const SETUP_IMPORT_RULES = {
   'tool-missing':
     'A wrapper is missing or does not load on this node. Its old jobs and their results arrive, but cannot be rerun.',
   'tool-file-left-out':
-    'A file beside a wrapper is left out, because it is a link to a place outside the folder, or a wrapper that the old server did not offer.',
+    "A file beside a wrapper is left out, because it is a link to a place outside the folder, lies among the server's settings or data, or is a wrapper that the old server did not offer.",
   'tool-version':
     "This node has its own version of one of Galaxy's stock tools, and uses that to rerun the jobs of the old version.",
   'tool-needs-galaxy':

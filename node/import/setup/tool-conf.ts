@@ -66,11 +66,7 @@ export async function readToolConfiguration(context: GalaxySetupContext): Promis
     for (const entry of root.items) {
       const { id = '', name = id } = entry.attributes;
       if (entry.type !== 'section') items.push(...(await toLeaves(context, entry, base)));
-      else {
-        const leaves: PanelLeaf[][] = [];
-        for (const inner of entry.items) leaves.push(await toLeaves(context, inner, base));
-        items.push({ kind: 'section', id, name, items: leaves.flat() });
-      }
+      else items.push({ kind: 'section', id, name, items: await toLeaves(context, entry, base) });
     }
   };
   for (const setting of ['tool_config_file', 'shed_tool_config_file', 'migrated_tools_config']) {
@@ -80,7 +76,14 @@ export async function readToolConfiguration(context: GalaxySetupContext): Promis
   return { items, tools: leaves.filter((leaf) => leaf.kind === 'tool'), toolPaths: [...toolPaths] };
 }
 
-async function toLeaves(context: GalaxySetupContext, { type, attributes }: Entry, base: string): Promise<PanelLeaf[]> {
+/** A section inside a section gives its items to the outer one. */
+async function toLeaves(context: GalaxySetupContext, entry: Entry, base: string): Promise<PanelLeaf[]> {
+  const { type, attributes, items } = entry;
+  if (type === 'section') {
+    const leaves: PanelLeaf[][] = [];
+    for (const inner of items) leaves.push(await toLeaves(context, inner, base));
+    return leaves.flat();
+  }
   const { id = '', text, file, dir, guid, hidden, recursive = 'true', installedRevision } = attributes;
   const locate = (path: string) =>
     resolveServerPath(

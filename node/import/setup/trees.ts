@@ -1,6 +1,7 @@
 /** Lists folders of the old server, and copies them into the data folder as regular files. */
-import { constants } from 'node:fs';
-import { chmod, copyFile, mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { constants, createReadStream } from 'node:fs';
+import { chmod, copyFile, mkdir, readdir, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
@@ -15,8 +16,6 @@ export type FileTree = Map<string, TreeFile>;
 
 const LEVELS_MAX = 20;
 const SKIPPED_NAMES = new Set(['.hg', '.git', '.svn', '__pycache__']);
-/** Larger files are test data, and are compared only by size. */
-const COMPARED_BYTES_MAX = 2 ** 20;
 
 /**
  * Lists a folder's files, within the limits of a Tool Shed revision. A link inside the folder becomes a copy. A link to
@@ -118,9 +117,9 @@ export async function planTree(
 async function digestTree(tree: FileTree): Promise<string> {
   const lines: string[] = [];
   for (const [path, file] of tree) {
-    const isCompared = file.size <= COMPARED_BYTES_MAX;
-    const content = isCompared ? digestOf('content' in file ? file.content : await readFile(file.source)) : file.size;
-    lines.push(JSON.stringify([path, content]));
+    const hash = createHash('sha256');
+    for await (const chunk of 'content' in file ? [file.content] : createReadStream(file.source)) hash.update(chunk);
+    lines.push(JSON.stringify([path, hash.digest('hex')]));
   }
   return digestOf(lines.sort().join('\n'));
 }

@@ -6,7 +6,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { SITE_WELCOME } from '../../data/site-welcome.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { readIfPresent } from './changes.js';
-import { isWritten } from './config-files.js';
+import { isTrue, isWritten } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import { describeFile, type FileTree, planTree, sumTreeBytes } from './trees.js';
 
@@ -90,6 +90,10 @@ export async function planWelcomePage(context: GalaxySetupContext): Promise<bool
     }
     // Galaxy creates the page from its sample, which is about Galaxy and not about the site.
     if ((await readIfPresent(`${page}.sample`))?.equals(await readFile(page))) return false;
+    if (isTrue(settings.written.use_remote_user)) {
+      report('welcome-changed', SETTING, `${page} is not copied: it was behind a sign-in, and here anybody sees it.`);
+      return false;
+    }
     await add(page, SITE_WELCOME.page);
     context.propose(await planTree(context, SITE_WELCOME.folder, tree));
     return true;

@@ -120,16 +120,17 @@ class JobConfXmlConverter {
   }
 
   /** Returns undefined if the parameter `enabled` turns the element off. */
-  private readEnabledParams(parent: XmlElement): Record<string, string | undefined> | undefined {
+  private readEnabledParams(parent: XmlElement): Record<string, string | null> | undefined {
     const { enabled, ...params } = this.readParams(parent);
-    return parseXmlBoolean(enabled, true) ? params : undefined;
+    return enabled !== null && parseXmlBoolean(enabled, true) ? params : undefined;
   }
 
-  private readParams(parent: XmlElement): Record<string, string | undefined> {
+  /** A parameter without text, such as `container_override`, is null, so that a copy as YAML still has it. */
+  private readParams(parent: XmlElement): Record<string, string | null> {
     return Object.fromEntries(
       childElements(parent, 'param').map((one) => [
         one.attributes.id ?? '',
-        this.lookUp(one, 'from', elementText(one).trim() || undefined),
+        this.lookUp(one, 'from', elementText(one).trim() || undefined) ?? null,
       ]),
     );
   }

@@ -1,6 +1,6 @@
 /** A parsed YAML routing file, with the line number of each value. */
 
-import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument, stringify } from 'yaml';
+import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument, Scalar, stringify } from 'yaml';
 import { z } from 'zod';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { type JobRoutingFileLocation, jobRoutingErrors } from './problems.js';
@@ -60,8 +60,11 @@ export function parseJobRoutingYaml(file: string, text: string): JobRoutingYamlS
   return { file, data, place };
 }
 
+/** Writes parsed values, in which a number is a float: 4.0 must not become 4. */
 export function stringifyJobRoutingYaml(data: object): string {
-  return stringify(data, { aliasDuplicateObjects: false, lineWidth: 0 });
+  const keepFloat = (_: unknown, value: unknown) =>
+    Number.isInteger(value) ? Object.assign(new Scalar(value), { minFractionDigits: 1 }) : value;
+  return stringify(data, keepFloat, { aliasDuplicateObjects: false, lineWidth: 0 });
 }
 
 /** Wraps the mapping at `path` as its own source, preserving line numbers. */

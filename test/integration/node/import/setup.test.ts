@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { serializeToolPanelView } from '../../../../node/api/serializers/tool-panel.js';
 import { applyGalaxySetup, type GalaxySetupReport } from '../../../../node/import/setup/galaxy-setup.js';
 import { GALAXY_SETTING_COUNTERPARTS } from '../../../../node/import/setup/settings-table.js';
+import { readGalaxyServerSettings } from '../../../../node/import/source/server-settings.js';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
 import { NODE_OPTIONS } from '../../../../node/options.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
@@ -18,6 +19,7 @@ import { buildWrapper, createSetupFixture } from '../../../fixtures/node/import/
 import {
   buildRoutingInput,
   formatRoutingResult,
+  requireDestination,
   TEST_RESOURCE_DEFAULTS,
 } from '../../../fixtures/node/jobs/routing/support.js';
 
@@ -56,6 +58,7 @@ function createShedServer() {
       [shedFile('align', SECOND, 'align.xml')]: buildWrapper('align', '2.0'),
       [shedFile('align', SECOND, 'broken.xml')]: '<tool id="broken" name="Broken">',
       [shedFile('align', SECOND, 'disabled.xml')]: buildWrapper('disabled'),
+      [shedFile('align', SECOND, 'withdrawn.xml')]: buildWrapper('align', '3.0'),
       [shedFile('align', SECOND, 'run.sh')]: 'echo',
       [shedFile('align', SECOND, '.hg/store')]: '',
       [shedFile('off', FIRST, 'off.xml')]: buildWrapper('off'),
@@ -110,6 +113,7 @@ describe('Tool Shed repositories', () => {
         /^repository-inactive lab\/off/,
         /^tool-file-left-out .*disabled\.xml/,
         /^tool-file-left-out .*secrets/,
+        /^tool-file-left-out .*withdrawn\.xml/,
         /^tool-missing .*broken\/1\.0: .*not well-formed/,
       ),
     );
@@ -212,6 +216,36 @@ describe('local wrappers and the panel', () => {
     await toolbox.reload();
     expect(toolbox.sections().flatMap(({ id, tools }) => (tools.includes('own') ? id : []))).toEqual(['mine']);
   });
+
+  it("bring neither the server's data nor a rival of the administrator's tool, and follow changes of large files", async () => {
+    const server = await createSetupFixture({
+      'old/config/tool_conf.xml': `<toolbox><section id="a"><section id="b"><tool file="site/own.xml"/></section>
+        <tool file="site/mine.xml"/></section></toolbox>`,
+      'old/tools/site/own.xml': buildWrapper('own', '1', { command: 'cat $__tool_directory__/../../database/a.txt' }),
+      'old/tools/site/mine.xml': buildWrapper('mine'),
+      'old/tools/site/model.bin': 'a'.repeat(2 ** 21),
+      'old/database/a.txt': '',
+      'old/database/universe.sqlite': '',
+      'old/database/dependencies/aligner/1.2/env.sh': '',
+      'node/tools/a/mine.xml': buildWrapper('mine'),
+    });
+    // Like a folder that the node may not enter, a circular link hides whether there is a file.
+    symlinkSync('shed_tool_conf.xml', server.at('old/config/shed_tool_conf.xml'));
+    expect(listFindings(await server.apply())).toEqual(
+      matching(
+        /^setup-kept mine 1\.0/,
+        /^setup-unreadable .*shed_tool_conf/,
+        /^tool-file-left-out Of .*database/,
+        /^tool-needs-galaxy .*aligner\/1\.2/,
+      ),
+    );
+    expect(server.toolbox.tool('mine')?.file).toBe(server.at('node/tools/a/mine.xml'));
+    const copy = dirname(server.toolbox.tool('own')?.file ?? '');
+    expect(readdirSync(join(copy, '../../database'))).toEqual(['a.txt']);
+    server.write('old/tools/site/model.bin', 'b'.repeat(2 ** 21));
+    await server.apply();
+    expect(readFileSync(join(copy, 'model.bin'), 'utf8')[0]).toBe('b');
+  });
 });
 
 describe('data tables', () => {
@@ -251,6 +285,22 @@ describe('data tables', () => {
       ['new', 'nr'],
     ]);
     expect(tables.problems()).toEqual([]);
+  });
+
+  it('follow moved folders, also in lists of paths and with a final slash', async () => {
+    const server = await createSetupFixture({
+      'old/config/tool_data_table_conf.xml':
+        '<tables><table name="t"><columns>value, path</columns><file path="locs/t.loc"/></table></tables>',
+      'moved/t.loc': 'a\t/ref/a/\nb\t/ref/b,/ref/c\n',
+    });
+    const settings = await readGalaxyServerSettings(server.at('old/config/galaxy.yml'), {
+      paths: [
+        ['/ref', '/mnt'],
+        [server.at('old/locs'), server.at('moved')],
+      ],
+    });
+    await applyGalaxySetup(server.deps, { ...(await server.readSource()), settings });
+    expect(server.tables.table('t')?.rows.map(([, path]) => path)).toEqual(['/mnt/a/', '/mnt/b,/mnt/c']);
   });
 });
 
@@ -313,6 +363,29 @@ describe('job rules', () => {
     expect(findings.some(({ rule }) => rule === 'jobs-wait')).toBe(result.is === 'waits');
   });
 
+  it.each([
+    ['job_conf.yml', (rules: string) => rules],
+    ['galaxy.yml', (rules: string) => `galaxy: {job_config: ${rules}}`],
+  ])('from %s keep floats and integers apart', async (name, wrap) => {
+    const server = await createSetupFixture({
+      [`old/config/${name}`]: wrap('{execution: {environments: {a: {runner: local, env: {A: 3.0, B: 3}}}}}'),
+    });
+    await server.apply();
+    const route = async (jobConf: string | null) =>
+      requireDestination(
+        (await loadRouting({ jobConf, tpv: [] }, TEST_RESOURCE_DEFAULTS)).route(buildRoutingInput('x')),
+      );
+    const copy = await route(server.readOptions()['jobs.conf']);
+    expect(copy).toEqual(await route(server.at(`old/config/${name}`)));
+    expect(JSON.stringify(copy)).toContain('3.0');
+  });
+
+  it('report a parameter that has elements and no text', async () => {
+    const param = '<param id="container_override"><container type="docker">a:1</container></param>';
+    const server = await createSetupFixture({ 'old/config/job_conf.xml': xml('local', param) });
+    expect(listFindings(await server.plan())).toEqual(matching(/^job-setting-ignored .*container_override/));
+  });
+
   it('choose the container engine, with its images and without a network', async () => {
     const server = await createSetupFixture({
       'old/config/galaxy.yml':
@@ -370,6 +443,9 @@ describe('the welcome page', () => {
       'url(/static/welcome/static/images/back.png)',
     );
     rmSync(folder, { recursive: true });
+    server.write('old/config/galaxy.yml', 'galaxy: {use_remote_user: true}');
+    expect(listFindings(await server.plan())).toEqual(matching(/^welcome-changed .*behind a sign-in/));
+    server.write('old/config/galaxy.yml', 'galaxy:');
     server.write('old/static/welcome.html.sample', readFileSync(server.at('old/static/welcome.html'), 'utf8'));
     expect((await server.plan()).hasWelcomePage).toBe(false);
   });
