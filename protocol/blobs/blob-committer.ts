@@ -16,9 +16,10 @@ import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { SmallBlobFsyncQueue } from './backlog.js';
 import type { BlobId, BlobRef } from './blob.js';
-import type { BlobIndex } from './blob-index.js';
+import { type BlobIndex, INDEXED_BLOBS_MAX } from './blob-index.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError, writeReadOnlyFile } from './disk.js';
+import { blobErrors } from './errors.js';
 
 const GROUP_MAX = 512;
 /** Maximum inline content per group commit. Small, because users' writes wait for the same batch. */
@@ -196,6 +197,7 @@ export class BlobCommitter {
       const moved = await this.move(this.waiting.splice(0, groupLength(this.waiting)));
       if (moved.length === 0) continue;
       try {
+        if (index.blobs + moved.length > INDEXED_BLOBS_MAX) throw blobErrors('index-full', { max: INDEXED_BLOBS_MAX });
         const folders = new Set(
           moved.filter((waiting) => 'file' in waiting).map(({ blob }) => dirname(this.path(blob))),
         );

@@ -15,6 +15,8 @@ export const BLOB_MANIFEST_DB_NAMESPACE = 'blob-manifest';
 export const SMALL_BLOB_CONTENT_DB_NAMESPACE = 'blob-bytes';
 /** Maximum size of a small blob, for which writing the content twice is cheaper than syncing its file and folder. */
 export const SMALL_BLOB_BYTES_MAX = 32 * 1024;
+/** A `Map` takes 2^24 entries. With more records, the index could never be loaded again. */
+export const INDEXED_BLOBS_MAX = 16_000_000;
 const PIECE_BYTES = 1024 * 1024;
 /** Minimum interval between updates of a blob's retention timestamp. */
 const RENEWAL_INTERVAL_MS = 60_000;

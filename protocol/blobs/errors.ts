@@ -57,6 +57,11 @@ export const blobErrors = defineErrors('blobs', {
     say: 'This node does not have enough free space for {needed} more bytes.',
     mend: 'Free up disk space or raise storage.capacityBytes. Work then resumes automatically.',
   },
+  'index-full': {
+    kind: 'no-space',
+    say: 'This node cannot store more than {max} different files.',
+    mend: 'Purge data, or keep some users at another node.',
+  },
   'too-large': {
     kind: 'too-large',
     say: 'The data is larger than {sizeMax} bytes.',

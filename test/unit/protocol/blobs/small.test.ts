@@ -6,7 +6,12 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SMALL_BLOB_FSYNC_BACKLOG_LIMITS, SMALL_BLOB_FSYNC_DELAY_MS } from '../../../../protocol/blobs/backlog.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
-import { SMALL_BLOB_BYTES_MAX, SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../../../protocol/blobs/blob-index.js';
+import {
+  BlobIndex,
+  INDEXED_BLOBS_MAX,
+  SMALL_BLOB_BYTES_MAX,
+  SMALL_BLOB_CONTENT_DB_NAMESPACE,
+} from '../../../../protocol/blobs/blob-index.js';
 import { type BlobStoreOptions, openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../../../protocol/blobs/disk.js';
 import { smallBlobsToFilesDowngradeStep } from '../../../../protocol/blobs/format-2.js';
@@ -353,4 +358,14 @@ describe('the database copy of a small blob', () => {
     await cutPower();
     await expectIntact(one);
   });
+});
+
+it('rejects a blob that would keep the index from being loaded', async () => {
+  const [last, beyond] = [small(), small()];
+  const count = vi.spyOn(BlobIndex.prototype, 'blobs', 'get').mockReturnValue(INDEXED_BLOBS_MAX - 1);
+  await putTestBlob(blobs, last.bytes);
+  count.mockReturnValue(INDEXED_BLOBS_MAX);
+  await expect(putTestBlob(blobs, beyond.bytes)).rejects.toMatchObject({ code: 'blobs/index-full' });
+  await start();
+  expect([blobs.has(last.blob), blobs.has(beyond.blob)]).toEqual([true, false]);
 });
