@@ -18,9 +18,14 @@ const NS = IMPORT_NAMESPACES.held;
 /** Each change of the rules makes every member review all accounts that have one, and start its transfers again. */
 const RULES_PER_CHANGE = 2000;
 
+/** Any member can sign a rule for an id that it foresees, so only this node's own rule shows an earlier run. */
+function listUnheld(deps: Pick<ImportHoldingDeps, 'placement' | 'signer'>, accounts: readonly string[]): string[] {
+  return accounts.filter((account) => !deps.placement.rules.accounts.get(account)?.has(deps.signer.peerId));
+}
+
 /** @throws `import/too-many-accounts` */
 export function assertRoomToHold({ placement, signer, clock }: ImportHoldingDeps, accounts: readonly string[]): void {
-  const needed = accounts.filter((account) => !placement.rules.accounts.has(account)).length;
+  const needed = listUnheld({ placement, signer }, accounts).length;
   const room = placement.rules.countRoomForAccounts(signer, clock.now());
   if (needed > room) throw importRunErrors('too-many-accounts', { needed, room });
 }
@@ -32,7 +37,7 @@ export async function holdImportedAccounts(
   accounts: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  const unheld = accounts.filter((account) => !placement.rules.accounts.has(account));
+  const unheld = listUnheld({ placement, signer }, accounts);
   for (const page of splitIntoPages(unheld, RULES_PER_CHANGE)) {
     signal.throwIfAborted();
     // The serial of an account's first rule is its time.

@@ -50,6 +50,8 @@ export function buildRemovalDrafts(
   // The readers of a history or library may still open a dataset that was deleted.
   if ((kind === 'dataset' || kind === 'library') && String(view.get(kind, id)?.access) !== view.account)
     Object.assign(fields, { access: [view.account] }, kind === 'dataset' && { grants: false });
+  // A manager could lift that restriction again.
+  if ('manage' in record && record.manage?.some((role) => role !== view.account)) fields.manage = [];
   const drafts =
     Object.keys(fields).length > 0
       ? [{ type: `${ENTRY_PREFIXES[kind]}.updated`, payload: { ...fields, id } as JsonObject }]

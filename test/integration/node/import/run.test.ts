@@ -1,24 +1,28 @@
 /** Whole runs of an import, on a running node in this process. */
-import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import type { ImportReportLine } from '../../../../node/import/report.js';
 import type { ImportRequest } from '../../../../node/import/request.js';
 import type { ImportSummary } from '../../../../node/import/summary.js';
 import { createNode } from '../../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../node/options.js';
+import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { SignedDataPlacementRules } from '../../../../protocol/placement/rules.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { type ControlCommandProgressCallback, sendControlCommand } from '../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
+import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
-import { startCoordinator, temporaryFolder } from '../../../fixtures/coordinator/support.js';
+import { joinPeer, serveAsNode, startCoordinator, temporaryFolder } from '../../../fixtures/coordinator/support.js';
 import { fillSmallServer, OLD_API_KEYS, PAPER_CONTENT } from '../../../fixtures/node/import/small-server.js';
 import { createGalaxyServerFixture, type GalaxyServerFixtureOptions } from '../../../support/galaxy-server/fixture.js';
 import { eventually } from '../../../support/stand-alone.js';
 
-async function openScene(fixtureOptions: GalaxyServerFixtureOptions = {}) {
+/** The node runs jobs only if it gets a `tool`, which is the text of a tool file. */
+async function openScene(fixtureOptions: GalaxyServerFixtureOptions = {}, tool?: string) {
   const { path, remove } = await temporaryFolder();
   onTestFinished(remove);
   const galaxy = await createGalaxyServerFixture(fixtureOptions);
@@ -31,15 +35,18 @@ async function openScene(fixtureOptions: GalaxyServerFixtureOptions = {}) {
     ...(defaults as NodeOptions),
     ...{ dataFolder, listen: '127.0.0.1:0', 'network.listen': ['/ip4/127.0.0.1/tcp/0'], 'storage.minFreeBytes': 0 },
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
+    'tools.folders': tool === undefined ? [] : [dirname(galaxy.writeFile('own-tools/tool.xml', tool))],
   };
   const node = await createNode(options, DataFolder.open(dataFolder, 'node'), {
     ...{ clock: systemClock, random: systemRandom, logger: silentLogger, bundledTools: false, visualizations: false },
-    createExecutor: () => ({
-      slots: () => 1,
-      free: () => 1,
-      run: () => false,
-      cancel: () => {},
-      onFree: () => () => {},
+    ...(tool === undefined && {
+      createExecutor: () => ({
+        slots: () => 1,
+        free: () => 1,
+        run: () => false,
+        cancel: () => {},
+        onFree: () => () => {},
+      }),
     }),
   });
   onTestFinished(() => node.stop());
@@ -121,7 +128,14 @@ it('imports nothing while a name conflicts, and stays read-only until the last r
 
 it('skips what is unchanged, withdraws what has vanished, and never revives an erased account', async () => {
   const { dataFolder, galaxy, rows, node, ask, run, request, accountOf } = await openScene();
+  const permission = { dataset_id: rows.figure.dataset, action: 'manage permissions', role_id: rows.bob.role };
+  await galaxy.insert('dataset_permissions', permission);
   expect(await run()).toMatchObject({ isMatched: true });
+  const listManagers = async () =>
+    [...(await node.parts.log.view((await accountOf('ada')) as string)).list('dataset')].flatMap(
+      ({ manage }) => manage,
+    );
+  expect(await listManagers()).toContain(await accountOf('bob'));
   expect((await run()).units).toMatchObject({ built: 0, entries: 0 });
   const statuses = () =>
     Promise.all(
@@ -136,6 +150,7 @@ it('skips what is unchanged, withdraws what has vanished, and never revives an e
   expect(await statuses()).toEqual([false, false]);
 
   const bob = (await accountOf('bob')) as string;
+  expect(await listManagers()).not.toContain(bob);
   const findTraces = () =>
     readdirSync(join(dataFolder, 'imports'), { recursive: true, withFileTypes: true })
       .filter(
@@ -242,12 +257,19 @@ it('keeps the accounts of a member local-only until they are released', async ()
   const coordinator = await startCoordinator(join(path, 'coordinator'));
   onTestFinished(() => coordinator.stop());
   await ask('join', { line: (await coordinator.invite({ name: 'Uppsala' })).line });
-  expect((await run({ mode: 'dry-run' })).text.join('\n')).toContain('can open 1 published item');
+  const dry = await run({ mode: 'dry-run' });
+  expect(dry.text.join('\n')).toContain('can open 1 published item');
   const { prototype } = SignedDataPlacementRules;
   const [room, issue] = [vi.spyOn(prototype, 'countRoomForAccounts'), vi.spyOn(prototype, 'issueAll')];
   onTestFinished(() => void vi.restoreAllMocks());
   room.mockReturnValueOnce(1);
   await expect(run()).rejects.toMatchObject({ code: 'import/too-many-accounts' });
+  // Another signer's rule does not replace the import's own.
+  const lines: ImportReportLine[] = JSON.parse(readFileSync(dry.report.json, 'utf8')).lines;
+  const account = lines.find(({ type }) => type === 'user')?.account as string;
+  const known = room.mock.contexts[0] as SignedDataPlacementRules;
+  await known.issue(await NodeKey.generate(), { account, isLocalOnly: false }, 1);
+  issue.mockClear();
   expect(await run()).toMatchObject({ isMatched: true });
   expect(issue.mock.calls.map(([, rules]) => rules.length)).toEqual([2]);
   expect(room.mock.results.at(-1)?.value).toBeGreaterThan(140_000);
@@ -268,4 +290,74 @@ it('keeps the accounts of a member local-only until they are released', async ()
   expect([await isLocalOnly('ada'), await isLocalOnly('bob')]).toEqual([false, true]);
   await eventually('the repository has the released file', async () => (await countHolders('ada')) === 1);
   expect(await countHolders('bob')).toBe(0);
+});
+
+it('imports nothing while a member runs a version that cannot serve the accounts', async () => {
+  const { path, node, ask, run, accountOf } = await openScene();
+  const coordinator = await startCoordinator(join(path, 'coordinator'));
+  onTestFinished(() => coordinator.stop());
+  await ask('join', { line: (await coordinator.invite({ name: 'Uppsala' })).line });
+  const peer = await joinPeer(coordinator, { name: 'Lund' });
+  onTestFinished(() => peer.host.stop());
+  const older = await serveAsNode(peer, { version: '0.3.0' });
+  onTestFinished(() => older.stop());
+  await eventually('the node knows the version', () =>
+    node.parts.neighbours.now.listPeersUnableToServeImports?.().some(({ version }) => version === '0.3.0'),
+  );
+  const refusal = { code: 'import/older-peers', message: expect.stringMatching(/Lund.*0\.3\.0/) };
+  await expect(run()).rejects.toMatchObject(refusal);
+  expect([await accountOf('ada'), (await ask('import-status')).imports]).toEqual([undefined, []]);
+});
+
+it('leaves an adopted file as it is while a job reads it, it is replicated, and its blob is deleted', async () => {
+  const tool = `<tool id="append" name="Append" version="1"><command>cp '$input' own; echo end >> own; cat own > '$out'</command>
+    <inputs><param name="input" type="data" format="data"/></inputs><outputs><data name="out" format="txt"/></outputs></tool>`;
+  const { path, galaxy, rows, node, ask, run, request, accountOf } = await openScene({}, tool);
+  const content = 'a line of an adopted file\n'.repeat(4000);
+  const item = await galaxy.addDataset(rows.own, { name: 'Large', content, owner: rows.bob.id });
+  const file = galaxy.getDatasetPath(item.dataset);
+  chmodSync(file, 0o664);
+  const describeFile = () => {
+    const { ino, mode, uid, gid, mtimeMs } = statSync(file);
+    return { ino, mode, uid, gid, mtimeMs, isIntact: readFileSync(file, 'utf8') === content };
+  };
+  const before = describeFile();
+  const { isFinished, files } = await run({ inPlace: true, finish: true });
+  // A file system that can clone needs no link.
+  expect([isFinished, files.adoptedBytes + files.clonedBytes]).toEqual([true, content.length]);
+
+  const { log, blobs, replication } = node.parts;
+  const bob = (await accountOf('bob')) as string;
+  const findDataset = async (name: RegExp) =>
+    [...(await log.view(bob)).list('dataset')].find((one) => name.test(one.name)) as DatasetRecord;
+  const send = (method: string, route: string, body: object) =>
+    fetch(`${node.describe().url}/api/${route}`, {
+      method,
+      headers: { 'x-api-key': OLD_API_KEYS.bob, 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+  const large = await findDataset(/^Large$/);
+  const inputs = { input: { src: 'hda', id: large.id } };
+  expect((await send('POST', 'tools', { tool_id: 'append', history_id: large.history, inputs })).status).toBe(200);
+  const { id } = await findDataset(/^Append/);
+  const readState = async () => ((await (await request('bob', `datasets/${id}`)).json()) as { state: string }).state;
+  await eventually('the job has ended', async () => /^(ok|error)$/.test(await readState()));
+  expect(await (await request('bob', `datasets/${id}/display`)).text()).toBe(`${content}end\n`);
+  expect(describeFile()).toEqual(before);
+
+  const coordinator = await startCoordinator(join(path, 'coordinator'));
+  onTestFinished(() => coordinator.stop());
+  await ask('join', { line: (await coordinator.invite({ name: 'Uppsala' })).line });
+  const blob = large.content?.files[0]?.blob as string;
+  await eventually(
+    'the repository has the file',
+    async () => (await replication.durability(await log.view(bob), large)).holders.length > 0,
+  );
+  expect(describeFile()).toEqual(before);
+
+  expect((await send('DELETE', `histories/${large.history}/contents/${large.id}`, { purge: true })).ok).toBe(true);
+  expect((await findDataset(/^Large$/)).purged).toBe(true);
+  // The collector makes this call once the grace period has passed.
+  await eventually('the blob is deleted', () => blobs.remove(blob, async () => true));
+  expect([describeFile(), statSync(file).nlink]).toEqual([before, 1]);
 });
