@@ -8,7 +8,6 @@
 
 import { createDraftEntry, type LogEntryPayload } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import { isAccountReadOnly } from '../../protocol/account/read-only.js';
 import {
   type AccountRecord,
   type AccountView,
@@ -24,19 +23,12 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
-import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { isWrappedPasswordHash } from '../../protocol/trust/wrapped-password.js';
 import { checkEmail, checkUsername, validateNewPassword } from './account-rules.js';
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
 import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
-import {
-  buildEmailUnprovenDraft,
-  isEmailUnproven,
-  SignUpAndSignInGuard,
-  type SignUpAndSignInGuardDeps,
-} from './admission/admission.js';
+import { SignUpAndSignInGuard, type SignUpAndSignInGuardDeps } from './admission/admission.js';
 import type { EmailAddressSource, SignUpAndSignInRules } from './admission/policy.js';
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
 import {
@@ -48,6 +40,7 @@ import {
 import { getApiKeyHashFromLogin, type SecretCipher } from './auth/api-keys.js';
 import { LinkedIdentities } from './auth/identities.js';
 import { LoginVerifier } from './auth/logins.js';
+import { type PasswordChangeRequest, PasswordChanges } from './auth/password-changes.js';
 import type { PasswordHasher, PasswordHashingOptions } from './auth/passwords.js';
 import { OpenedSharingLinks } from './auth/presented-links.js';
 import {
@@ -140,7 +133,7 @@ export class Accounts implements LifecycleService {
   readonly administration: UserAdministration;
   readonly people: UserLookup;
   private readonly logins: LoginVerifier;
-  private readonly passwordChanges = new KeyedMutex();
+  private readonly passwordChanges: PasswordChanges;
   private unsubscribe: (() => void) | undefined;
 
   constructor(
@@ -179,6 +172,8 @@ export class Accounts implements LifecycleService {
     this.people = new UserLookup({ ...deps, accounts: this });
     this.identities = new LinkedIdentities(deps);
     this.keys = new AccountApiKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
+    const { logins, admission, identities, keys } = this;
+    this.passwordChanges = new PasswordChanges({ ...deps, logins, admission, identities, keys });
   }
 
   async start(): Promise<void> {
@@ -252,33 +247,11 @@ export class Accounts implements LifecycleService {
       await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
       // A new hash ends the network's sessions, including the hand-off that the directory has just issued.
-      if (await this.replaceWrappedHash(found, attempt.password)) return this.checkSignIn(attempt);
+      if (await this.passwordChanges.replaceWrappedHash(found, attempt.password)) return this.checkSignIn(attempt);
     }
     // Administrators with another home node also get a session on this node, so its password rules apply.
     if (!here && this.isAdmin(found.account)) this.admission.require({ action: 'use-password' }, found.account);
     return { account: found.account, home: found.home, here, ...(handOff === undefined ? {} : { handOff }) };
-  }
-
-  /** Replaces an imported password hash with a plain one, once no further run of the import can change it. */
-  private async replaceWrappedHash(known: UserDirectoryAccount, password: string): Promise<boolean> {
-    const { account } = known;
-    if (!isWrappedPasswordHash(known.passwordHash)) return false;
-    return this.passwordChanges.take(account, async () => {
-      const view = await this.deps.accountLog.view(account);
-      if (isAccountReadOnly(view) || view.get('account', account)?.passwordHash !== known.passwordHash) return false;
-      try {
-        const passwordHash = await this.logins.hash(password);
-        await this.deps.directory.update(account, { passwordHash });
-        // The log must agree with the network's directory, or the next move would end the new session too.
-        const ended = known.epoch > 0 && { sessionsNotBefore: await getNextSessionCutoff(this.deps, account, 0) };
-        await this.append(account, 'account.updated', { id: account, passwordHash, ...ended });
-        return true;
-      } catch (error) {
-        // The wrapped hash still works, and the next sign-in tries again.
-        if (isDomainError(error)) return false;
-        throw error;
-      }
-    });
   }
 
   /**
@@ -348,36 +321,8 @@ export class Accounts implements LifecycleService {
    * Changes the password and revokes all existing sessions.
    * @throws `accounts/invalid`, `accounts/wrong-password`
    */
-  async changePassword(
-    account: string,
-    change: { current?: string; password: string; confirm?: string | null },
-  ): Promise<void> {
-    const password = validateNewPassword(change.password, change.confirm);
-    assertAccountWritable(await this.deps.accountLog.view(account));
-    const known = await retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.byId(account));
-    if (!known) throw accountErrors('not-found', { id: account });
-    // The current password is omitted only for an authorised reset, which the caller has already checked.
-    if (change.current !== undefined) await this.logins.confirm(known, change.current);
-    await this.passwordChanges.take(account, () => this.setPassword(account, password, change.current === undefined));
-  }
-
-  private async setPassword(account: string, password: string, isReset: boolean): Promise<void> {
-    const passwordHash = await this.logins.hash(password);
-    await this.deps.directory.update(account, { passwordHash });
-    // A password reset may mean that the real owner of an unverified e-mail address is reclaiming the account, so
-    // revoke the credentials of the person who registered it.
-    const record = (await this.deps.accountLog.view(account)).get('account', account);
-    if (isReset && record && this.admission.isAddressInDoubt(record)) {
-      await this.identities.unlink(account);
-      await this.keys.revokeAll(account);
-      if (isEmailUnproven(record))
-        await this.deps.accountLog.append(account, () => [buildEmailUnprovenDraft(account, false)]);
-    }
-    await this.append(account, 'account.updated', {
-      id: account,
-      passwordHash,
-      sessionsNotBefore: await getNextSessionCutoff(this.deps, account, 0),
-    });
+  changePassword(account: string, change: PasswordChangeRequest): Promise<void> {
+    return this.passwordChanges.change(account, change);
   }
 
   /**
