@@ -1,6 +1,13 @@
 /** Decides whose stored password the old server accepted. One that it ignored must not open an account here. */
 import { readFile } from 'node:fs/promises';
-import { isElement, parseXml, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  parseXml,
+  parseXmlBoolean,
+  type XmlElement,
+} from '../../toolbox/wrapper/wrapper-xml.js';
 import type { GalaxyServerSettings } from '../source/server.js';
 
 export type PasswordSignInRule = (email: string) => boolean;
@@ -24,11 +31,11 @@ export async function readPasswordSignInRule(settings: GalaxyServerSettings): Pr
 
 /** Galaxy asks its authenticators in turn, and most end the attempt if they reject a password. */
 export function createPasswordSignInRule(root: XmlElement): PasswordSignInRule {
-  const steps = root.children.filter(isElement).map((one) => {
-    const type = textOf(childOf(one, 'type'))?.trim();
-    const onFailure = textOf(childOf(childOf(one, 'options'), 'continue-on-failure')) ?? 'False';
+  const steps = childElements(root).map((one) => {
+    const type = textOf(childElement(one, 'type'))?.trim();
+    const onFailure = textOf(childElement(childElement(one, 'options'), 'continue-on-failure')) ?? 'False';
     const passesOn = (type === 'ldap' || type === 'activedirectory') && onFailure !== 'False';
-    return { isLocal: type === 'localdb', passesOn, filter: textOf(childOf(one, 'filter')) };
+    return { isLocal: type === 'localdb', passesOn, filter: textOf(childElement(one, 'filter')) };
   });
   return (email) => {
     for (const { isLocal, passesOn, filter } of steps) {
@@ -46,14 +53,10 @@ function matchFilter(filter: string, email: string): boolean | undefined {
   return ending === undefined ? undefined : email.endsWith(ending) === (not === undefined);
 }
 
-function childOf(parent: XmlElement | undefined, name: string): XmlElement | undefined {
-  return parent?.children.filter(isElement).find((child) => child.name === name);
-}
-
 function textOf(element: XmlElement | undefined): string | undefined {
-  return element?.children.map((child) => (isElement(child) ? '' : child.text)).join('');
+  return element && elementText(element);
 }
 
 export function isSettingOn(settings: Pick<GalaxyServerSettings, 'value'>, name: string): boolean {
-  return /^(true|yes|on|y|t|1)$/i.test(String(settings.value(name)).trim());
+  return parseXmlBoolean(String(settings.value(name)), false);
 }

@@ -45,7 +45,11 @@ export async function* readGalaxyUsers({
 }: Pick<GalaxyImportContext, 'database' | 'settings' | 'signal'>): AsyncIterable<GalaxyUser[]> {
   const acceptsPassword = await readPasswordSignInRule(settings);
   const needsActivation = isSettingOn(settings, 'user_activation_on');
-  const admins = new Set(String(settings.value('admin_users') ?? '').split(/\s*,\s*/));
+  const admins = new Set(
+    String(settings.value('admin_users') ?? '')
+      .split(',')
+      .map((email) => email.trim()),
+  );
   for await (const rows of database.scan('galaxy_user', {}, USERS_PER_PAGE)) {
     signal.throwIfAborted();
     const ofUsers = async (table: string) =>

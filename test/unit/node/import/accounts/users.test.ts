@@ -54,7 +54,7 @@ describe('passwords', () => {
   });
 
   it('are left out where the old server ignored them, and nobody becomes an administrator', async () => {
-    const settings = { admin_users: 'x@example.org, ada@example.org', user_activation_on: true };
+    const settings = { admin_users: 'x@example.org, ada@example.org\n', user_activation_on: true };
     const { galaxy, accounts, run, signIn, accountOf } = await openAccountHarness({ settings });
     const ldap = `<authenticator><type>ldap</type><filter>'{email}'.endswith('@ldap.org')</filter></authenticator>`;
     galaxy.writeFile('config/auth_conf.xml', `<auth>${ldap}<authenticator><type>localdb</type></authenticator></auth>`);
