@@ -94,7 +94,7 @@ export class SignUpAndSignInGuard {
   }
 
   private async save(account: string, action: string, preferences: JsonObject): Promise<void> {
-    // These steps precede even reading.
+    // The user of a read-only account must confirm the address and accept the terms before they can read their data.
     await this.deps.accountLog.append(account, () => [preferenceDraft(account, preferences)], {
       ignoresReadOnly: true,
     });

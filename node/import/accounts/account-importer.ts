@@ -23,7 +23,7 @@ import type { UserDirectory } from '../../accounts/directory.js';
 import { type PurgeUserDeps, purgeUser } from '../../accounts/purge-user.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { reconcileDrafts } from '../reconcile.js';
-import { listNumbers } from '../records/row-values.js';
+import { listNumbers, splitIntoPages } from '../records/row-values.js';
 import { type CredentialImportDeps, importCredentials } from './credentials.js';
 import { readGalaxyRoles } from './roles.js';
 import { createFinding } from './rules.js';
@@ -100,8 +100,8 @@ export class GalaxyAccountImporter {
     for await (const page of readGalaxyUsers(context)) {
       const users = page.filter(({ row }) => unseen.delete(row));
       const privateRoleOf = await this.readPrivateRoles(users);
-      for (let first = 0; first < users.length; first += CONCURRENT_ACCOUNTS) {
-        const writes = users.slice(first, first + CONCURRENT_ACCOUNTS).map(async (user) => {
+      for (const some of splitIntoPages(users, CONCURRENT_ACCOUNTS)) {
+        const writes = some.map(async (user) => {
           const planned = plan.users.get(user.row) as PlannedAccount;
           await attempt(user.row, () => this.write(user, planned, privateRoleOf(user), report));
           onUser();

@@ -15,7 +15,7 @@ import {
 } from '../../accounts/institution/rights.js';
 import { appendIdToName } from '../../accounts/institution/rights-entries.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
-import { groupRows, listNumbers } from '../records/row-values.js';
+import { groupRows, listNumbers, splitIntoPages } from '../records/row-values.js';
 import type { GalaxyRow } from '../source/database.js';
 import { isSettingOn } from './password-sign-in.js';
 import { listImportedAccounts, readGalaxyRoles } from './roles.js';
@@ -61,9 +61,9 @@ export async function importRights(
   const changes = listChanges(accounts.rights.own(), wanted, new Set([...ids, ...imported]), report);
   if (!isDryRun) {
     await store.commit([{ ns: NS, key: context.server, value: JSON.stringify([...ids]) }]);
-    for (let first = 0; first < changes.length; first += CHANGES_PER_APPEND) {
+    for (const page of splitIntoPages(changes, CHANGES_PER_APPEND)) {
       context.signal.throwIfAborted();
-      await accounts.rights.update(() => changes.slice(first, first + CHANGES_PER_APPEND));
+      await accounts.rights.update(() => page);
     }
   }
   return { role: read.roles.length, group: read.groups.length, quota: read.quotas.length };

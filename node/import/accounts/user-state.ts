@@ -3,6 +3,7 @@
  * erasing the account leaves none behind.
  * Namespace `import.users`: `SERVER/ROW` → JSON of an `ImportedUserState`.
  */
+import { keyRangeUnder } from '../../../protocol/log/namespaces.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import type { UserDecision, UserNameField } from './user-mapping.js';
 
@@ -30,7 +31,7 @@ export async function readImportedUserStates(
   server: string,
 ): Promise<Map<number, ImportedUserState>> {
   const states = new Map<number, ImportedUserState>();
-  for await (const [key, value] of store.iterate(NS, { gt: `${server}/`, lt: `${server}0` }))
+  for await (const [key, value] of store.iterate(NS, keyRangeUnder(server)))
     states.set(Number(key.slice(server.length + 1)), parseStoredJson<ImportedUserState>(value) ?? {});
   return states;
 }

@@ -10,6 +10,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { UrlDownloadDeps } from '../../remote/download.js';
 import type { DatasetFileRequest, DatasetFileResult, DatasetFileSource } from '../context.js';
+import { groupRows } from '../records/row-values.js';
 import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
 import type { GalaxyServerSettings } from '../source/server.js';
 import { DiskFileFinder } from './disk-reader.js';
@@ -153,16 +154,14 @@ class ObjectStoreFileSource implements GalaxyFileSource {
 
   private async gather(requests: readonly DatasetFileRequest[]): Promise<DatasetFileResult[]> {
     const ids = [...new Set(requests.map(({ dataset }) => dataset.id))];
-    const hashes = new Map<unknown, GalaxyRow[]>();
-    for (const row of await this.deps.database.select('dataset_hash', { dataset_id: ids })) {
-      if (!HASH_ALGORITHMS.has(row.hash_function) || !row.hash_value) continue;
-      if (!hashes.get(row.dataset_id)?.push(row)) hashes.set(row.dataset_id, [row]);
-    }
+    const hashes = await this.deps.database.select('dataset_hash', { dataset_id: ids });
+    const usable = hashes.filter((row) => HASH_ALGORITHMS.has(row.hash_function) && row.hash_value);
+    const hashesOf = groupRows(usable, 'dataset_id');
     const datasets = new Map<number, Promise<SharedFiles>>();
     return mapConcurrently(requests, DATASET_CONCURRENCY, async ({ dataset, indexes }) => {
       // A purge is a deletion, so not even the cache may answer.
       if (dataset.purged) return { files: [], problems: [] };
-      const sharing = datasets.get(dataset.id) ?? this.bringShared(dataset, hashes.get(dataset.id) ?? []);
+      const sharing = datasets.get(dataset.id) ?? this.bringShared(dataset, hashesOf(dataset.id));
       datasets.set(dataset.id, sharing);
       const { primary, extra, place, findings, ...shared } = await sharing;
       const problems = [...shared.problems];

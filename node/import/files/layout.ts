@@ -1,12 +1,11 @@
 /** The names under which Galaxy stores files, relative to an object store's folder or bucket. */
+import { readUuid } from '../records/document-rows.js';
 import type { GalaxyRow } from '../source/database.js';
 import type { FileKeyColumn } from './store-config.js';
 
 /** Returns the part of a file's name that identifies its row. A row without a UUID is always stored by its id. */
 export function getFileKey(row: GalaxyRow, storeBy: FileKeyColumn): string {
-  const digits = storeBy === 'uuid' ? String(row.uuid).replaceAll('-', '').toLowerCase() : '';
-  if (!/^[0-9a-f]{32}$/.test(digits)) return String(row.id);
-  return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  return (storeBy === 'uuid' ? readUuid(row.uuid) : undefined) ?? String(row.id);
 }
 
 /** Returns the nested folders that hold the file with this key. */
