@@ -227,9 +227,10 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     isolate();
     await start('--mem=100');
     const [started, cleaned] = [at('scratch/trapping'), at('scratch/cleaned')];
-    // Slurm, the supervisor and the sandbox each send the signal, and a later one would kill `touch`.
+    // Slurm and the supervisor both send the signal, and the later one would kill `touch`. Slurm signals one process at
+    // a time, so without the loop the shell could end with its child before its own signal arrives.
     const { job } = await fixture.submit(
-      `trap 'trap "" TERM; sleep 0.2; touch ${cleaned}; exit' TERM; touch ${started}; sleep 60 & wait`,
+      `trap 'trap "" TERM; sleep 0.2; touch ${cleaned}; exit' TERM; touch ${started}; for _ in 1 2 3; do sleep 20 & wait; done`,
     );
     await pollForValue(() => existsSync(started));
     await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
