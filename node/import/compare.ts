@@ -42,6 +42,8 @@ const FILE_COLUMNS = 'd.file_size AS size, d.state AS state, CASE WHEN d.purged 
 
 export class AccountComparer {
   readonly amounts: AccountComparison = {};
+  /** Whether rows were ignored because they are newer than the run. */
+  hasIgnoredRows = false;
   private readonly explained = new Set<string>();
 
   /**
@@ -107,6 +109,7 @@ export class AccountComparer {
   private async compare(amount: ComparedAmount, table: GalaxyTableWithIds, all: readonly GalaxyRow[]): Promise<void> {
     const { log, marks } = this.deps;
     const rows = all.filter(({ id }) => id <= (marks[table]?.lastRow ?? 0));
+    this.hasIgnoredRows ||= rows.length < all.length;
     for (const page of splitIntoPages(rows, ROWS_PER_PAGE)) {
       this.context.signal.throwIfAborted();
       const ids = log ? page.map(({ id }) => this.context.idOf(table, id)) : [];

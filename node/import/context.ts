@@ -87,8 +87,11 @@ export interface ImportFinding {
 export interface ImportUnit {
   /** Names the unit among those of its server, and is the same in every run. */
   key: string;
-  /** Everything that `build` depends on, as JSON. The run compares its digest with that of the last run. */
-  source: unknown;
+  /**
+   * Everything that `build` depends on, as JSON. The run compares its digest with that of the last run. A unit without
+   * a source is always built, and must create no record.
+   */
+  source?: unknown;
   /**
    * Returns the entries that create the unit's records as they should now be, with every field that can change stated.
    * The run appends only those that change something, and raises their ranks. `view` is the account before that. No two

@@ -297,7 +297,7 @@ class GalaxyImportRun {
     removal: RemovalOptions = {},
   ) {
     const { deps, context, isDryRun } = this;
-    const { marks, report, progress } = this.inputs;
+    const { report, progress } = this.inputs;
     const writer = await AccountUnitWriter.open({ ...deps, onUnit: progress.addSteps }, context, {
       account,
       user,
@@ -312,28 +312,35 @@ class GalaxyImportRun {
       if (!deps.isErased(account)) throw error;
     }
     if (deps.isErased(account)) return this.note({ rule: 'user-erased', table: 'galaxy_user', row: user });
-    const comparer = new AccountComparer(
-      { log: isDryRun ? undefined : deps.log, blobs: deps.blobs, marks },
-      context,
-      account,
-      writer.findings,
-    );
-    if (parts.length > 0) {
-      await writer.attempt('comparison', () =>
-        user === LIBRARY_ACCOUNT_ROW ? comparer.compareLibraries() : comparer.compareUser(user),
-      );
-      report.add({ type: 'user', account, row: user, email, amounts: comparer.amounts, isDryRun });
-    }
+    const amounts = parts.length > 0 ? await this.compareAccount(account, user, writer) : {};
+    if (parts.length > 0) report.add({ type: 'user', account, row: user, email, amounts, isDryRun });
     for (const finding of writer.findings) report.add({ type: 'finding', account, ...finding });
     await report.flush();
     if (writer.findings.some(({ isTemporary, rule }) => isTemporary || rule === 'entry-invalid'))
       this.differingUsers += 1;
     for (const name of COMPARED_AMOUNTS) {
-      const [total, own] = [this.amounts[name] ?? { old: 0, here: 0, unexplained: 0 }, comparer.amounts[name]];
+      const [total, own] = [this.amounts[name] ?? { old: 0, here: 0, unexplained: 0 }, amounts[name]];
       for (const field of ['old', 'here', 'unexplained'] as const) total[field] += own?.[field] ?? 0;
       this.amounts[name] = total;
     }
-    progress.settleUser(comparer.amounts);
+    progress.settleUser(amounts);
+  }
+
+  /** The last run relies on no earlier comparison, because the old server is about to go. */
+  private async compareAccount(account: string, user: number, writer: AccountUnitWriter): Promise<AccountComparison> {
+    const { deps, context, isDryRun } = this;
+    if (writer.comparison && !context.isFinal && !isDryRun) return writer.comparison;
+    const comparer = new AccountComparer(
+      { log: isDryRun ? undefined : deps.log, blobs: deps.blobs, marks: this.inputs.marks },
+      context,
+      account,
+      writer.findings,
+    );
+    await writer.attempt('comparison', async () => {
+      await (user === LIBRARY_ACCOUNT_ROW ? comparer.compareLibraries() : comparer.compareUser(user));
+      if (!context.isFinal && !comparer.hasIgnoredRows) await writer.saveComparison(comparer.amounts);
+    });
+    return comparer.amounts;
   }
 
   private async summarise(

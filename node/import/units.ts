@@ -11,6 +11,7 @@ import { validateDraftEntry } from '../../protocol/log/draft-check.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
+import type { AccountComparison } from './compare.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from './context.js';
 import { reconcileDrafts } from './reconcile.js';
 import { IMPORT_NAMESPACES } from './state.js';
@@ -31,6 +32,8 @@ const ENTRIES_PER_APPEND = 250;
 const BYTES_PER_APPEND = 1024 * 1024;
 /** The findings that do not keep an import from finishing, but that the repair of a file can end. */
 const CONCERNS_FILE = /^(extra-)?file-/;
+/** The row among an account's units that holds its last comparison. */
+const COMPARISON_KEY = 'comparison';
 
 interface UnitRow {
   /** Empty if the unit must be built again. */
@@ -63,6 +66,8 @@ export interface UnitTotals {
 
 export class AccountUnitWriter {
   readonly findings: ImportFinding[] = [];
+  /** The comparison that an earlier run saved, as long as every unit has been as it was then. */
+  comparison: AccountComparison | undefined;
   private readonly rows = new Map<string, UnitRow>();
   private readonly seen = new Set<string>();
   private readonly prefix: string;
@@ -84,9 +89,20 @@ export class AccountUnitWriter {
   ): Promise<AccountUnitWriter> {
     const writer = new AccountUnitWriter(deps, context, target);
     const { prefix } = writer;
-    for await (const [key, value] of deps.store.iterate(IMPORT_NAMESPACES.units, { gt: prefix, lt: `${prefix}\uffff` }))
-      writer.rows.set(key.slice(prefix.length), parseStoredJson<UnitRow>(value) as UnitRow);
+    const range = { gt: prefix, lt: `${prefix}\uffff` };
+    for await (const [key, value] of deps.store.iterate(IMPORT_NAMESPACES.units, range)) {
+      if (key === prefix + COMPARISON_KEY) writer.comparison = parseStoredJson<AccountComparison>(value);
+      else writer.rows.set(key.slice(prefix.length), parseStoredJson<UnitRow>(value) as UnitRow);
+    }
     return writer;
+  }
+
+  /** Saves later runs from loading an unchanged account. Does nothing if the account has a problem that may pass. */
+  async saveComparison(comparison: AccountComparison): Promise<void> {
+    if (this.target.isDryRun || this.findings.some(({ isTemporary }) => isTemporary)) return;
+    const also = [this.toOp(COMPARISON_KEY, comparison)];
+    // Through the log, which rejects the write if the account has been erased.
+    await this.deps.log.append(this.target.account, () => ({ drafts: [], also }), { ignoresReadOnly: true });
   }
 
   /** @throws only what must stop the run, see `isFatalForImport` */
@@ -119,12 +135,7 @@ export class AccountUnitWriter {
       if (removal.length > 0 && !options.keepsItems) this.report('row-vanished', name);
       drafts.push(...removal);
     }
-    const ops = stale.map(
-      ([key, row]): KeyValueWriteOp =>
-        this.seen.has(key)
-          ? this.toOp(key, { ...row, former: [] })
-          : { ns: IMPORT_NAMESPACES.units, key: this.prefix + key, delete: true },
-    );
+    const ops = stale.map(([key, row]) => this.toOp(key, this.seen.has(key) ? { ...row, former: [] } : undefined));
     await this.append(
       this.validate(drafts, () => true),
       [],
@@ -158,6 +169,7 @@ export class AccountUnitWriter {
     );
     const isRepeated = findings.some(({ isTemporary, rule }) => isTemporary || CONCERNS_FILE.test(rule));
     const blobs = [...new Set(drafts.flatMap(getReferencedBlobs).map(({ blob }) => blob))];
+    if (unit.source === undefined) return this.append(valid, [], []);
     const row = { digest: isRepeated ? '' : digest, findings: isRepeated ? [] : findings, records, former, blobs };
     await this.append(valid, [this.toOp(key, { ...row, digest: '', findings: [] })], [this.toOp(key, row)]);
     this.rows.set(key, row);
@@ -188,11 +200,13 @@ export class AccountUnitWriter {
     const { account, totals, isDryRun } = this.target;
     totals.entries += drafts.length;
     for (const { bytes } of drafts) totals.entryBytes += bytes;
+    this.comparison = undefined;
     if (isDryRun) return;
     const slices = sliceDrafts(drafts);
     for (const [index, slice] of slices.entries()) {
       this.context.signal.throwIfAborted();
-      const also = index === slices.length - 1 ? atLast : index === 0 ? atFirst : [];
+      const own = index === slices.length - 1 ? atLast : index === 0 ? atFirst : [];
+      const also = [...own, this.toOp(COMPARISON_KEY, undefined)];
       await this.deps.log.append(account, () => ({ drafts: slice, also }), { ignoresReadOnly: true });
     }
   }
@@ -205,6 +219,7 @@ export class AccountUnitWriter {
       this.context.signal.throwIfAborted();
       if (isFatalForImport(error) || this.deps.isErased(this.target.account)) throw error;
       this.isComplete = false;
+      this.comparison = undefined;
       // A parser's message quotes the row's text, which may contain a secret.
       const reason = error instanceof SyntaxError ? 'A column does not contain valid JSON.' : describeError(error);
       this.report('unit-failed', `${subject}: ${reason}`, true);
@@ -221,8 +236,10 @@ export class AccountUnitWriter {
     });
   }
 
-  private toOp(key: string, row: UnitRow): KeyValueWriteOp {
-    return { ns: IMPORT_NAMESPACES.units, key: this.prefix + key, value: JSON.stringify(row) };
+  /** Without a row, the key is deleted. */
+  private toOp(key: string, row: UnitRow | AccountComparison | undefined): KeyValueWriteOp {
+    const target = { ns: IMPORT_NAMESPACES.units, key: this.prefix + key };
+    return row === undefined ? { ...target, delete: true } : { ...target, value: JSON.stringify(row) };
   }
 }
 

@@ -116,8 +116,14 @@ export async function readDatasetItems(
     const sources = sourcesOf(row.dataset_id);
     // A source's hashes describe the download before any conversion, so they are needed only until it is fetched.
     const expected = dataset?.state === 'deferred' ? sources.filter((one) => !one.extra_files_path) : [];
+    const { access, manage } = rolesOf(row.dataset_id);
     return {
-      ...{ table, row, dataset, sources, ...rolesOf(row.dataset_id) },
+      table,
+      row,
+      dataset,
+      sources,
+      access,
+      manage,
       hashes: [...hashesOf(row.dataset_id), ...expected.flatMap(({ id }) => sourceHashes(id))],
       indexes: indexes.get(row.id) ?? {},
       notes: notes[row.id] as RowNotes,

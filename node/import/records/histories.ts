@@ -74,7 +74,7 @@ export const importHistories: UserImportPart = async function* (context, user) {
     // Any change hides the old update times. The final run also restores those that a crash kept from being written.
     if (!hasChanged) continue;
     const build = async (view: AccountView) => histories.flatMap((one) => buildUpdateTime(context, view, one));
-    yield { key: `${key}/times`, source: [context.run, context.now], build };
+    yield { key: `${key}/times`, build };
   }
 };
 
@@ -170,7 +170,7 @@ async function* generateBlockUnits(
       Object.assign(nextHids, Object.fromEntries(group.parts.outline.nextHids));
     } catch (error) {
       // The run reports a unit that fails. The other histories still arrive, and shares are still withdrawn.
-      yield { key: `${key}/failure`, source: null, build: () => Promise.reject(error) };
+      yield { key: `${key}/failure`, build: () => Promise.reject(error) };
     }
   }
   yield {

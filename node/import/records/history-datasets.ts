@@ -120,7 +120,12 @@ async function readDatasets(
     const manage = limitManagers(group, histories.get(history) as GalaxyRow, row, managers);
     const losesManagers = !keepsManagers && item.manage.length > Number(access.hasAnyRole(item.manage));
     datasets.push({
-      ...{ item, history, hid, isUnreadable, manage, libraryDataset },
+      item,
+      history,
+      hid,
+      isUnreadable,
+      manage,
+      libraryDataset,
       isOnlyCopy: isUnreadable && !withReader.has(Number(row.dataset_id)),
       isLeftBehind: leftBehind.has(place),
       copyId: 'id' in place ? place.id : undefined,

@@ -71,7 +71,11 @@ export async function readJobs(
       const { id } = row;
       const inputs = { hda: inputsOf.hda(id), hdca: inputsOf.hdca(id), dce: inputsOf.dce(id), ldda: inputsOf.ldda(id) };
       const job: GalaxyJob = {
-        ...{ row, inputs, parameters: parametersOf(id), outputs: outputsOf(id), metrics: metricsOf(id) },
+        row,
+        inputs,
+        parameters: parametersOf(id),
+        outputs: outputsOf(id),
+        metrics: metricsOf(id),
         conversions: inputs.hda.flatMap(([, input]): [number, number][] => {
           const source = getNumber(conversionsOf(input)[0]?.hda_parent_id);
           return source === undefined ? [] : [[input, source]];

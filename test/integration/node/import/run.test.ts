@@ -7,6 +7,7 @@ import type { ImportRequest } from '../../../../node/import/request.js';
 import type { ImportSummary } from '../../../../node/import/summary.js';
 import { createNode } from '../../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../node/options.js';
+import { deriveImportedId } from '../../../../protocol/account/imported-ids.js';
 import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { SignedDataPlacementRules } from '../../../../protocol/placement/rules.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -130,13 +131,16 @@ it('skips what is unchanged, withdraws what has vanished, and never revives an e
   const { dataFolder, galaxy, rows, node, ask, run, request, accountOf } = await openScene();
   const permission = { dataset_id: rows.figure.dataset, action: 'manage permissions', role_id: rows.bob.role };
   await galaxy.insert('dataset_permissions', permission);
-  expect(await run()).toMatchObject({ isMatched: true });
+  const first = await run();
+  expect(first).toMatchObject({ isMatched: true });
   const listManagers = async () =>
     [...(await node.parts.log.view((await accountOf('ada')) as string)).list('dataset')].flatMap(
       ({ manage }) => manage,
     );
   expect(await listManagers()).toContain(await accountOf('bob'));
-  expect((await run()).units).toMatchObject({ built: 0, entries: 0 });
+  const ownerOf = vi.spyOn(node.parts.log, 'ownerOf');
+  expect(await run()).toMatchObject({ amounts: first.amounts, units: { built: 0, entries: 0 } });
+  expect(ownerOf).not.toHaveBeenCalledWith(deriveImportedId(first.server, 'job', galaxy.cipher.encode(rows.job)));
   const statuses = () =>
     Promise.all(
       [request('bob', 'histories/ID', rows.draft), request('bob', 'datasets/ID/display', rows.figure.id)].map(
@@ -146,7 +150,10 @@ it('skips what is unchanged, withdraws what has vanished, and never revives an e
   expect(await statuses()).toEqual([true, true]);
   await galaxy.remove('history', rows.draft);
   await galaxy.remove('history_dataset_association', rows.figure.id);
-  expect(await run()).toMatchObject({ isMatched: true, findings: { 'row-vanished': 3 } });
+  const histories = (first.amounts.histories?.old ?? 0) - 1;
+  const amounts = { histories: { old: histories, here: histories } };
+  expect(await run()).toMatchObject({ isMatched: true, amounts, findings: { 'row-vanished': 3 } });
+  expect((await run()).amounts).toMatchObject(amounts);
   expect(await statuses()).toEqual([false, false]);
 
   const bob = (await accountOf('bob')) as string;
