@@ -9,6 +9,7 @@ import type { AccountLog } from '../../protocol/log/account-log.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import type { GalaxyImportContext, ImportFinding } from './context.js';
 import type { GalaxyTableMarks } from './old-server.js';
+import { HDA, HDCA, LDDA } from './records/history-outline.js';
 import { listNumbers, splitIntoPages } from './records/row-values.js';
 import type { GalaxyRow } from './source/database.js';
 
@@ -31,8 +32,6 @@ export const COMPARISON_IMPORT_RULES = {
     'A row has no record here, or its file is lost or has another size, and no other rule says why. Run the import again, and report it if it stays.',
 };
 
-const HDA = 'history_dataset_association';
-const LDDA = 'library_dataset_dataset_association';
 const HISTORIES_PER_QUERY = 50;
 const ROWS_PER_PAGE = 500;
 const EXPLAINS_ABSENCE = /^(job-internal|document-damaged|library-damaged)$/;
@@ -81,11 +80,7 @@ export class AccountComparer {
         );
       const files = { columns: `, ${FILE_COLUMNS}`, join: 'LEFT JOIN dataset d ON d.id = i.dataset_id' };
       await this.compare('datasets', HDA, await select(HDA, files));
-      await this.compare(
-        'collections',
-        `history_dataset_collection_association`,
-        await select('history_dataset_collection_association'),
-      );
+      await this.compare('collections', HDCA, await select(HDCA));
       await this.compare('jobs', 'job', await select('job'));
       const where = `AND NOT EXISTS (SELECT 1 FROM workflow_invocation_to_subworkflow_invocation_association s
         WHERE s.subworkflow_invocation_id = i.id)`;

@@ -6,10 +6,11 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buildImportedServerDraft } from '../../protocol/account/kinds/imported.js';
+import { INDEXED_BLOBS_MAX } from '../../protocol/blobs/blob-index.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { isSignUpOpenToAnyone } from '../accounts/admission/policy.js';
-import { GalaxyAccountImporter } from './accounts/account-importer.js';
+import { DIRECTORY_CALLS_PER_ACCOUNT, GalaxyAccountImporter } from './accounts/account-importer.js';
 import { importLibraries } from './accounts/libraries.js';
 import { importRights } from './accounts/rights.js';
 import { createImportedRoles } from './accounts/roles.js';
@@ -65,7 +66,6 @@ const USERS_PER_PAGE = 500;
 /** An entry is also stored as a record and in indexes, and takes this long to write. See `npm run bench -- import`. */
 const STORED_BYTES_PER_ENTRY_BYTE = 3;
 const MS_PER_ENTRY = 0.25;
-const DIRECTORY_CALLS_PER_USER = 5;
 
 /** A preview, and the end of an interrupted finish, have no summary. */
 export type ImportResult = { text: string[]; isMatched: boolean } & Partial<ImportSummary>;
@@ -372,6 +372,9 @@ class GalaxyImportRun {
       needs &&
         needs.bytes > needs.freeBytes &&
         `The import may need ${formatBytes(needs.bytes - needs.freeBytes)} more than is free. See --in-place.`,
+      isDryRun &&
+        deps.blobs.usage().blobs + this.files.totals().newFiles > INDEXED_BLOBS_MAX &&
+        `The import may exceed the ${INDEXED_BLOBS_MAX} different files that a node can store.`,
       !isDryRun && missing,
       changed.length > 0 &&
         `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,
@@ -408,7 +411,7 @@ class GalaxyImportRun {
     await passwords.hash('a password to time');
     const userMs = Math.max(
       clock.monotonic() - before,
-      isInNetwork ? (1000 * DIRECTORY_CALLS_PER_USER) / DIRECTORY_CALLS_PER_SECOND : 0,
+      isInNetwork ? (1000 * DIRECTORY_CALLS_PER_ACCOUNT) / DIRECTORY_CALLS_PER_SECOND : 0,
     );
     return {
       bytes: totals.neededBytes + setupBytes + STORED_BYTES_PER_ENTRY_BYTE * this.units.entryBytes,

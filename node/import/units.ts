@@ -8,6 +8,7 @@ import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { validateDraftEntry } from '../../protocol/log/draft-check.js';
+import { keyRangeUnder } from '../../protocol/log/namespaces.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
@@ -89,7 +90,7 @@ export class AccountUnitWriter {
   ): Promise<AccountUnitWriter> {
     const writer = new AccountUnitWriter(deps, context, target);
     const { prefix } = writer;
-    const range = { gt: prefix, lt: `${prefix}\uffff` };
+    const range = keyRangeUnder(prefix.slice(0, -1));
     for await (const [key, value] of deps.store.iterate(IMPORT_NAMESPACES.units, range)) {
       if (key === prefix + COMPARISON_KEY) writer.comparison = parseStoredJson<AccountComparison>(value);
       else writer.rows.set(key.slice(prefix.length), parseStoredJson<UnitRow>(value) as UnitRow);

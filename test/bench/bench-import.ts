@@ -67,13 +67,14 @@ export async function benchImport(options: ImportBenchOptions): Promise<BenchRes
         addTime('1 % of the histories changed', (await importOnce()).elapsedMs, first.elapsedMs);
         await galaxy.execute(`UPDATE ${HDA} SET name = 'Renamed again' WHERE hid = 1`);
         addTime('1 % of each history changed', (await importOnce()).elapsedMs, first.elapsedMs);
+        addTime('the last run, without changes', (await importOnce('--finish')).elapsedMs, first.elapsedMs);
       });
     }
   }
   return figures.medians();
 }
 
-type ImportOnce = () => Promise<ImportSummary & { megabytes: number }>;
+type ImportOnce = (...flags: string[]) => Promise<ImportSummary & { megabytes: number }>;
 
 async function withServer(
   { database, signal }: ImportBenchOptions,
@@ -82,9 +83,9 @@ async function withServer(
   const scratch = scratchFolder('galaxy-bench-import-');
   const galaxy = await createGalaxyServerFixture({ system: database });
   const data = ['--data', join(scratch.path, 'node')];
-  const importOnce: ImportOnce = async () => {
+  const importOnce: ImportOnce = async (...flags) => {
     signal.throwIfAborted();
-    const command = ['import', 'galaxy', galaxy.file, '--yes', '--json', ...data];
+    const command = ['import', 'galaxy', galaxy.file, '--yes', '--json', ...flags, ...data];
     const { code, stdout, stderr } = await runProgramToExit('galaxy-node', command, {
       nodeFlags: ['--import', REPORT_MEMORY],
     });

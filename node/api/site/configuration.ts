@@ -221,7 +221,6 @@ export function buildClientConfiguration(
   };
 }
 
-/** Builds the HTML banner shown during impersonation, with a link back to the administrator's account. */
 const READ_ONLY_BANNER =
   'Your account is being moved here from your previous Galaxy server. Until the move is finished, you can view and download your data here, but not change it.';
 
@@ -237,6 +236,7 @@ function buildMessageBox(caller: Pick<ApiCaller, 'account' | 'view' | 'isActing'
   };
 }
 
+/** Builds the HTML banner shown during impersonation, with a link back to the administrator's account. */
 function impersonationBanner({ account, view }: Pick<ApiCaller, 'account' | 'view'>): string {
   const email = view?.get('account', account ?? '')?.email ?? '';
   return `You are impersonating ${escapeHtml(email)}. <a href="${END_IMPERSONATION_PATH}">Go back to your own account</a>`;

@@ -55,7 +55,7 @@ type Registration = Record<UserNameField | 'account' | 'passwordHash', string>;
 
 /** Enough accounts to share their disk writes. */
 const CONCURRENT_ACCOUNTS = 16;
-const DIRECTORY_CALLS_PER_ACCOUNT = 5;
+export const DIRECTORY_CALLS_PER_ACCOUNT = 5;
 /** The errors that concern one account, and do not stop the others. */
 const ACCOUNT_ERROR = /^(directory\/(.*-taken|account-exists|not-home)|log\/not-home|accounts\/elsewhere|erasure\/.*)$/;
 

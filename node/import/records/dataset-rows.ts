@@ -9,6 +9,7 @@ import { buildImportedDatasetPayload } from '../../data/model-store/import.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { DatasetFileResult, GalaxyImportContext, ImportFinding } from '../context.js';
 import type { GalaxyDatabase, GalaxyRow } from '../source/database.js';
+import { readUuid } from './document-rows.js';
 import { type RowNotes, readTagsAndAnnotations } from './row-notes.js';
 import {
   getNumber,
@@ -315,7 +316,7 @@ function toDrafts(placed: PlacedGalaxyDataset, { notice, ...held }: HeldContent,
   const created = createDraftEntry('dataset.created', {
     genomeBuild: '?',
     ...built,
-    uuid: formatUuid(dataset?.uuid) ?? built.uuid,
+    uuid: readUuid(dataset?.uuid) ?? built.uuid,
     content,
     visible: row.visible !== false,
     deleted: Boolean(row.deleted),
@@ -377,9 +378,4 @@ function fitMetadata(given: JsonObject, indexes: GalaxyDatasetItem['indexes'], n
   }
   note('dataset-clipped', clipText(`metadata: ${dropped.join(', ')}`, 255));
   return metadata;
-}
-
-function formatUuid(value: GalaxyRow[string]): string | undefined {
-  const parts = /^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/.exec(String(value).replaceAll('-', ''));
-  return parts?.slice(1).join('-');
 }

@@ -176,7 +176,7 @@ async function* generateBlockUnits(
   yield {
     key: `${blockKey}/sharing`,
     // The final run restores what an interrupted one withdrew, if Galaxy has shared it again since.
-    source: [rows, nextHids, shares, recipients, context.settings.requiresSignIn, context.isFinal],
+    source: [rows, nextHids, shares, recipients, context.settings.requiresSignIn, context.isFinal && context.run],
     build: async (view, report) =>
       rows.flatMap((row) => {
         const id = idOf('history', row.id);

@@ -65,7 +65,3 @@ export function isWritten({ written }: GalaxyServerSettings, setting: string): b
 export function resolveServerPath(settings: GalaxyServerSettings, path: string, base = settings.root): string {
   return settings.relocate(resolve(base, path));
 }
-
-export function isTrue(value: unknown): boolean {
-  return /^(?:true|yes|on|1)$/i.test(String(value).trim());
-}

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { isMapping } from '../../jobs/routing/source.js';
 import { childElements } from '../../toolbox/wrapper/wrapper-xml.js';
+import { isTrue } from '../source/server-settings.js';
 import { planOption, readOption } from './changes.js';
-import { isTrue, readConfigXml, readConfigYaml, readEachFile, resolveServerPath } from './config-files.js';
+import { readConfigXml, readConfigYaml, readEachFile, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 
 type Mapping = Record<string, unknown>;

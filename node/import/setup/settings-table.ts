@@ -2,8 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { formatCondaChannels } from '../../toolbox/requirements/conda-create.js';
 import { childElement, childElements, elementText } from '../../toolbox/wrapper/wrapper-xml.js';
+import { isTrue } from '../source/server-settings.js';
 import { formatConfigCommand, planOption, readOption } from './changes.js';
-import { isTrue, readConfigText, readConfigXml, readEachFile } from './config-files.js';
+import { readConfigText, readConfigXml, readEachFile } from './config-files.js';
 import { readShedOrigins } from './repositories.js';
 import type { GalaxySetupContext } from './setup-context.js';
 

@@ -1,7 +1,7 @@
 /** The rules for the tools and settings that cannot arrive as they were. */
 export const SETUP_IMPORT_RULES = {
   'setup-unreadable':
-    'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again.',
+    'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again. It does not keep --finish from finishing.',
   'setup-kept':
     'The node already has another value or file, or its administrator changed or removed the imported one. It stays as it is.',
   'setup-failed': 'Copying or setting this failed. The next run tries again.',

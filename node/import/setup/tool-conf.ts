@@ -3,7 +3,8 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { childElement, childElements, elementText, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
-import { isTrue, readConfigXml, readConfigYaml, readEachFile, resolveServerPath } from './config-files.js';
+import { isTrue } from '../source/server-settings.js';
+import { readConfigXml, readConfigYaml, readEachFile, resolveServerPath } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 
 export interface ConfiguredTool {

@@ -5,8 +5,9 @@ import { join, relative } from 'node:path';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { SITE_WELCOME } from '../../data/site-welcome.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import { isTrue } from '../source/server-settings.js';
 import { readIfPresent } from './changes.js';
-import { isTrue, isWritten } from './config-files.js';
+import { isWritten } from './config-files.js';
 import type { GalaxySetupContext } from './setup-context.js';
 import { describeFile, type FileTree, planTree, sumTreeBytes } from './trees.js';
 

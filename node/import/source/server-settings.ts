@@ -68,7 +68,7 @@ export async function readGalaxyServerSettings(
   };
 }
 
-const isTrue = (value: unknown) => /^(?:true|yes|on|1)$/i.test(String(value));
+export const isTrue = (value: unknown) => /^(?:true|yes|on|1)$/i.test(String(value).trim());
 const isSection = (value: unknown): value is Section =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 

@@ -178,7 +178,6 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       // These files only read YAML that administrators provide.
       'bin/',
       'node/data/tours/tour.ts',
-      'node/import/source/server-settings.ts',
       'node/import/accounts/user-mapping.ts',
       'node/import/files/store-config.ts',
       'node/import/source/server-settings.ts',
