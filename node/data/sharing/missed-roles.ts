@@ -39,6 +39,8 @@ export function* generateMissedRoles(
   const pending: [id: string, role: string][] = [];
 
   const add = (record: DatasetRecord, role: string, since: Stamp) => {
+    // An imported dataset has the roles that it had in Galaxy, and its stamps say nothing about its past.
+    if (record.hasImportedRoles) return false;
     const due = [since, madeAt(record)].sort()[1] as Stamp;
     if (record.access?.includes(role) || isDecidedSince(view, record, due)) return false;
     const stamp = view.stampOf?.('dataset', record.id, 'access');

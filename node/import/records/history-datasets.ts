@@ -196,7 +196,7 @@ function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: Histor
     history: idOf('history', dataset.history),
     hid: dataset.hid,
     access: dataset.access.ids,
-    ...(dataset.access.ids.length > 0 && { hasImportedRoles: true as const }),
+    hasImportedRoles: true,
     ...((manage.ids.length > 0 || view.get('dataset', id)?.manage) && { manage: manage.ids }),
     ...(nearest !== undefined && { copiedFrom: nearest }),
     ...(first !== undefined && { firstOriginal: first }),

@@ -72,8 +72,8 @@ const created = z.object({
   /** Whether `copiedFrom` is a library dataset. */
   isFromLibrary: z.boolean().optional(),
   /**
-   * Set if the roles came from a Galaxy server, where they open a dataset only to those who know its id. They then grant
-   * nothing, even if they are the history's defaults. Absent up to 0.3.0.
+   * Set if the roles, if any, came from a Galaxy server, where they open a dataset only to those who know its id. They
+   * then grant nothing, even if they are the history's defaults. Absent up to 0.3.0.
    */
   hasImportedRoles: z.literal(true).optional(),
   /**

@@ -199,10 +199,10 @@ describe('the roles that 0.3.0 did not pass on', () => {
     const library = (await root.post('/api/libraries', { name: 'old' })).body;
     const from_hda_id = (await root.paste(await publish(root), 'secret\n')).body.outputs[0].id;
     const copiedFrom = (await root.post(`/api/folders/${library.root_folder_id}/contents`, { from_hda_id })).body.id;
-    const take = async (target = history) => {
+    const take = async (target = history, fields = {}) => {
       const [id, hid] = [api.core.ids.next(), view.nextHid(target)];
       const copy = { id, history: target, hid, uuid: id, createdAt: Date.now(), name: 'copy', extension: 'txt' };
-      await write([{ type: 'dataset.created', payload: { ...copy, copiedFrom, isFromLibrary: true } }]);
+      await write([{ type: 'dataset.created', payload: { ...copy, copiedFrom, isFromLibrary: true, ...fields } }]);
       return id;
     };
     const early = await take();
@@ -214,9 +214,10 @@ describe('the roles that 0.3.0 did not pass on', () => {
     await ada.put(`/api/histories/${later}/publish`);
     const result = (await submit(submission(leaked))).outputs.out;
     const all = () => Promise.all([leaked, result, early, chosen, published].map(status));
+    const imported = await take(history, { access: [], hasImportedRoles: true });
     expect(await all()).toEqual([200, 200, 200, 200, 200]);
     await repair();
-    expect(await all()).toEqual([403, 403, 200, 200, 200]);
+    expect([...(await all()), await status(imported)]).toEqual([403, 403, 200, 200, 200, 200]);
     await permit(leaked, 'remove_restrictions');
     await repair();
     expect(await all()).toEqual([200, 403, 200, 200, 200]);
