@@ -1,7 +1,7 @@
 /**
  * Lets other requests overtake a burst of job submissions (docs/design/decisions/094-busy-networks.md). Submissions
- * start one at a time. While other requests arrive, they start in small groups, and only after the event loop has been
- * idle. The queue does not wait for a submission to finish, so a slow one cannot block it.
+ * start one at a time, and while other requests arrive, only after the event loop has been idle. The queue does not
+ * wait for a submission to finish, so a slow one cannot block it.
  */
 import type { IncomingMessage } from 'node:http';
 import { type Clock, sleep, yieldToEventLoop } from '../clock.js';
@@ -47,10 +47,8 @@ export function getSubmissionSlots(slots: number): number {
 export interface SubmissionPace {
   /** The share of the time that the event loop should be idle during a burst. */
   idleShare: number;
-  /** The longest pause for each started submission, so that other work cannot starve them. */
+  /** The longest pause between two submissions, so that other work cannot starve them. */
   pauseMsMax: number;
-  /** How many submissions start between two pauses, by default one. They share fsyncs and pushes to log partners. */
-  groupSize?: number;
 }
 
 export class SubmissionQueue {
@@ -103,18 +101,17 @@ export class SubmissionQueue {
   private async run(): Promise<void> {
     const { waiting } = this;
     this.isRunning = true;
-    for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       const now = this.deps.clock.monotonic();
-      const isPaced = next.isInBurst || (waiting.length > BURST_MIN && this.hasOtherRequests);
-      const group = waiting.splice(0, isPaced ? (this.pace.groupSize ?? 1) : 1);
-      for (const { start, since } of group) start(isPaced && now - since >= BACKED_UP_MS);
+      const isPaced = next.isInBurst || (waiting.length >= BURST_MIN && this.hasOtherRequests);
+      next.start(isPaced && now - next.since >= BACKED_UP_MS);
       if (waiting.length > QUEUED_MAX || now - next.since >= SUBMISSION_WAIT_MS_MAX) continue;
-      await (isPaced ? this.pause(now, group.length * this.pace.pauseMsMax) : yieldToEventLoop());
+      await (isPaced ? this.pause(now) : yieldToEventLoop());
     }
     this.isRunning = false;
   }
 
-  private async pause(since: number, pauseMsMax: number): Promise<void> {
+  private async pause(since: number): Promise<void> {
     const { clock } = this.deps;
     const elapsedMs = () => clock.monotonic() - since;
     // Node accepts one connection per turn, so turns must be short while a burst is still connecting.
@@ -123,7 +120,7 @@ export class SubmissionQueue {
       await yieldToEventLoop();
     }
     // A timer that fires on time shows that both the event loop and a core are free.
-    for (let idleMs = 0; idleMs < this.pace.idleShare * elapsedMs() && elapsedMs() < pauseMsMax; ) {
+    for (let idleMs = 0; idleMs < this.pace.idleShare * elapsedMs() && elapsedMs() < this.pace.pauseMsMax; ) {
       const before = elapsedMs();
       await sleep(clock, PROBE_MS);
       if (elapsedMs() - before < PROBE_MS + PROBE_LATE_MS) idleMs += PROBE_MS;

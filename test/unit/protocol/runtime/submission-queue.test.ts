@@ -57,26 +57,6 @@ describe('job submissions', () => {
     expect(Number(starts[8]) - Number(starts[3])).toBe(5 * pauseMs);
   });
 
-  it('start in groups during a burst, with a pause for each that has started', async () => {
-    const clock = new ManualClock();
-    const queue = new SubmissionQueue({ clock }, { ...PACE, groupSize: 4 });
-    const starts: number[] = [];
-    const from = clock.monotonic();
-    const submit = async () => {
-      await queue.turn(true);
-      starts.push(clock.monotonic() - from);
-      clock.advance(20);
-    };
-    for (let number = 0; number < 11; number++) void submit();
-    while (starts.length < 11) {
-      for (let turn = 0; turn < 3; turn++) await yieldToEventLoop();
-      // Every timer is late, so each pause lasts until its limit.
-      clock.advance(20);
-    }
-    // The first submission finds the queue empty, and does not wait for others to join it.
-    expect(starts).toEqual([0, 80, 100, 120, 140, 400, 420, 440, 460, 720, 740]);
-  });
-
   it('count as crowded only while many different users wait long', () => {
     const clock = new ManualClock();
     const queue = new SubmissionQueue({ clock }, PACE);
