@@ -30,6 +30,8 @@ export interface ImportBenchOptions {
 const FILE_MEGABYTES = 32;
 const DATASETS_PER_HISTORY = 100;
 const HISTORIES_PER_USER = 10;
+/** Both servers fill a cache this small, so that it does not hide whether the import's own memory grows. */
+const ACCOUNT_CACHE_BYTES = 32 * 2 ** 20;
 const HDA = 'history_dataset_association';
 /** Makes the command print its peak memory as its last line. */
 const REPORT_MEMORY = `data:text/javascript,process.on('exit',()=>console.error(process.resourceUsage().maxRSS))`;
@@ -88,6 +90,7 @@ async function withServer(
     const command = ['import', 'galaxy', galaxy.file, '--yes', '--json', ...flags, ...data];
     const { code, stdout, stderr } = await runProgramToExit('galaxy-node', command, {
       nodeFlags: ['--import', REPORT_MEMORY],
+      environment: { GALAXY_NODE_STORAGE_MEMORY_BYTES: String(ACCOUNT_CACHE_BYTES) },
     });
     if (code !== 0) throw new Error(`the import did not match: ${stdout}\n${stderr}`);
     return { ...(JSON.parse(stdout) as ImportSummary), megabytes: Number(stderr.split('\n').at(-1)) / 1024 };
