@@ -24,7 +24,7 @@ interface Share {
   history: string;
   isImported?: boolean;
   /** The last sharing change. Undefined while its request has no response. */
-  change?: { isShared: boolean; row: string; replicatedAt?: number };
+  change?: { isShared: boolean; replicatedAt?: number };
 }
 
 export class SharingActivity implements SimUserActivity {
@@ -93,7 +93,7 @@ export class SharingActivity implements SimUserActivity {
     const [error] = requireSuccessBody<{ errors?: string[] }>(response).errors ?? [];
     if (error !== undefined) throw new SimUnavailableError(error);
     const row = (await owner.lastRowAt(response.node)) ?? '';
-    const change: Share['change'] = { isShared, row };
+    const change: Share['change'] = { isShared };
     share.change = change;
     trace.step(`${owner.name} ${isShared ? 'shares' : 'unshares'} history ${history} with ${reader.name}`);
     const cancel = time.every(POLL_MS, () => {
@@ -110,15 +110,6 @@ export class SharingActivity implements SimUserActivity {
     return homes.length > 0 && homes.every((node) => node.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, row));
   }
 
-  /**
-   * Whether a former home of the owner has started without any contact to the coordinator, and lacks the entry. Like
-   * one that kept running, which `isReplicated` waits for, it cannot know that the account has moved.
-   */
-  private isUnawareHome({ account = '' }: SimResearcher, node: NodeMachine, row: string): boolean {
-    if (!node.isHomeOf(account) || node.hasRow(ACCOUNT_LOG_DB_NAMESPACES.entry, row)) return false;
-    return node.parts.neighbours.now.facts()?.coordinatorVersion === undefined;
-  }
-
   private async read(share: Share, isSettled: boolean): Promise<void> {
     const { time, watch } = this.world;
     const { owner, reader, history, change } = share;
@@ -126,7 +117,6 @@ export class SharingActivity implements SimUserActivity {
     const result = await reader.call('GET', `/api/histories/${history}`);
     const { status, body, node } = result;
     if (!isDue || change === undefined || change !== share.change) return;
-    if (!isSettled && this.isUnawareHome(owner, node, change.row)) return;
     const mayRead = this.placement.allows(owner, node) === true && (!owner.isLocalOnly || reader.isLocalOnly);
     if (status === 503 && !(isSettled && mayRead)) return;
     const isDenied = status === 403 || status === 404 || (await reader.isAnsweredAsUnknown(result, history));
