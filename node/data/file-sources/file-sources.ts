@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { fileSourceErrors } from '../../remote/errors.js';
+import type { S3AccessKey } from './signature.js';
 
 const common = {
   id: z.string().regex(/^[a-zA-Z0-9_][\w.-]{0,99}$/, 'must be a short name of letters, digits, "_", "." and "-"'),
@@ -32,9 +33,31 @@ const bucketSourceSchema = z.strictObject({
 });
 const fileSource = z.union([folderSourceSchema, bucketSourceSchema]);
 
-export type FolderFileSource = z.output<typeof folderSourceSchema>;
-export type BucketFileSource = z.output<typeof bucketSourceSchema>;
-export type FileSource = z.output<typeof fileSource>;
+/** What a source can have when it comes from Galaxy's configuration or from a user's template. */
+interface FileSourceTraits {
+  /** The URI of the source's root, such as `gxftp://`. If absent, it is `gxfiles://ID`. */
+  uriRoot?: string | undefined;
+  /** Galaxy's name for the kind of source, such as `webdav`. */
+  pluginType?: string | undefined;
+  writable?: boolean | undefined;
+  /** Whether a user chose the host, so that every connection must pass the node's address check. */
+  hasUserHost?: boolean | undefined;
+}
+
+/** The settings of a server that rclone reaches. Only the administrator may give rclone's own options. */
+export type RemoteConnection =
+  | { type: 'webdav'; url: string; vendor?: string; user?: string; password?: string; bearerToken?: string }
+  | { type: 'sftp'; host: string; port: number; user: string; password?: string; privateKey?: string; hostKey?: string }
+  | { type: 'ftp'; host: string; port: number; user?: string; password?: string; tls?: boolean }
+  | { type: 'rclone'; options: Readonly<Record<string, string>> };
+
+export type FolderFileSource = z.output<typeof folderSourceSchema> & FileSourceTraits;
+export type BucketFileSource = z.output<typeof bucketSourceSchema> &
+  FileSourceTraits & { accessKey?: S3AccessKey | undefined };
+export type RemoteFileSource = z.output<z.ZodObject<typeof common>> &
+  FileSourceTraits & { connection: RemoteConnection; root: string };
+/** A source as one user sees it. It is plain data and may contain secrets, so it must not be stored or logged. */
+export type FileSource = FolderFileSource | BucketFileSource | RemoteFileSource;
 
 export const fileSourcesSchema = z
   .array(fileSource)
