@@ -1,6 +1,7 @@
-/** `galaxy-node config validate`: validates the options and the job routing files. The node need not be running. */
+/** `galaxy-node config validate`: validates the options and Galaxy's files. The node need not be running. */
 import type { Command } from 'commander';
-import { formatJobRoutingConfigProblem, type JobRoutingConfigProblem } from '../../node/jobs/routing/problems.js';
+import { type ConfigFileReport, checkConfigFiles, JOB_ROUTING_SUBJECT } from '../../node/app/config-files.js';
+import { formatConfigProblem } from '../../node/formats/config-problems.js';
 import type { NodeOptions } from '../../node/options.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
@@ -12,39 +13,52 @@ const LEVELS = ['note', 'waits', 'error'] as const;
 export function addConfigValidateCommand(config: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(config.command('validate'))
     .description(
-      'Validate the options, job_conf and the TPV files. Exits with 1 on errors, and on unsupported rules that make jobs wait.',
+      "Validate the options and Galaxy's files for file sources, authentication and jobs, and name every entry that has no effect. Exits with 1 on errors, and on unsupported rules that make jobs wait.",
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node config validate --set jobs.conf=/srv/galaxy/job_conf.yml\n')
     .action((flags: CommonCliFlags) =>
       runCommandAndExit(async () => {
-        const { options } = optionsOf(flags);
-        const { loadRouting } = await import('../../node/jobs/routing/load.js');
-        const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
-        const downloads = { clock: systemClock, privateHosts: options['uploads.privateHosts'] };
-        // The default job resources do not affect validation, so placeholders are enough.
-        const { problems, isEmpty } = await loadRouting(
-          files,
-          { cores: 1, memoryMb: null, walltimeMs: null, isOffloadOff: !options['jobs.offload'] },
-          downloads,
-        );
+        const reports = await checkConfigFiles(optionsOf(flags).options, systemClock);
+        const problems = reports.flatMap((report) => report.problems);
         const valid = problems.every(({ level }) => level === 'note');
-        printResult(flags, { valid, problems }, () =>
-          isEmpty
-            ? ['The options are valid. No job routing is configured, so all jobs run on this machine.']
-            : lines(problems),
-        );
+        const counted = reports.flatMap(({ subject, entries }) => (entries === undefined ? [] : [[subject, entries]]));
+        const entries = counted.length > 0 && { entries: Object.fromEntries(counted) };
+        printResult(flags, { valid, problems, ...entries }, () => formatReports(reports, valid));
         return valid ? 0 : 1;
       }, flags),
     );
 }
 
-/** Formats the problems with the most severe last, so that they stay on screen. */
-function lines(problems: readonly JobRoutingConfigProblem[]): string[] {
-  const [notes = [], waits = [], errors = []] = LEVELS.map((level) => problems.filter((one) => one.level === level));
+/** Formats the problems with the most severe last, so that they stay on screen, and then a line for each subject. */
+function formatReports(reports: readonly ConfigFileReport[], isValid: boolean): string[] {
+  const problems = reports.flatMap((report) => report.problems);
+  const routing = reports.find(({ subject }) => subject === JOB_ROUTING_SUBJECT);
   return [
-    ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${formatJobRoutingConfigProblem(problem)}`),
-    errors.length + waits.length === 0
-      ? 'The options and the job routing files are valid.'
-      : `${pluralise(errors.length, 'error')}, and ${pluralise(waits.length, 'rule')} that this node cannot apply. Affected jobs will wait.`,
+    ...LEVELS.flatMap((level) => problems.filter((one) => one.level === level)).map(
+      (problem) => `${problem.level}: ${formatConfigProblem(problem)}`,
+    ),
+    ...reports.filter((report) => report !== routing).map(summariseReport),
+    ...(routing || isValid ? [summariseRouting(routing)] : []),
   ];
+}
+
+function countProblems({ problems }: ConfigFileReport): number[] {
+  return LEVELS.map((level) => problems.filter((one) => one.level === level).length);
+}
+
+function summariseReport(report: ConfigFileReport): string {
+  const [notes = 0, waits = 0, errors = 0] = countProblems(report);
+  const { subject, entries } = report;
+  const counts = [pluralise(notes, 'note'), pluralise(errors + waits, 'error')];
+  if (entries !== undefined) counts.unshift(`${entries} in effect`);
+  return `${subject.charAt(0).toUpperCase()}${subject.slice(1)}: ${counts.join(', ')}.`;
+}
+
+function summariseRouting(report: ConfigFileReport | undefined): string {
+  if (report === undefined)
+    return 'The options are valid. No job routing is configured, so all jobs run on this machine.';
+  const [, waits = 0, errors = 0] = countProblems(report);
+  return errors + waits === 0
+    ? 'The options and the job routing files are valid.'
+    : `${pluralise(errors, 'error')}, and ${pluralise(waits, 'rule')} that this node cannot apply. Affected jobs will wait.`;
 }

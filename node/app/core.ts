@@ -58,6 +58,7 @@ import { StandaloneUserDirectory } from '../accounts/local-directory.js';
 import { StandaloneLeases } from '../accounts/local-leases.js';
 import { isOwnInstitutionUser } from '../accounts/own-users.js';
 import { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
+import type { FileSourceCatalog } from '../data/file-sources/catalog.js';
 import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
@@ -69,6 +70,7 @@ import { StandaloneOrJoinedNetworkClient } from '../network/network-client.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { ReferenceDataFileSystem } from '../toolbox/data-tables/line-files.js';
+import { createFileSourceCatalog } from './file-source-catalog.js';
 import { NODE_DATA_FOLDER_MIGRATIONS } from './migrations.js';
 
 /** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
@@ -149,6 +151,7 @@ export interface NodeCore {
   secrets: UrlSecrets;
   accounts: Accounts;
   audit: AuditLog;
+  fileSourceCatalog: FileSourceCatalog;
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => TrustedSessionTokenIssuers;
   membership: OwnNetworkJoinState;
@@ -235,7 +238,8 @@ export async function openNodeCore(
       });
     const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data, isOwn);
     await lifecycle.start();
-    return { ...base, store, lineage, info, ...ownership, ...data, ...accounts, isOwnUser: isOwn };
+    const core = { ...base, store, lineage, info, ...ownership, ...data, ...accounts, isOwnUser: isOwn };
+    return { ...core, fileSourceCatalog: createFileSourceCatalog(core) };
   } catch (error) {
     await lifecycle.stop();
     throw error;

@@ -3,6 +3,7 @@ import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { logConfigProblems } from '../formats/config-problems.js';
 import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
 import { ROUTING_DOWNLOAD_ENTITY } from '../jobs/routing/download.js';
 import { loadRouting } from '../jobs/routing/load.js';
@@ -69,6 +70,10 @@ export function logJobRoutingProblems(log: Logger, { routing }: ReloadableJobSet
       'cannot apply a job routing rule: run `galaxy-node config validate` for details',
     );
   }
+  logConfigProblems(
+    log,
+    routing.problems.filter((problem) => !serious.includes(problem) && problem.message !== TWO_PART_TIME_NOTE),
+  );
   const ambiguous = routing.problems.find(({ message }) => message === TWO_PART_TIME_NOTE);
   if (ambiguous) {
     log.warn(

@@ -81,6 +81,7 @@ export async function createJobManager(
         executor: pool,
         ...rules,
         belongsTo: (account) => accounts.membershipsOf(account),
+        fileSourceCatalog: core.fileSourceCatalog,
         nodeName: () => membership.record?.name ?? options.name,
         home: {
           deliver: (...message) => neighbours.now.jobCalls.deliver(...message),

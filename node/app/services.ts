@@ -106,6 +106,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...historyServices,
     ...site,
     audit: core.audit,
+    fileSourceCatalog: core.fileSourceCatalog,
     imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),
     homes: neighbours.homes,
     seekTools: (account: string, needs: readonly ToolOrDataRequirement[]) => neighbours.now.seekTools(account, needs),

@@ -18,7 +18,7 @@ import {
 } from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { matchedToolRulesSchema } from '../../protocol/account/kinds/job.js';
-import type { FileSource } from '../data/file-sources/file-sources.js';
+import type { OfferedFileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
 import type { ContentScan } from '../formats/datatypes/content-scan.js';
 import type { RemoteFileRequest } from '../remote/download.js';
@@ -293,7 +293,7 @@ export interface JobRunResourceLimits {
   /** Non-public hosts from which URL uploads are allowed. */
   privateHosts?: readonly string[];
   /** The file sources that resolve `gxfiles://` URLs. */
-  fileSources?: readonly FileSource[];
+  fileSources?: readonly OfferedFileSource[];
 }
 
 const jsonObject = z.custom<JsonObject>((value) => typeof value === 'object' && value !== null);

@@ -7,6 +7,7 @@ export const fileSourceErrors = defineErrors('file-sources', {
     say: 'This node has no file source "{id}".',
     mend: 'Pick a file source under "Choose remote files". Each node has its own, and some are restricted to a group.',
   },
+  unavailable: { kind: 'conflict', say: 'The file source "{label}" cannot be used: {reason}.', mend: '' },
   'bad-path': { kind: 'bad-request', say: '{uri} is not a valid file source path: {reason}.', mend: '' },
   'not-there': {
     kind: 'not-found',

@@ -163,7 +163,11 @@ async function obtainArchiveFile(
   rejectPrivateUploadUrl(planned, privateHosts);
   const limits = { bytesMax: options['uploads.sizeMaxBytes'], signal };
   const bytes = isFileSourceUri(planned.url)
-    ? readFromFileSource({ clock }, parseFileSourceUri(getCallerFileSources(deps, { account }), planned.url), limits)
+    ? readFromFileSource(
+        { clock },
+        parseFileSourceUri(await getCallerFileSources(deps, { account }), planned.url),
+        limits,
+      )
     : download({ clock }, planned, { ...limits, privateHosts });
   return uploads.receive('history', wrapFetchErrors(bytes));
 }

@@ -27,6 +27,7 @@ import type { DatasetCollectionService } from '../../data/collections/collection
 import type { DatasetChecksumService } from '../../data/datasets/checksums.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import type { CustomGenomeBuilds } from '../../data/datasets/genome-builds.js';
+import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
 import type { Histories } from '../../data/histories/histories.js';
 import type { ImportedIdResolver } from '../../data/imported/id-resolver.js';
 import type { LandingRequests } from '../../data/landings/landings.js';
@@ -85,6 +86,8 @@ export interface ApiDeps {
   userCopies?: Pick<UserDataLocationDescriber, 'storage'> | undefined;
   collections: DatasetCollectionService;
   uploads: Uploads;
+  /** Read it through uploads/allowed-sources.ts, because programs written against earlier releases omit it. */
+  fileSourceCatalog?: FileSourceCatalog | undefined;
   datatypes: Datatypes;
   genomeBuilds: CustomGenomeBuilds;
   toolbox: Toolbox;

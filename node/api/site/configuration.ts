@@ -20,7 +20,7 @@ import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
-import { getCallerFileSources } from '../uploads/allowed-sources.js';
+import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
 
 /** Size of a TUS upload chunk: small enough for any proxy, and large enough to be fast. */
@@ -178,7 +178,7 @@ export function buildClientConfiguration(
     upload_from_form_button: 'always-off',
     user_library_import_dir_available: false,
     datatypes_disable_auto: false,
-    file_sources_configured: getCallerFileSources(deps, caller).length > 0,
+    file_sources_configured: getFileSourceCatalog(deps).hasSourcesFor(caller.account),
 
     enable_quotas: true,
     object_store_allows_id_selection: false,
@@ -216,7 +216,7 @@ export function buildClientConfiguration(
     }),
     ...(caller.admin && {
       user_library_import_dir: null,
-      allow_library_path_paste: options['uploads.fileSources'].some((source) => 'folder' in source),
+      allow_library_path_paste: getFileSourceCatalog(deps).sharedFolders.length > 0,
     }),
   };
 }

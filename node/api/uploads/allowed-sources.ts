@@ -1,16 +1,30 @@
-/**
- * Returns the file sources that a caller may use. Routes must not read the option, which includes restricted sources.
- */
-import { type FileSource, filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
+/** Returns the file sources that a caller may use. Routes must not read the options, which include restricted sources. */
+import { FileSourceCatalog } from '../../data/file-sources/catalog.js';
+import type { OfferedFileSource } from '../../data/file-sources/file-sources.js';
 import type { ApiDeps } from '../http/context.js';
 
-/** Dependencies for resolving file sources. Without `accounts`, only unrestricted sources are allowed. */
-export type FileSourceAccessDeps = Pick<ApiDeps, 'options'> & Partial<Pick<ApiDeps, 'accounts'>>;
+export type FileSourceAccessDeps = Pick<ApiDeps, 'options' | 'fileSourceCatalog'> & Partial<Pick<ApiDeps, 'accounts'>>;
+
+const NO_MEMBERSHIPS = { roles: [], groups: [], isAdmin: false };
+
+/** Programs written against earlier releases pass no catalogue, and get one of `uploads.fileSources` alone. */
+export function getFileSourceCatalog({
+  fileSourceCatalog,
+  options,
+  accounts,
+}: FileSourceAccessDeps): FileSourceCatalog {
+  return (
+    fileSourceCatalog ??
+    new FileSourceCatalog(
+      { membershipsOf: (account) => accounts?.membershipsOf(account) ?? NO_MEMBERSHIPS },
+      { sources: options['uploads.fileSources'] },
+    )
+  );
+}
 
 export function getCallerFileSources(
-  { options, accounts }: FileSourceAccessDeps,
+  deps: FileSourceAccessDeps,
   { account }: { account?: string | undefined },
-): FileSource[] {
-  const user = account === undefined ? undefined : accounts?.membershipsOf(account);
-  return filterAllowedFileSources(options['uploads.fileSources'], user ?? { groups: [] });
+): Promise<OfferedFileSource[]> {
+  return getFileSourceCatalog(deps).sourcesFor(account);
 }

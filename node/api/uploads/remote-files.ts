@@ -7,6 +7,7 @@ import {
   type FileSource,
   type FileSourceEntry,
   formatFileSourceUri,
+  type OfferedFileSource,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
 import { listFileSource } from '../../data/file-sources/sources.js';
@@ -43,13 +44,15 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, de
   app.get('/api/remote_files/plugins', async (request) => {
     // The Export tab of a shared run asks for them, whoever reads it.
     if (request.caller.via === 'visitor' && isWebClient(request)) return [];
-    const sources = getCallerFileSources(deps, requireSignedInUser(request));
+    const sources = await getCallerFileSources(deps, requireSignedInUser(request));
     const { include_kind: wanted, exclude_kind: unwanted = [] } = parseRequestInput(pluginsQuery, request.query);
-    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources.map(pluginOf) : [];
+    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND)
+      ? sources.filter(({ isHidden }) => !isHidden).map(pluginOf)
+      : [];
   });
 
   app.get('/api/remote_files', async (request, reply) => {
-    const sources = getCallerFileSources(deps, requireSignedInUser(request));
+    const sources = await getCallerFileSources(deps, requireSignedInUser(request));
     const query = parseRequestInput(listQuery, request.query);
     if (!query.target.includes('://')) {
       throw uploadErrors('not-offered', {
@@ -69,14 +72,14 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, de
   });
 };
 
-function pluginOf(source: FileSource): Plugin {
+function pluginOf(source: OfferedFileSource): Plugin {
   return {
     id: source.id,
-    type: 'folder' in source ? 'posix' : 's3fs',
+    type: source.pluginType ?? ('folder' in source ? 'posix' : 's3fs'),
     uri_root: formatFileSourceUri(source),
     label: source.label,
     doc: source.doc,
-    writable: false,
+    writable: source.writable ?? false,
     browsable: true,
     requires_roles: null,
     requires_groups: source.groups?.join(' or ') ?? null,

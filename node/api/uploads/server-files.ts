@@ -6,11 +6,11 @@
 import { relative, resolve, sep } from 'node:path';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import {
-  type FileSource,
   type FileSourceLocation,
   type FolderFileSource,
   formatFileSourceUri,
   isFileSourceUri,
+  type OfferedFileSource,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
 import { listFileSource } from '../../data/file-sources/sources.js';
@@ -84,24 +84,22 @@ const DEPTH_MAX = 24;
  * their files. Other fields are left unchanged and unvalidated.
  * @throws `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
-export function expandServerFileTargets(
+export async function expandServerFileTargets(
   deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
   caller: Requester,
   targets: unknown,
 ): Promise<unknown> {
-  return new Expansion(deps, caller).expand(targets, 0);
+  return new Expansion(deps, caller, await getCallerFileSources(deps, caller)).expand(targets, 0);
 }
 
 class Expansion {
-  private readonly sources: readonly FileSource[];
   private files = 0;
 
   constructor(
     private readonly deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
     private readonly caller: Requester,
-  ) {
-    this.sources = getCallerFileSources(deps, caller);
-  }
+    private readonly sources: readonly OfferedFileSource[],
+  ) {}
 
   async expand(given: unknown, depth: number): Promise<unknown> {
     if (typeof given !== 'object' || given === null || depth > DEPTH_MAX) return given;

@@ -135,7 +135,7 @@ export async function resolveUploadItems(
 ): Promise<UploadJobItem[]> {
   const options = {
     'uploads.privateHosts': deps.options['uploads.privateHosts'],
-    'uploads.fileSources': getCallerFileSources(deps, caller),
+    'uploads.fileSources': await getCallerFileSources(deps, caller),
   };
   return resolveUpload({ datatypes: deps.datatypes, identity: deps.identity, options }, planned, {
     requireFileSourceAccess() {

@@ -1,7 +1,7 @@
 /** Checks the default data of a workflow, which is fetched or copied with the rights of the user who runs it. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { formatFileSourceUri, isFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { findUriSource, isFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { type AuthoredWorkflow, findOwnSelectors, listSelectors } from '../../workflows/authorship.js';
@@ -36,13 +36,13 @@ export async function rejectForeignDefaults(
     addDefaults(inputs, given?.inputs, (step) => step);
     for (const [step, values] of Object.entries(parameters)) addDefaults(values, given?.parameters[step], () => step);
   }
-  const open = getCallerFileSources(deps, {}).map((source) => `${formatFileSourceUri(source)}/`);
+  const open = await getCallerFileSources(deps, {});
   let own: ReadonlySet<string> | undefined;
   for (const [value, step] of defaults) {
     // Without a `src` other than `url`, the default is a download, and an id in it is only a part of a name.
     const isStored = value.src !== undefined && value.src !== 'url';
     const selectors = listSelectors(value).filter((one) =>
-      isFileSourceUri(one) ? !open.some((prefix) => one.startsWith(prefix)) : isStored,
+      isFileSourceUri(one) ? findUriSource(open, one) === undefined : isStored,
     );
     if (selectors.length === 0) continue;
     own ??= workflow.isShared ? new Set() : await findOwnSelectors(view, workflow);

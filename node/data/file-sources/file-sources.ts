@@ -42,6 +42,10 @@ interface FileSourceTraits {
   writable?: boolean | undefined;
   /** Whether a user chose the host, so that every connection must pass the node's address check. */
   hasUserHost?: boolean | undefined;
+  /** Whether the source is left out of the dialogs. Its URIs still work. */
+  isHidden?: boolean | undefined;
+  /** Whether the same URI names a different file for each user, so that it must not be linked or deferred. */
+  isPersonal?: boolean | undefined;
 }
 
 /** The settings of a server that rclone reaches. Only the administrator may give rclone's own options. */
@@ -58,6 +62,17 @@ export type RemoteFileSource = z.output<z.ZodObject<typeof common>> &
   FileSourceTraits & { connection: RemoteConnection; root: string };
 /** A source as one user sees it. It is plain data and may contain secrets, so it must not be stored or logged. */
 export type FileSource = FolderFileSource | BucketFileSource | RemoteFileSource;
+
+/** A source that a user has but cannot use at present. It is listed, and using it gives the cause. */
+export interface UnavailableFileSource extends FileSourceTraits {
+  id: string;
+  label: string;
+  doc: string;
+  groups?: string[] | undefined;
+  /** The cause and its remedy, for the user. It follows a colon. */
+  problem: string;
+}
+export type OfferedFileSource = FileSource | UnavailableFileSource;
 
 export const fileSourcesSchema = z
   .array(fileSource)
@@ -93,37 +108,63 @@ export interface FileSourceLocation<S extends FileSource = FileSource> {
 }
 
 const SCHEME = 'gxfiles://';
+export const USER_SOURCE_SCHEME = 'gxuserfiles://';
+/** Matches the scheme of any file source. */
+export const FILE_SOURCE_SCHEMES = /gx(?:files|userfiles|ftp|import|userimport):\/\//i;
+const URI_START = new RegExp(`^${FILE_SOURCE_SCHEMES.source}`, 'i');
 const URI_CHARS_MAX = 10_000;
 
 /** Returns the file sources that a user may use. Requests and upload jobs see only these, so the others stay hidden. */
-export function filterAllowedFileSources(
-  sources: readonly FileSource[],
+export function filterAllowedFileSources<S extends OfferedFileSource>(
+  sources: readonly S[],
   user: { groups: readonly string[]; isAdmin?: boolean | undefined },
-): FileSource[] {
+): S[] {
   return sources.filter(({ groups }) => user.isAdmin || (groups?.some((name) => user.groups.includes(name)) ?? true));
 }
 
 export function isFileSourceUri(text: string): boolean {
-  return text.slice(0, SCHEME.length).toLowerCase() === SCHEME;
+  return URI_START.test(text);
 }
 
-export function formatFileSourceUri({ id }: Pick<FileSource, 'id'>, path = ''): string {
-  return `${SCHEME}${id}${path === '' ? '' : `/${path}`}`;
+export function formatFileSourceUri({ id, uriRoot }: Pick<FileSource, 'id' | 'uriRoot'>, path = ''): string {
+  const root = uriRoot ?? `${SCHEME}${id}`;
+  return path === '' || root.endsWith('/') ? `${root}${path}` : `${root}/${path}`;
+}
+
+/** Returns the source that a URI names, whether or not it is available. */
+export function findUriSource<S extends OfferedFileSource>(sources: readonly S[], uri: string): S | undefined {
+  const { scheme, id } = splitUri(uri);
+  return sources.find((source) => [scheme, `${scheme}${id}`].includes(formatFileSourceUri(source)));
+}
+
+function splitUri(uri: string): { scheme: string; id: string; rest: string } {
+  const scheme = URI_START.exec(uri)?.[0].toLowerCase() ?? '';
+  const rest = uri.slice(scheme.length, URI_CHARS_MAX);
+  return { scheme, id: rest.split('/', 1)[0] ?? '', rest };
 }
 
 /**
- * Parses a `gxfiles://` URI into its file source and path.
- * @throws `file-sources/unknown`, `file-sources/bad-path`
+ * Parses a URI into its file source and path.
+ * @throws `file-sources/unknown`, `file-sources/bad-path`, `file-sources/unavailable`
  */
-export function parseFileSourceUri<S extends FileSource>(sources: readonly S[], uri: string): FileSourceLocation<S> {
-  const [id = '', ...parts] = uri.slice(0, URI_CHARS_MAX).slice(SCHEME.length).split('/');
+export function parseFileSourceUri<S extends FileSource>(
+  sources: readonly (S | UnavailableFileSource)[],
+  uri: string,
+): FileSourceLocation<S> {
   const shown = { uri: uri.slice(0, 200) };
   if (!isFileSourceUri(uri))
     throw fileSourceErrors('bad-path', { ...shown, reason: `it does not begin with ${SCHEME}` });
   if (uri.length > URI_CHARS_MAX)
     throw fileSourceErrors('bad-path', { ...shown, reason: `it is longer than ${URI_CHARS_MAX} characters` });
-  const source = sources.find((one) => one.id === id);
-  if (source === undefined) throw fileSourceErrors('unknown', { id: id.slice(0, 100) });
+  const { scheme, id, rest } = splitUri(uri);
+  const source = findUriSource(sources, uri);
+  if (source === undefined) {
+    throw fileSourceErrors('unknown', { id: scheme.endsWith('files://') ? id.slice(0, 100) : scheme });
+  }
+  if ('problem' in source) {
+    throw fileSourceErrors('unavailable', { label: source.label, reason: source.problem.replace(/\.$/, '') });
+  }
+  const parts = rest.split('/').slice(source.uriRoot === scheme ? 0 : 1);
   const names = parts.filter((part) => part !== '' && part !== '.');
   if (names.includes('..') || uri.includes('\0')) {
     throw fileSourceErrors('bad-path', { ...shown, reason: 'the path must stay inside the file source' });

@@ -7,7 +7,13 @@ import { join } from 'node:path';
 import type { LinkedFile } from '../../../protocol/account/entries.js';
 import { type DomainError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { fileSourceErrors } from '../../remote/errors.js';
-import { type FileSource, type FileSourceLocation, type FolderFileSource, parseFileSourceUri } from './file-sources.js';
+import {
+  type FileSource,
+  type FileSourceLocation,
+  type FolderFileSource,
+  type OfferedFileSource,
+  parseFileSourceUri,
+} from './file-sources.js';
 import { openFileInFolderSource, readFileChunks } from './source-folder.js';
 
 /** A file's size and modification time, used to detect changes. */
@@ -31,7 +37,10 @@ export function isSameSizeAndMtime(a: FileSizeAndMtime, b: FileSizeAndMtime): bo
  * Parses a file source URI and checks that the source is a folder, whose files can be linked.
  * @throws `file-sources/unknown`, `file-sources/bad-path`, `file-sources/not-linked`
  */
-export function parseLinkableUri(sources: readonly FileSource[], uri: string): FileSourceLocation<FolderFileSource> {
+export function parseLinkableUri(
+  sources: readonly OfferedFileSource[],
+  uri: string,
+): FileSourceLocation<FolderFileSource> {
   const { source, path } = parseFileSourceUri(sources, uri);
   if (!('folder' in source)) {
     throw fileSourceErrors('not-linked', { uri, reason: 'it is in an S3 bucket, not in a folder on this node' });

@@ -349,6 +349,7 @@ export class JobDispatcher {
       const tool = item.note.fetch === undefined ? findJobTool(this.deps, view, job) : undefined;
       if (tool && usesDataTables(tool) && (await this.deps.tables.untilCurrent?.(listUsedTableNames(tool))) === false)
         return decideNextDispatchStep(item, { is: 'tables late' });
+      const fileSources = item.note.fetch && (await this.router.fileSourcesOf(item));
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
       // Re-check readiness, because the inputs may have changed while large files were being hashed.
       if (!isIntact || !this.events.mayRun(item, view))
@@ -357,6 +358,7 @@ export class JobDispatcher {
         { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) },
         this.options.sharedJobsFolder,
       );
+      if (fileSources) run.limits = { ...run.limits, fileSources };
       const sharedHome = join(dirname(run.folder), 'home');
       const request = {
         job,

@@ -2,7 +2,8 @@
 
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import type { JobResources, JobSlotAvailabilityRequest } from '../../../protocol/calls/lending.js';
-import { filterAllowedFileSources } from '../../data/file-sources/file-sources.js';
+import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
+import { filterAllowedFileSources, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
@@ -31,6 +32,8 @@ export interface JobRouterDeps {
   routing?: JobRoutingRules;
   /** The names of an account's roles and groups at this node. Programs written against 0.2.0 omit this. */
   belongsTo: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
+  /** Programs written against earlier releases omit it, and pass the sources in the limits. */
+  fileSourceCatalog?: Pick<FileSourceCatalog, 'sourcesFor'>;
   executor: { slots(): number };
 }
 
@@ -119,8 +122,7 @@ export class JobRouter {
 
   provision(item: TrackedJob): JobRunResources {
     const { destination, cost = 1 } = item;
-    const { cores, memoryMb } = this.options;
-    const limits = this.limitsOf(item);
+    const { cores, memoryMb, limits } = this.options;
     if (destination === undefined) return { cores, memoryMb, limits };
     const { loan } = item.note;
     if (this.routing.isEmpty && loan?.resources === undefined) return { cores, memoryMb, limits, slots: cost };
@@ -161,15 +163,11 @@ export class JobRouter {
     });
   }
 
-  /**
-   * Returns the run's limits. An upload's file sources are resolved now, as a deferred one starts long after its
-   * request.
-   */
-  private limitsOf({ account, note }: TrackedJob): JobRunResourceLimits {
-    const { limits } = this.options;
-    if (note.fetch === undefined) return limits;
-    const user = this.deps.belongsTo?.(account) ?? { groups: [] };
-    return { ...limits, fileSources: filterAllowedFileSources(limits.fileSources ?? [], user) };
+  /** Returns the file sources of an upload. They are resolved now, as a deferred one starts long after its request. */
+  async fileSourcesOf({ account }: TrackedJob): Promise<OfferedFileSource[]> {
+    const { fileSourceCatalog: catalog, belongsTo } = this.deps;
+    if (catalog) return catalog.sourcesFor(account);
+    return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
   }
 
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {

@@ -1,5 +1,6 @@
 /** Errors in the routing files, and the exception that aborts routing for one job. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
+import { type ConfigFilePlace, formatConfigProblem } from '../../formats/config-problems.js';
 
 export const jobRoutingErrors = defineErrors('routing', {
   unreadable: {
@@ -14,27 +15,13 @@ export const jobRoutingErrors = defineErrors('routing', {
   },
 });
 
-export interface JobRoutingFileLocation {
-  file: string;
-  line?: number;
-  entity: string;
-}
-
-export interface JobRoutingConfigProblem extends JobRoutingFileLocation {
-  message: string;
-  /**
-   * `error`: invalid. `waits`: valid in Galaxy but unsupported. Both make the affected jobs wait; a `note` does not.
-   */
-  level: 'error' | 'waits' | 'note';
-}
-
-export function formatJobRoutingFileLocation({ file, line, entity }: JobRoutingFileLocation): string {
-  return `${entity} (${file}${line === undefined ? '' : `:${line}`})`;
-}
-
-export function formatJobRoutingConfigProblem(problem: JobRoutingFileLocation & { message: string }): string {
-  return `${formatJobRoutingFileLocation(problem)}: ${problem.message}`;
-}
+export {
+  type ConfigFilePlace as JobRoutingFileLocation,
+  type ConfigFileProblem as JobRoutingConfigProblem,
+  ConfigProblemCollector as JobRoutingProblemCollector,
+  formatConfigPlace as formatJobRoutingFileLocation,
+  formatConfigProblem as formatJobRoutingConfigProblem,
+} from '../../formats/config-problems.js';
 
 /**
  * Aborts routing for a job; caught in routing.ts. Not an `Error`, because capturing a stack trace for each of 100,000
@@ -47,25 +34,6 @@ export class JobRoutingAbort {
   ) {}
 }
 
-export function routingBlockedError(place: JobRoutingFileLocation, message: string): JobRoutingAbort {
-  return new JobRoutingAbort('waits', formatJobRoutingConfigProblem({ ...place, message }));
-}
-
-export class JobRoutingProblemCollector {
-  private readonly found = new Map<string, JobRoutingConfigProblem>();
-
-  /** Records a problem. Duplicates, such as one inherited by many entities, are reported once. */
-  add(
-    level: JobRoutingConfigProblem['level'],
-    place: JobRoutingFileLocation,
-    message: string,
-  ): JobRoutingConfigProblem {
-    const problem = { ...place, message, level };
-    this.found.set(formatJobRoutingConfigProblem(problem), problem);
-    return problem;
-  }
-
-  list(): JobRoutingConfigProblem[] {
-    return [...this.found.values()];
-  }
+export function routingBlockedError(place: ConfigFilePlace, message: string): JobRoutingAbort {
+  return new JobRoutingAbort('waits', formatConfigProblem({ ...place, message }));
 }

@@ -93,6 +93,4 @@ export const jobDestinationParamsSchema = z
     return { used, unused: Object.keys(params).filter((key) => !SUPPORTED_DESTINATION_PARAMS.has(key)) };
   });
 
-export function formatIgnoredJobConfKeys(names: readonly string[]): string {
-  return `Not supported and ignored: ${names.join(', ')}.`;
-}
+export { formatIgnoredKeys as formatIgnoredJobConfKeys } from '../../formats/config-problems.js';

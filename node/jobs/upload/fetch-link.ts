@@ -4,7 +4,7 @@
  */
 import { rm, symlink } from 'node:fs/promises';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import { type FileSource, formatFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { formatFileSourceUri, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
 import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import { openFileInFolderSource } from '../../data/file-sources/source-folder.js';
 import { computeFileChecksum } from '../../formats/archives/archive.js';
@@ -35,7 +35,7 @@ export interface LinkFileAsDatasetDeps {
 export async function linkFileAsDataset(
   deps: LinkFileAsDatasetDeps,
   item: UploadJobFileSpec,
-  sources: readonly FileSource[],
+  sources: readonly OfferedFileSource[],
 ): Promise<JobRunOutputResult> {
   const { output, link, remote } = item;
   if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');

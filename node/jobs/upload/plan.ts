@@ -4,7 +4,7 @@ import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
 import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
-import { type FileSource, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { isFileSourceUri, type OfferedFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -17,7 +17,7 @@ import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from
 
 export interface UploadPlanDeps {
   datatypes: Pick<Datatypes, 'get'>;
-  options: { 'uploads.privateHosts': readonly string[]; 'uploads.fileSources': readonly FileSource[] };
+  options: { 'uploads.privateHosts': readonly string[]; 'uploads.fileSources': readonly OfferedFileSource[] };
   identity: { name: string; peerId: string };
 }
 
@@ -100,7 +100,7 @@ function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedUploadI
  * @throws `file-sources/not-linked` unless the item is a single file in a folder of this server.
  */
 function shouldLink(
-  sources: readonly FileSource[],
+  sources: readonly OfferedFileSource[],
   { source, link, archive, extra = [], name }: PlannedUploadItem,
 ): boolean {
   if (link === false) return false;

@@ -1,0 +1,43 @@
+/** Lists the readers of Galaxy's configuration files for `config validate`, which runs without a node. */
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { ConfigFileProblem } from '../formats/config-problems.js';
+import type { NodeOptions } from '../options.js';
+
+export interface ConfigFileReport {
+  /** What the files configure, such as "file sources". */
+  subject: string;
+  /** The number of entries that work, if the subject has countable entries. */
+  entries?: number;
+  problems: readonly ConfigFileProblem[];
+}
+
+/** Returns undefined if no file is configured, and throws if a file is entirely unusable. Must change nothing. */
+type ConfigFileCheck = (options: NodeOptions, clock: Clock) => Promise<ConfigFileReport | undefined>;
+
+const checkJobRouting: ConfigFileCheck = async (options, clock) => {
+  const { loadRouting } = await import('../jobs/routing/load.js');
+  const { problems, isEmpty } = await loadRouting(
+    { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] },
+    // The default job resources do not affect validation, so placeholders are enough.
+    { cores: 1, memoryMb: null, walltimeMs: null, isOffloadOff: !options['jobs.offload'] },
+    { clock, privateHosts: options['uploads.privateHosts'] },
+  );
+  return isEmpty && problems.length === 0 ? undefined : { subject: JOB_ROUTING_SUBJECT, problems };
+};
+
+export const JOB_ROUTING_SUBJECT = 'job routing';
+
+const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
+  // In the order of the report.
+  checkJobRouting,
+];
+
+/** Reads every configured file, and reports its problems. */
+export async function checkConfigFiles(options: NodeOptions, clock: Clock): Promise<ConfigFileReport[]> {
+  const reports: ConfigFileReport[] = [];
+  for (const check of CONFIG_FILE_CHECKS) {
+    const report = await check(options, clock);
+    if (report !== undefined) reports.push(report);
+  }
+  return reports;
+}
