@@ -1,4 +1,4 @@
-/** Errors of file sources: the server-side locations from which users may import files. */
+/** Errors of file sources: the server-side locations that users import files from and export files to. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
 export const fileSourceErrors = defineErrors('file-sources', {
@@ -18,6 +18,61 @@ export const fileSourceErrors = defineErrors('file-sources', {
     kind: 'unavailable',
     say: '{uri} cannot be read: {reason}.',
     mend: 'Tell the administrator of this node.',
+  },
+  down: {
+    kind: 'unavailable',
+    say: 'The server of {uri} is unavailable: {reason}.',
+    mend: 'Try again later. If this continues, check the address of the file source.',
+  },
+  slow: {
+    kind: 'timeout',
+    say: 'The request for {uri} timed out: {reason}.',
+    mend: 'Try again later.',
+  },
+  full: {
+    kind: 'no-space',
+    say: 'There is not enough space for {uri}: {reason}.',
+    mend: 'Free some space, or choose another file source.',
+  },
+  'credentials-rejected': {
+    kind: 'forbidden',
+    say: 'The server of {uri} rejected the credentials: {reason}.',
+    mend: 'Correct them in the settings of the file source, or tell the administrator of this node.',
+  },
+  'access-denied': {
+    kind: 'forbidden',
+    say: 'Access to {uri} was denied: {reason}.',
+    mend: 'Choose another folder, or ask its owner for access.',
+  },
+  'read-only': {
+    kind: 'forbidden',
+    say: 'The file source "{label}" is not writable.',
+    mend: 'Choose a writable file source.',
+  },
+  exists: {
+    kind: 'conflict',
+    say: '{uri} already exists, and was left unchanged.',
+    mend: 'Choose another name, or remove the file first.',
+  },
+  'host-rejected': {
+    kind: 'forbidden',
+    say: 'This node does not connect to the server of {uri}: {reason}.',
+    mend: 'Check the address. The administrator can allow a private host in uploads.privateHosts.',
+  },
+  'host-key-changed': {
+    kind: 'forbidden',
+    say: 'The server of {uri} did not present the expected SSH host key ({expected}), so nothing was sent to it.',
+    mend: "Ask the server's operator whether its key has changed. If so, {remedy}.",
+  },
+  'needs-rclone': {
+    kind: 'not-implemented',
+    say: '{uri} cannot be used on this node: {reason}.',
+    mend: "Ask the administrator to install a current rclone on the node's PATH, for example from conda-forge.",
+  },
+  failed: {
+    kind: 'conflict',
+    say: 'The request for {uri} failed: {reason}.',
+    mend: 'Check the name and the settings of the file source, or tell the administrator of this node.',
   },
   'too-many': {
     kind: 'too-large',

@@ -16,6 +16,7 @@ import {
   type FolderFileSource,
   formatFileSourceUri,
 } from './file-sources.js';
+import { isPartialName } from './source-paths.js';
 
 /** Maximum number of directory entries scanned by one request. */
 const SCANNED_MAX = 50_000;
@@ -42,6 +43,7 @@ export async function listFolder(
     for await (const entry of await opendir(folder)) {
       scanned += 1;
       if (scanned > scannedMax) throw fileSourceErrors('too-many', { uri, max: scannedMax });
+      if (isPartialName(entry.name)) continue;
       const own = path === '' ? entry.name : `${path}/${entry.name}`;
       if (entry.isDirectory() && options.recursive && depth < DEPTH_MAX) folders.push(entry.name);
       if (entry.name.toLowerCase().includes(query) && (await isShown(root, join(folder, entry.name), entry))) {
@@ -182,7 +184,7 @@ async function resolveInside(
   throw fileSourceErrors('not-there', { uri, what });
 }
 
-function isWithin(root: string, path: string): boolean {
+export function isWithin(root: string, path: string): boolean {
   return path === root || path.startsWith(root.endsWith(sep) ? root : root + sep);
 }
 

@@ -1,0 +1,78 @@
+/** Decides which paths may be passed to a file source, and names partial and numbered files. No I/O. */
+import { createHash } from 'node:crypto';
+import { posix } from 'node:path';
+import { fileSourceErrors } from '../../remote/errors.js';
+import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
+
+const NAME_BYTES_MAX = 255;
+const PARTIAL_NAME = /^galaxy-[0-9a-f]{24}\.partial$/;
+/** Control characters, and the pictures of them that rclone converts back. */
+const CONTROL_CHARACTER = /[\p{Cc}\u2400-\u2421]/u;
+
+/** The name has no leading dot, because many FTP servers hide or forbid such names. */
+export function getPartialName(transferKey: string): string {
+  return `galaxy-${transferKey.slice(0, 24)}.partial`;
+}
+
+export function isPartialName(name: string): boolean {
+  return PARTIAL_NAME.test(name);
+}
+
+/** Identifies the transfer of one file. One transfer id may be used for several paths. */
+export function getTransferKey(transferId: string, { source, path }: FileSourceLocation): string {
+  return createHash('sha256')
+    .update(JSON.stringify([transferId, source.id, path]))
+    .digest('hex');
+}
+
+export function getParentPath(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
+}
+
+export function joinSourcePath(...parts: string[]): string {
+  return parts.filter((part) => part !== '').join('/');
+}
+
+/** Inserts a number before the endings, so that `a/reads.fastq.gz` becomes `a/reads (2).fastq.gz`. */
+export function getNumberedPath(path: string, number: number): string {
+  const [, stem, endings = ''] = /^(.+?)((?:\.[a-z][a-z0-9]{0,15}){0,2})$/is.exec(posix.basename(path)) ?? [];
+  return joinSourcePath(getParentPath(path), `${stem} (${number})${endings}`);
+}
+
+/**
+ * Whether a server could take part of the path for the parent folder. Windows also separates with backslashes and
+ * ignores trailing spaces, and rclone converts full-width dots and slashes.
+ */
+export function hasParentSegment(path: string): boolean {
+  return path
+    .normalize('NFKC')
+    .split(/[/\\]/)
+    .some((name) => /^\.\. *$/.test(name));
+}
+
+/**
+ * Rejects a path that could leave its source, or that a server would store under another name.
+ * @throws `file-sources/bad-path`
+ */
+export function checkSourcePath({ source, path }: FileSourceLocation, use: 'read' | 'write'): void {
+  const reason = findPathProblem(path, use === 'write' || 'connection' in source) ?? findNameProblem(path, use);
+  if (reason !== undefined) throw fileSourceErrors('bad-path', { uri: formatFileSourceUri(source, path), reason });
+}
+
+function findPathProblem(path: string, isStrict: boolean): string | undefined {
+  if (path === '') return undefined;
+  const isEscaping = hasParentSegment(path) || path.split('/').some((name) => name === '' || name === '.');
+  if (isEscaping) return 'the path must stay inside the file source';
+  if (!isStrict) return undefined;
+  if (CONTROL_CHARACTER.test(path) || /\p{Cs}/u.test(path)) return 'it contains a control character';
+  return path.includes('\\') ? 'it contains a backslash' : undefined;
+}
+
+function findNameProblem(path: string, use: 'read' | 'write'): string | undefined {
+  const names = path.split('/');
+  if (names.some(isPartialName)) return 'that name is reserved for unfinished exports';
+  if (use === 'read') return undefined;
+  if (path === '') return 'it has no name';
+  const isLong = names.some((name) => Buffer.byteLength(name) > NAME_BYTES_MAX);
+  return isLong ? `a name in it is longer than ${NAME_BYTES_MAX} bytes` : undefined;
+}

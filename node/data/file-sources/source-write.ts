@@ -1,0 +1,150 @@
+/** Writes one file through any driver: chooses its name, stages it, verifies its size and then commits it. */
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { fileSourceErrors } from '../../remote/errors.js';
+import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
+import { IdleDeadline } from './idle-deadline.js';
+import type { FileSourceContent, FileSourceDeps, FileSourceWriter, MeteredContent } from './source-access.js';
+import { checkSourcePath, getNumberedPath } from './source-paths.js';
+import type { TransferRecord } from './transfer-record.js';
+
+/** Long, because some servers assemble or scan a large file before they respond. */
+export const WRITE_IDLE_MS = 5 * 60_000;
+const DISCARD_MS = 15_000;
+const NUMBER_MAX = 200;
+const FILE_CHUNK_BYTES = 2 ** 20;
+
+export interface FileSourceWriteOptions {
+  /** Must be the same when a transfer is repeated, and differ between transfers. It may cover several paths. */
+  transferId: string;
+  signal: AbortSignal;
+  /** If the name is taken: throw `file-sources/exists` (the default), or write `name (2).ext`. Nothing is replaced. */
+  ifExists?: 'fail' | 'number' | undefined;
+  onProgress?: ((sent: number, size: number | undefined) => void) | undefined;
+}
+
+export interface WrittenSourceFile {
+  /** Differs from the requested path if the name was numbered. */
+  path: string;
+  size: number;
+}
+
+export class FileSourceWrite {
+  constructor(
+    private readonly deps: FileSourceDeps & { writer: FileSourceWriter; record: TransferRecord },
+    private readonly location: FileSourceLocation,
+    private readonly options: FileSourceWriteOptions,
+  ) {}
+
+  async run(content: FileSourceContent): Promise<WrittenSourceFile> {
+    const finished = await this.findFinished();
+    if (finished !== undefined) return finished;
+    const { source, path: wanted } = this.location;
+    const numberMax = this.options.ifExists === 'number' ? NUMBER_MAX : 1;
+    for (let number = 1; number <= numberMax; number++) {
+      const path = number === 1 ? wanted : getNumberedPath(wanted, number);
+      checkSourcePath({ source, path }, 'write');
+      if (await this.watch((signal) => this.deps.writer.stat(path, signal))) continue;
+      const size = await this.writeAs(path, content).catch(async (error: unknown) => {
+        await this.cleanUp(path);
+        throw error;
+      });
+      if (size !== undefined) return { path, size };
+      await this.deps.record.update({ path, size: undefined });
+      await this.cleanUp(path);
+    }
+    throw fileSourceErrors('exists', { uri: this.uri });
+  }
+
+  private get uri(): string {
+    return formatFileSourceUri(this.location.source, this.location.path);
+  }
+
+  /** Returns the file if an earlier attempt has committed it, and otherwise removes what that attempt left behind. */
+  private async findFinished(): Promise<WrittenSourceFile | undefined> {
+    const { writer, record } = this.deps;
+    const earlier = await record.read();
+    if (earlier === undefined) return undefined;
+    const { path, size } = earlier;
+    const isUncommitted = await this.watch((signal) => writer.discard(path, signal));
+    if (!isUncommitted && size !== undefined) {
+      const found = await this.watch((signal) => writer.stat(path, signal));
+      if (found?.isFolder === false && found.size === size) return { path, size };
+    }
+    await record.clear();
+    return undefined;
+  }
+
+  /** Returns the size, or undefined if the name was taken during the transfer. */
+  private async writeAs(path: string, content: FileSourceContent): Promise<number | undefined> {
+    const { writer, record } = this.deps;
+    const size = await this.watch(async (signal, idle) => {
+      const metered = await meterContent(content, idle, this.options.onProgress);
+      const stored = await writer.stage(path, metered, signal);
+      const sent = metered.getCompleteSize();
+      if (stored === sent) return stored;
+      const reason =
+        sent === undefined ? 'the transfer ended early' : `${stored} bytes were stored instead of ${sent} bytes`;
+      throw fileSourceErrors('failed', { uri: this.uri, reason });
+    });
+    await record.update({ path, size });
+    if (!(await this.watch((signal) => writer.commit(path, signal)))) return undefined;
+    this.options.onProgress?.(size, size);
+    return size;
+  }
+
+  /** Runs even after a cancellation. If it fails, the next attempt removes the leftover. */
+  private async cleanUp(path: string): Promise<void> {
+    const { clock, writer, record, idleMs = DISCARD_MS } = this.deps;
+    await runWithTimeout(clock, Math.min(idleMs, DISCARD_MS), undefined, async (signal) => {
+      const isUncommitted = await raceWithAbortSignal(writer.discard(path, signal), signal);
+      if (isUncommitted || (await record.read())?.size === undefined) await record.clear();
+    }).catch(() => {});
+  }
+
+  /** Stops waiting at the deadline even if the work cannot be interrupted, as on a network disk that hangs. */
+  private async watch<T>(work: (signal: AbortSignal, idle: IdleDeadline) => Promise<T>): Promise<T> {
+    const { clock, idleMs = WRITE_IDLE_MS } = this.deps;
+    this.options.signal.throwIfAborted();
+    const idle = new IdleDeadline(clock, { idleMs, uri: this.uri, signal: this.options.signal });
+    try {
+      return await raceWithAbortSignal(work(idle.signal, idle), idle.signal);
+    } finally {
+      idle.close();
+    }
+  }
+}
+
+async function meterContent(
+  content: FileSourceContent,
+  idle: IdleDeadline,
+  onProgress: FileSourceWriteOptions['onProgress'],
+): Promise<MeteredContent & { getCompleteSize(): number | undefined }> {
+  const size = 'file' in content ? (await stat(content.file)).size : content.size;
+  let completeSize = size;
+  const report = (bytes: number) => {
+    idle.restart();
+    onProgress?.(bytes, size);
+  };
+  async function* read() {
+    let bytes = 0;
+    const chunks: AsyncIterable<Uint8Array> =
+      'file' in content ? createReadStream(content.file, { highWaterMark: FILE_CHUNK_BYTES }) : content.open();
+    idle.restart('the data to export did not arrive');
+    for await (const chunk of chunks) {
+      idle.signal.throwIfAborted();
+      bytes += chunk.length;
+      if (size !== undefined && bytes > size) throw new Error(`The data to export is longer than ${size} bytes.`);
+      report(bytes);
+      yield chunk;
+      idle.restart('the data to export did not arrive');
+    }
+    idle.restart();
+    if (size !== undefined && bytes < size)
+      throw new Error(`The data to export ended after ${bytes} of ${size} bytes.`);
+    completeSize = bytes;
+  }
+  const file = 'file' in content ? content.file : undefined;
+  return { size, file, read, report, getCompleteSize: () => completeSize };
+}
