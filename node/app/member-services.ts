@@ -133,7 +133,12 @@ function createRemoteServices(
   const detour = createProxyAndFallbackRouting({ ...deps, network, homes, member, logPartners, isLeaving });
   const searchHome = (account: string) => detour.guide.homeOf(account);
   const homeOf = (account: string) => lookUpHome({ leases, registration, directory, searchHome }, account);
-  const sharedReads = createRemoteSharingServices(deps, { network, detours: detour.calls, member });
+  const sharedReads = createRemoteSharingServices(deps, {
+    network,
+    detours: detour.calls,
+    router: detour.guide,
+    member,
+  });
   const jobCalls = new JobHandoverRpcEndpoint({ host, across: jobs.across, homeOf, clock, log: logger });
   const administration = createRemoteUserAdmin(deps, network, sharedReads.otherHomes, searchHome);
   const accountCalls = new AccountRpcEndpoint({

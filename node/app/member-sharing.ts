@@ -4,6 +4,7 @@
  */
 import type { AccountIdOrLogin } from '../../protocol/calls/fallback-routing.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
+import type { CoordinatorOutageUserRouter } from '../network/failover/fallback-router.js';
 import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { SharedItemOwnerLogRefresher } from '../network/sharing/copy-check.js';
@@ -20,8 +21,14 @@ export function createRemoteSharingServices(
   {
     network,
     detours,
+    router,
     member,
-  }: { network: NodePeerNetwork; detours: FallbackUserRoutingRpcEndpoint; member(node: number): string | undefined },
+  }: {
+    network: NodePeerNetwork;
+    detours: FallbackUserRoutingRpcEndpoint;
+    router: Pick<CoordinatorOutageUserRouter, 'ownLeases' | 'verifyLease'>;
+    member(node: number): string | undefined;
+  },
 ) {
   const { host, registration, directory, detection, peers: holders, lanes: courier } = network;
   const { placement } = core;
@@ -50,6 +57,13 @@ export function createRemoteSharingServices(
   const otherHomes = new RemoteAccountReader({
     ...base,
     leases: core.guests,
+    formerLeases: {
+      // An account cannot have moved if no other node may hold it.
+      isInDoubt: (account) =>
+        router.ownLeases.isInDoubt(account) &&
+        holders.list().some(({ kind, peer }) => kind === 'node' && placement.mayPlace(account, peer)),
+      verify: (account) => router.verifyLease(account),
+    },
     placement,
     directory: owners,
     check: (id) => (isRoleGroupQuotaLogId(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),

@@ -88,7 +88,7 @@ export class DataLibraryService {
   /** Lists the libraries that the reader may access. Deleted ones are only included for users who may undelete them. */
   async list(reader: UserRequestingDataAccess, deleted: boolean | undefined): Promise<LibraryWithAccountView[]> {
     const found: LibraryWithAccountView[] = [];
-    for (const view of await this.owners.libraries()) {
+    for (const view of await this.owners.libraries(reader)) {
       const library = view.get('library', view.library);
       if (library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) continue;
       if (deleted === undefined || deleted === (library.deleted ?? false)) found.push({ view, library });
@@ -101,7 +101,7 @@ export class DataLibraryService {
    * @throws `libraries/not-found`
    */
   async get(reader: UserRequestingDataAccess, id: string): Promise<LibraryWithAccountView> {
-    const view = await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id, reader);
     const library = view?.get('library', id);
     if (view === undefined || library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) {
       throw dataLibraryErrors('not-found', { what: 'library', id });
@@ -126,7 +126,7 @@ export class DataLibraryService {
   }
 
   private async findFolder(reader: UserRequestingDataAccess, id: string): Promise<LibraryFolderWithAccountView> {
-    const view = await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id, reader);
     const found = view && findLibraryFolder(view, id);
     if (found === undefined || !mayAccessLibrary(reader, found.view, found.library, this.deps.community)) {
       throw dataLibraryErrors('not-found', { what: 'folder', id });
@@ -152,7 +152,7 @@ export class DataLibraryService {
    * @throws `libraries/not-found`
    */
   async dataset(reader: UserRequestingDataAccess, id: string): Promise<LibraryDataset> {
-    const view = await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id, reader);
     const dataset = view?.get('dataset', id);
     const location = view && dataset && findLibraryFolder(view, dataset.history);
     if (location === undefined || dataset === undefined || !this.mayRead(reader, location.view, dataset)) {

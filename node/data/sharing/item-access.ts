@@ -101,7 +101,7 @@ export class AccessCheckedItemLookup {
 
   /** Finds a job without an access check, for the operator's commands. */
   viewWithJob(job: string): Promise<AccountView | undefined> {
-    return this.owners.viewWith(job);
+    return this.owners.viewWith(job, { view: undefined, admin: true });
   }
 
   /** Whether the reader may read the history that contains an item. */
@@ -174,7 +174,7 @@ export class AccessCheckedItemLookup {
     // accounts' logs.
     const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIdsForItem(reader.view, id).length > 0;
     if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
-    const view = await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id, reader);
     if (view?.get(kind, id) === undefined) return undefined;
     if (!mayReadItem(reader, view, kind, id, this.policy)) {
       if (createError) throw createError();

@@ -52,10 +52,11 @@ export interface OtherNodeSharedItemAccess {
   refreshSharedWith(account: string): Promise<void>;
   refreshPublished(): Promise<void>;
   /**
-   * Like `refresh`, but fails unless the local copy of the account is up to date afterwards.
+   * Like `refresh`, but fails unless the local copy of the account is up to date afterwards. `readsAll` says that
+   * the reader's access does not depend on sharing, so that a home need not prove its lease.
    * @throws `sharing/unconfirmed`, `placement/forbidden`
    */
-  confirm(account: string): Promise<void>;
+  confirm(account: string, options?: { readsAll?: boolean | undefined }): Promise<void>;
   /** Whether placement rules forbid storing the account's log on this node. */
   isForbidden(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. */
@@ -68,6 +69,8 @@ export interface OtherNodeSharedItemAccess {
   /** Queries the member nodes for the account with a public name. */
   named?(username: string): Promise<string | undefined>;
 }
+
+type ItemReader = Pick<UserRequestingDataAccess, 'view' | 'admin'>;
 
 export interface SharedItemListOptions {
   /**
@@ -105,15 +108,15 @@ export class SharedItemOwnerLookup {
    * Returns the view of the account that owns an entity id. For a library record, returns the view of the whole
    * library.
    */
-  async viewWith(id: string): Promise<AccountView | undefined> {
+  async viewWith(id: string, reader?: ItemReader): Promise<AccountView | undefined> {
     const account = (await this.deps.log.ownerOf(id)) ?? (await this.deps.otherHomes?.().ownerOf(id));
     if (account === undefined) return undefined;
-    const view = await this.viewOf(account);
+    const view = await this.viewOf(account, reader);
     for (const library of getCandidateLibraryIdsForItem(view, id)) {
       const whole = await new DataLibraryFinder(this.deps).open(library, account);
       if (!whole?.contains(id)) continue;
       // The permissions are in the library owner's log, so this node's copy of that log must be up to date too.
-      await this.viewOf(whole.account);
+      await this.viewOf(whole.account, reader);
       if (this.deps.libraryHost?.isUnconfirmed(whole.institution)) throw remoteAccountReadErrors('rights-unconfirmed');
       return isItemUnaffectedByUserPurge(whole, id) ? whole : undefined;
     }
@@ -121,7 +124,7 @@ export class SharedItemOwnerLookup {
   }
 
   /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
-  async libraries(): Promise<MultiLogDataLibraryView[]> {
+  async libraries(reader?: ItemReader): Promise<MultiLogDataLibraryView[]> {
     const others = this.deps.otherHomes?.();
     const publishers = (await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY)) ?? [];
     await Promise.all([
@@ -132,6 +135,7 @@ export class SharedItemOwnerLookup {
     const current = await others?.currentAmong?.(
       all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)),
     );
+    if (reader?.view) current?.add(reader.view.account);
     return all
       .filter(({ institution }) => !this.deps.libraryHost?.isUnconfirmed(institution))
       .filter(({ account }) => isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
@@ -141,9 +145,10 @@ export class SharedItemOwnerLookup {
    * Returns an up-to-date view of an account, whichever node is its home.
    * @throws `sharing/unconfirmed`
    */
-  async viewOf(account: string): Promise<AccountView> {
+  async viewOf(account: string, reader?: ItemReader): Promise<AccountView> {
     const others = this.deps.otherHomes?.();
-    if (!isRoleGroupQuotaLogId(account)) await (others?.confirm?.(account) ?? others?.refresh(account));
+    const readsAll = reader?.admin || reader?.view?.account === account;
+    if (!isRoleGroupQuotaLogId(account)) await (others?.confirm?.(account, { readsAll }) ?? others?.refresh(account));
     await this.deps.refreshRights?.(account);
     return this.deps.log.view(account);
   }

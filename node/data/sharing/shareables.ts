@@ -103,7 +103,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
   ): Promise<ShareableItemWithOwner<K> | undefined> {
     const account = await this.owners.named(username);
     if (account === undefined) return undefined;
-    const view = await this.owners.viewOf(account);
+    const view = await this.owners.viewOf(account, reader);
     if (isAccountPurged(view)) return undefined;
     for (const record of view.list(this.kind)) {
       const { slug: own, deleted, purged } = record as SharingFields;

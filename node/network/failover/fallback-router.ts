@@ -182,6 +182,15 @@ export class CoordinatorOutageUserRouter
     if (!guests.isOpen(account)) throw accountHomeErrors('moved');
   }
 
+  /** Whether the coordinator or a member confirms a lease that this node held before it started. */
+  async verifyLease(account: string): Promise<boolean> {
+    const { homes, registration } = this.deps;
+    // The status below tells how the wait for the coordinator ended.
+    await homes.whenHere(account).catch(() => {});
+    if (!registration.registered) await this.ownLeases.check(account);
+    return homes.status(account).at === 'here' && (registration.registered || !this.ownLeases.isInDoubt(account));
+  }
+
   async wayTo(target: AccountIdOrLogin, client: string): Promise<string | undefined> {
     const destination = await this.destinationOf(target, client);
     return destination?.isCoordinatorHeard ? undefined : destination?.peer;

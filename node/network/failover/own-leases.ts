@@ -40,6 +40,8 @@ const CHECK_VALID_MS = 5 * 60_000;
 export class SupersededOwnLeaseDetector {
   private checks = new LruCache<string, Check>(CHECKS_MAX);
   private wasConfirmed = false;
+  /** The accounts of which a member has shown no newer lease, while the coordinator has not answered since startup. */
+  private readonly trusted = new Set<string>();
 
   constructor(private readonly deps: SupersededOwnLeaseDetectorDeps) {}
 
@@ -47,6 +49,12 @@ export class SupersededOwnLeaseDetector {
   confirmed(): void {
     this.wasConfirmed = true;
     this.checks = new LruCache(CHECKS_MAX);
+    this.trusted.clear();
+  }
+
+  /** Whether the account may have moved while this node was off, and nobody has shown otherwise since. */
+  isInDoubt(account: string): boolean {
+    return !this.wasConfirmed && (this.deps.leases.current(account)?.epoch ?? 0) > 0 && !this.trusted.has(account);
   }
 
   /**
@@ -82,6 +90,7 @@ export class SupersededOwnLeaseDetector {
     const held = leases.current(account);
     if (last && held && last.epoch > held.epoch && last.home !== self)
       await this.releaseAccount(account, last.epoch, last.home);
+    if (last !== undefined && this.isInDoubt(account)) this.trusted.add(account);
     return last !== undefined;
   }
 

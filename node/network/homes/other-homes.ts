@@ -25,6 +25,12 @@ export interface RemoteAccountReaderDeps {
     published(): Promise<string[]>;
   };
   leases: AccountLogWriteLeaseSource;
+  /** Checks a lease that this node held before it started. Programs written against 0.3.0 may omit it. */
+  formerLeases: {
+    isInDoubt(account: string): boolean;
+    /** Returns whether the lease still holds. A superseded lease is dropped. */
+    verify(account: string): Promise<boolean>;
+  };
   courier: Pick<AccountLogTransport, 'pull'>;
   /**
    * Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried.
@@ -103,8 +109,8 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
     await this.isCurrent(account, freshMs);
   }
 
-  async confirm(account: string): Promise<void> {
-    if (await this.isCurrent(account, FRESH_MS)) return;
+  async confirm(account: string, { readsAll }: { readsAll?: boolean | undefined } = {}): Promise<void> {
+    if (await (readsAll ? this.isCurrent(account, FRESH_MS) : this.mayShow(account, FRESH_MS))) return;
     await this.deps.placement?.require(account, this.deps.self);
     throw remoteAccountReadErrors('unconfirmed');
   }
@@ -119,12 +125,12 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   async currentAmong(accounts: readonly string[], waitMs = LIST_WAIT_MS): Promise<Set<string>> {
     const { clock } = this.deps;
     const until = clock.monotonic() + waitMs;
-    const current = new Set(accounts.filter((account) => this.isServedHere(account)));
+    const current = new Set(accounts.filter((account) => this.isServedHere(account) && !this.isInDoubt(account)));
     const left = accounts.filter((account) => !current.has(account)).values();
     const work = async () => {
       for (const account of left) {
         if (clock.monotonic() >= until) return;
-        if (await this.isCurrent(account, LIST_FRESH_MS)) current.add(account);
+        if (await this.mayShow(account, LIST_FRESH_MS)) current.add(account);
       }
     };
     await waitAtMost(clock, waitMs, Promise.all(Array.from({ length: CONCURRENT_CHECKS_MAX }, work)));
@@ -141,6 +147,18 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
 
   private isServedHere(account: string): boolean {
     return this.deps.leases.current(account) !== undefined;
+  }
+
+  private isInDoubt(account: string): boolean {
+    return this.deps.formerLeases?.isInDoubt(account) ?? false;
+  }
+
+  /** A restarted node may hold a lease that is no longer valid, and so miss a withdrawal at the account's new home. */
+  private mayShow(account: string, freshMs: number): Promise<boolean> {
+    if (!this.isInDoubt(account)) return this.isCurrent(account, freshMs);
+    return this.deps.formerLeases
+      .verify(account)
+      .then((holds) => holds || (!this.isServedHere(account) && this.isCurrent(account, freshMs)));
   }
 
   private async isCurrent(account: string, freshMs: number): Promise<boolean> {

@@ -26,14 +26,18 @@ async function clientAt(scene: SimScenarioDriver, at: NodeMachine) {
   const { world } = scene;
   const user = await scene.user(at.name.toLowerCase(), at);
   const key = await world.until(user.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
+  let node = at;
   const call = (method: string, path: string, body?: object) =>
-    world.until((scene.web as SimHttpServers).call(method, `/api/${path}`, { key, at, ...(body && { body }) }));
+    world.until((scene.web as SimHttpServers).call(method, `/api/${path}`, { key, at: node, ...(body && { body }) }));
   const ok = async (method: string, path: string, body?: object) => {
     const response = await call(method, path, body);
     expect(response.status, `${path} at ${at.name}: ${JSON.stringify(response.body)}`).toBe(200);
     return response.body;
   };
-  return { at, user, call, ok };
+  const moveTo = (home: NodeMachine) => {
+    node = home;
+  };
+  return { at, user, call, ok, moveTo };
 }
 
 async function expectShown(reader: Client, items: readonly Item[], isShown: boolean): Promise<void> {
@@ -83,7 +87,7 @@ async function setUp(scene: SimScenarioDriver) {
     const peers = scene.world.coordinator.parts.registry.get(owner.at.key.peerId)?.logPartners;
     return scene.world.nodes.filter(({ key }) => peers?.includes(key.peerId));
   };
-  return { home: owner.at, readers, old, make, withdraw, partners };
+  return { home: owner.at, owner, readers, old, make, withdraw, partners };
 }
 
 const play = (script: (scene: SimScenarioDriver) => Promise<void>) =>
@@ -166,4 +170,46 @@ it("a node that may no longer hold an account's log neither serves nor lists its
     await scene.world.until(home.command('option', { name: 'replication.maySendTo', value: allowed }));
     await scene.world.pass(10_000);
     for (const reader of readers) await expectShown(reader, old, allowed.includes(reader.at.name));
+  }));
+
+it.each(['members', 'nobody'])('a former home that restarts and reaches %s does not serve withdrawn items', (reached) =>
+  play(async (scene) => {
+    const { world } = scene;
+    const { home, readers, old, owner, withdraw } = await setUp(scene);
+    const visitor = (id: string) =>
+      world.until((scene.web as SimHttpServers).browser(home)('GET', `/api/histories/${id}`));
+    const published = old.find(({ kind, how }) => kind === 'histories' && how === 'published') as Item;
+    expect((await visitor(published.id)).status).toBe(200);
+    home.kill();
+    await world.pass(20_000);
+    owner.moveTo(readers.find(({ at }) => at.isHomeOf(owner.user.account as string))?.at as NodeMachine);
+    await withdraw();
+    await world.pass(10_000);
+    const reconnect = reached === 'nobody' ? scene.cutOff(home) : () => {};
+    world.coordinator.kill();
+    await scene.restart(home);
+    await world.pass(20_000);
+    expect((await visitor(published.id)).status).toBe(reached === 'nobody' ? 503 : 403);
+    reconnect();
+    await scene.restart(world.coordinator);
+  }),
+);
+
+it("a home that restarts cut off serves an item's owner, and others once it reaches a member", () =>
+  play(async (scene) => {
+    const { world } = scene;
+    const { home, old, owner } = await setUp(scene);
+    const { id } = old.find(({ kind, how }) => kind === 'histories' && how === 'published') as Item;
+    const visit = () => world.until((scene.web as SimHttpServers).browser(home)('GET', `/api/histories/${id}`));
+    world.coordinator.kill();
+    home.kill();
+    const reconnect = scene.cutOff(home);
+    await scene.restart(home);
+    await world.pass(20_000);
+    await owner.ok('GET', `histories/${id}`);
+    expect((await visit()).status).toBe(503);
+    reconnect();
+    await world.pass(60_000);
+    expect((await visit()).status).toBe(200);
+    await scene.restart(world.coordinator);
   }));
