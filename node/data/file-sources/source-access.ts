@@ -9,6 +9,8 @@ export interface FileSourceDeps extends UrlDownloadDeps {
   stateFolder?: string | undefined;
   /** The non-public hosts that a source with `hasUserHost` may reach. The default is none. */
   privateHosts?: readonly string[] | undefined;
+  /** The space that must stay free on the disk of `stateFolder`. */
+  minFreeBytes?: number | undefined;
   /** How long a server may make no progress, instead of the default of each operation. */
   idleMs?: number | undefined;
 }
@@ -27,8 +29,8 @@ export interface MeteredContent {
   read(): AsyncIterable<Uint8Array>;
   /** Set for a local file. A driver that reads it without `read` calls `report` instead. */
   file: string | undefined;
-  /** Reports the number of bytes sent so far, and restarts the idle deadline. */
-  report(bytes: number): void;
+  /** Restarts the idle deadline, and reports the progress if it is given. */
+  report(progress?: { sent: number; size: number | undefined }): void;
 }
 
 /** The steps of one transfer. Paths are relative to the source's root, and have passed `checkSourcePath`. */
@@ -49,13 +51,14 @@ export function getFileSourceStateFolder(dataFolder: string): string {
 /** Returns the dependencies for a node's current options. `ApiDeps` is a suitable argument. */
 export function getFileSourceDeps(node: {
   clock: Clock;
-  options: { dataFolder: string; 'uploads.privateHosts': readonly string[] };
+  options: { dataFolder: string; 'uploads.privateHosts': readonly string[]; 'storage.minFreeBytes'?: number };
 }): FileSourceDeps {
   const { clock, options } = node;
   return {
     clock,
     stateFolder: getFileSourceStateFolder(options.dataFolder),
     privateHosts: options['uploads.privateHosts'],
+    minFreeBytes: options['storage.minFreeBytes'],
   };
 }
 

@@ -3,11 +3,9 @@
  * prefixes ending in a slash are shown as folders.
  */
 import { readFile } from 'node:fs/promises';
-import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { getBareHostname } from '../../remote/allowed-hosts.js';
-import { download, type UrlDownloadDeps, type UrlDownloadOptions } from '../../remote/download.js';
+import { download, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import {
   childElement,
@@ -24,17 +22,18 @@ import {
   type FileSourceLocation,
   formatFileSourceUri,
 } from './file-sources.js';
+import { selectListingPage } from './listing-page.js';
 import { encodeS3UriComponent, type S3AccessKey, signS3Request } from './signature.js';
+import type { FileSourceDeps } from './source-access.js';
+import { listReachableHosts } from './source-connection.js';
 
 /** Maximum number of pages fetched for one listing. Each page has up to 1,000 keys. */
 const PAGES_MAX = 20;
 const PAGE_BYTES_MAX = 8 * 2 ** 20;
 const LIST_MS = 60_000;
 
-type Deps = UrlDownloadDeps & { clock: Clock };
-
 /** A bucket to read. Its key is in `keyFile` or `accessKey`; without either, requests are anonymous. */
-export type ReadableBucket = Pick<BucketFileSource, 'bucket' | 'prefix' | 'region' | 'keyFile'> & {
+export type ReadableBucket = Pick<BucketFileSource, 'bucket' | 'prefix' | 'region' | 'keyFile' | 'hasUserHost'> & {
   accessKey?: S3AccessKey | undefined;
 };
 
@@ -47,7 +46,7 @@ export interface ListedBucketObject {
 
 export interface BucketListingPage {
   objects: ListedBucketObject[];
-  /** The key prefixes that end in a slash, unless the listing is recursive. */
+  /** The key prefixes that end in a slash, which a recursive listing has only where an empty object represents them. */
   folders: string[];
   /** The value of `after` for the next page, if there is one. */
   next: string | undefined;
@@ -58,7 +57,7 @@ export interface BucketListingPage {
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
  */
 export async function listBucket(
-  deps: Deps,
+  deps: FileSourceDeps,
   { source, path }: FileSourceLocation<BucketFileSource>,
   options: FileSourceListOptions,
 ): Promise<FileSourceListing> {
@@ -69,21 +68,15 @@ export async function listBucket(
   if (found.length === 0 && path !== '') {
     throw fileSourceErrors('not-there', { uri: formatFileSourceUri(source, path), what: 'folder' });
   }
-  const search = options.query?.toLowerCase() ?? '';
-  const fitting = found
-    .filter((entry) =>
-      entry.path
-        .slice(entry.path.lastIndexOf('/') + 1)
-        .toLowerCase()
-        .includes(search),
-    )
-    .sort((a, b) => (a.path < b.path ? -1 : 1));
-  return { entries: fitting.slice(options.offset, options.offset + options.limit), total: fitting.length };
+  return selectListingPage(
+    found.filter((entry) => entry.path !== path && !(options.recursive && entry.isFolder)),
+    options,
+  );
 }
 
 /** Fetches all pages of a bucket listing. */
 async function allEntries(
-  deps: Deps,
+  deps: FileSourceDeps,
   { source, path }: FileSourceLocation<BucketFileSource>,
   options: Pick<FileSourceListOptions, 'recursive'>,
   signal: AbortSignal,
@@ -98,7 +91,7 @@ async function allEntries(
     const page = await readBucketListingPage(deps, source, { ...options, prefix, after }, signal).catch((cause) => {
       throw fileSourceErrors('unreadable', { uri, reason: describeError(cause).replace(/\.$/, '') }, { cause });
     });
-    for (const entry of entriesOf(page, own)) if (entry.path !== path) found.set(entry.path, entry);
+    for (const entry of entriesOf(page, own)) found.set(entry.path, entry);
     after = page.next;
     if (after === undefined) return [...found.values()];
   }
@@ -109,7 +102,7 @@ async function allEntries(
  * @throws The plain `Error`s of `download`, or `toolbox/wrapper` if the response is not XML
  */
 export async function readBucketListingPage(
-  deps: UrlDownloadDeps,
+  deps: FileSourceDeps,
   source: ReadableBucket,
   { prefix, after, recursive }: { prefix: string; after?: string | undefined; recursive?: boolean | undefined },
   signal: AbortSignal,
@@ -137,7 +130,10 @@ export async function readBucketListingPage(
   return {
     // Some S3 clients create an empty object to represent a folder.
     objects: objects.filter(({ key }) => !key.endsWith('/')),
-    folders: childElements(response, 'CommonPrefixes').map((one) => nameIn(one, 'Prefix')),
+    folders: [
+      ...childElements(response, 'CommonPrefixes').map((one) => nameIn(one, 'Prefix')),
+      ...objects.map(({ key }) => key).filter((key) => key.endsWith('/')),
+    ],
     next: textIn(response, 'IsTruncated') === 'true' && next !== '' ? next : undefined,
   };
 }
@@ -147,7 +143,7 @@ export async function readBucketListingPage(
  * @throws The plain `Error`s of `download`
  */
 export function readFromBucket(
-  deps: UrlDownloadDeps,
+  deps: FileSourceDeps,
   { source, path }: { source: ReadableBucket; path: string },
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
@@ -156,22 +152,26 @@ export function readFromBucket(
 }
 
 async function* downloadSigned(
-  deps: UrlDownloadDeps,
+  deps: FileSourceDeps,
   source: ReadableBucket,
   url: string,
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  // Discard the read error, which would reveal the key file's path to users.
-  const key = source.keyFile === null ? '' : await readFile(source.keyFile, 'utf8').catch(() => '');
-  const [id, secret] = key.trim().split(/\s+/);
-  if (source.keyFile !== null && (!id || !secret))
-    throw new Error('This node cannot read the access key and secret for the bucket.');
   const { clock } = deps;
-  const accessKey = id && secret ? { id, secret } : source.accessKey;
+  const accessKey = await readAccessKey(source);
   const sign = (target: URL) =>
     accessKey ? signS3Request(target, accessKey, source.region, new Date(clock.now())) : {};
-  // The administrator configured this host, so it may be on a private network.
-  yield* download(deps, { url }, { ...options, privateHosts: [getBareHostname(new URL(url))], sign, keepsGzip: true });
+  const privateHosts = listReachableHosts(deps, source, new URL(url));
+  yield* download(deps, { url }, { ...options, privateHosts, sign, keepsGzip: true });
+}
+
+/** @throws A plain `Error` if the key file is unusable */
+export async function readAccessKey({ keyFile, accessKey }: ReadableBucket): Promise<S3AccessKey | undefined> {
+  if (keyFile === null) return accessKey;
+  // Discard the read error, which would reveal the key file's path to users.
+  const [id, secret] = (await readFile(keyFile, 'utf8').catch(() => '')).trim().split(/\s+/);
+  if (!id || !secret) throw new Error('This node cannot read the access key and secret for the bucket.');
+  return { id, secret };
 }
 
 function keyOf({ prefix }: ReadableBucket, path: string): string {

@@ -1,7 +1,7 @@
 /** Writes one file through any driver: chooses its name, stages it, verifies its size and then commits it. */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
 import { IdleDeadline } from './idle-deadline.js';
@@ -12,6 +12,7 @@ import type { TransferRecord } from './transfer-record.js';
 /** Long, because some servers assemble or scan a large file before they respond. */
 export const WRITE_IDLE_MS = 5 * 60_000;
 const DISCARD_MS = 15_000;
+const SETTLE_MS = 3000;
 const NUMBER_MAX = 200;
 const FILE_CHUNK_BYTES = 2 ** 20;
 
@@ -108,10 +109,13 @@ export class FileSourceWrite {
     const { clock, idleMs = WRITE_IDLE_MS } = this.deps;
     this.options.signal.throwIfAborted();
     const idle = new IdleDeadline(clock, { idleMs, uri: this.uri, signal: this.options.signal });
+    const working = work(idle.signal, idle);
     try {
-      return await raceWithAbortSignal(work(idle.signal, idle), idle.signal);
+      return await raceWithAbortSignal(working, idle.signal);
     } finally {
       idle.close();
+      // Interrupted work must not create its partial file after the clean-up.
+      if (idle.signal.aborted) await waitAtMost(clock, SETTLE_MS, Promise.allSettled([working]));
     }
   }
 }
@@ -123,22 +127,28 @@ async function meterContent(
 ): Promise<MeteredContent & { getCompleteSize(): number | undefined }> {
   const size = 'file' in content ? (await stat(content.file)).size : content.size;
   let completeSize = size;
-  const report = (bytes: number) => {
+  const report: MeteredContent['report'] = (progress) => {
     idle.restart();
-    onProgress?.(bytes, size);
+    if (progress !== undefined) onProgress?.(progress.sent, progress.size);
   };
   async function* read() {
     let bytes = 0;
-    const chunks: AsyncIterable<Uint8Array> =
+    const stream: AsyncIterable<Uint8Array> =
       'file' in content ? createReadStream(content.file, { highWaterMark: FILE_CHUNK_BYTES }) : content.open();
-    idle.restart('the data to export did not arrive');
-    for await (const chunk of chunks) {
-      idle.signal.throwIfAborted();
-      bytes += chunk.length;
-      if (size !== undefined && bytes > size) throw new Error(`The data to export is longer than ${size} bytes.`);
-      report(bytes);
-      yield chunk;
-      idle.restart('the data to export did not arrive');
+    const chunks = stream[Symbol.asyncIterator]();
+    try {
+      for (;;) {
+        idle.restart('the data to export did not arrive');
+        const next = await raceWithAbortSignal(chunks.next(), idle.signal);
+        if (next.done) break;
+        bytes += next.value.length;
+        if (size !== undefined && bytes > size) throw new Error(`The data to export is longer than ${size} bytes.`);
+        report({ sent: bytes, size });
+        yield next.value;
+      }
+    } finally {
+      // A stream that hangs cannot be closed until it continues.
+      chunks.return?.().catch(() => {});
     }
     idle.restart();
     if (size !== undefined && bytes < size)

@@ -4,18 +4,23 @@
  * `bad-path`, `down`, `slow`, `credentials-rejected`, `access-denied`, `host-rejected`, `host-key-changed`,
  * `needs-rclone` or `failed`. `isRetryableSourceError` tells whether another attempt can help.
  */
+
+import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
-import type {
-  BucketFileSource,
-  FileSource,
-  FileSourceListing,
-  FileSourceListOptions,
-  FileSourceLocation,
+import { BucketWriter, createBucketFolder, statBucketObject } from './bucket-writer.js';
+import {
+  type FileSource,
+  type FileSourceListing,
+  type FileSourceListOptions,
+  type FileSourceLocation,
+  formatFileSourceUri,
 } from './file-sources.js';
 import { createLocalFolder, FolderWriter } from './folder-writer.js';
-import type { FileSourceContent, FileSourceDeps } from './source-access.js';
-import { listFolder, streamFileFromFolderSource } from './source-folder.js';
+import { IdleDeadline } from './idle-deadline.js';
+import { selectListingPage } from './listing-page.js';
+import type { FileSourceContent, FileSourceDeps, FileSourceWriter } from './source-access.js';
+import { listFolder, statFileSourcePath, streamFileFromFolderSource } from './source-folder.js';
 import { checkSourcePath, getPartialName, getTransferKey } from './source-paths.js';
 import { listBucket, readFromBucket } from './source-store.js';
 import { FileSourceWrite, type FileSourceWriteOptions, type WrittenSourceFile } from './source-write.js';
@@ -30,6 +35,8 @@ export {
 } from './source-access.js';
 export type { FileSourceWriteOptions, WrittenSourceFile };
 
+const STEP_MS = 60_000;
+
 /**
  * Lists one page of the entries under a path in a file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
@@ -40,7 +47,10 @@ export async function listFileSource(
   options: FileSourceListOptions,
 ): Promise<FileSourceListing> {
   if ('folder' in source) return listFolder({ source, path }, options);
-  return listBucket(deps, { source: source as BucketFileSource, path }, options);
+  checkSourcePath({ source, path }, 'read');
+  if ('bucket' in source) return listBucket(deps, { source, path }, options);
+  const { listRemoteFolder } = await import('./rclone/rclone-reader.js');
+  return selectListingPage(await listRemoteFolder(deps, { source, path }, options), options);
 }
 
 /**
@@ -52,8 +62,11 @@ export async function* readFromFileSource(
   { source, path }: FileSourceLocation,
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  if ('folder' in source) yield* streamFileFromFolderSource({ source, path }, options);
-  else yield* readFromBucket(deps, { source: source as BucketFileSource, path }, options);
+  if ('folder' in source) return yield* streamFileFromFolderSource({ source, path }, options);
+  checkSourcePath({ source, path }, 'read');
+  if ('bucket' in source) return yield* readFromBucket(deps, { source, path }, options);
+  const { readRemoteFile } = await import('./rclone/rclone-reader.js');
+  yield* readRemoteFile(deps, { source, path }, options);
 }
 
 /**
@@ -68,11 +81,9 @@ export async function writeToFileSource(
   options: FileSourceWriteOptions,
 ): Promise<WrittenSourceFile> {
   checkWritable(location);
-  const { source } = location;
   const transferKey = getTransferKey(options.transferId, location);
   const record = new TransferRecord(deps, transferKey);
-  if (!('folder' in source)) throw fileSourceErrors('read-only', { label: source.label });
-  const writer = new FolderWriter(source, getPartialName(transferKey));
+  const writer = await createWriter(deps, location.source, record, getPartialName(transferKey));
   return new FileSourceWrite({ ...deps, writer, record }, location, options).run(content);
 }
 
@@ -80,11 +91,15 @@ export async function writeToFileSource(
  * Creates a folder and its parents. An existing folder is not an error.
  * @throws `file-sources/read-only`, `file-sources/full`
  */
-export async function createFileSourceFolder(_deps: FileSourceDeps, location: FileSourceLocation): Promise<void> {
+export async function createFileSourceFolder(deps: FileSourceDeps, location: FileSourceLocation): Promise<void> {
   checkWritable(location);
   const { source, path } = location;
-  if (!('folder' in source)) throw fileSourceErrors('read-only', { label: source.label });
-  await createLocalFolder(source, path);
+  const { createRemoteFolder } = await import('./rclone/rclone-writer.js');
+  await runStep(deps, location, (signal) => {
+    if ('folder' in source) return createLocalFolder(source, path);
+    if ('bucket' in source) return createBucketFolder(deps, { source, path }, signal);
+    return createRemoteFolder(deps, { source, path }, signal);
+  });
 }
 
 /**
@@ -93,8 +108,16 @@ export async function createFileSourceFolder(_deps: FileSourceDeps, location: Fi
  * @throws `file-sources/not-there`, `file-sources/unreadable`
  */
 export async function checkFileSource(deps: FileSourceDeps, source: FileSource): Promise<{ hostKey?: string }> {
-  await listFileSource(deps, { source, path: '' }, { recursive: false, offset: 0, limit: 1 });
-  return {};
+  const root = { source, path: '' };
+  return runStep(deps, root, async (signal) => {
+    if ('connection' in source) {
+      const { checkRemoteSource } = await import('./rclone/rclone-reader.js');
+      return checkRemoteSource(deps, source, signal);
+    }
+    if ('folder' in source) await statFileSourcePath({ source, path: '' });
+    else await statBucketObject(deps, { source, path: '' }, signal);
+    return {};
+  });
 }
 
 /**
@@ -104,4 +127,26 @@ export async function checkFileSource(deps: FileSourceDeps, source: FileSource):
 export function checkWritable(location: FileSourceLocation): void {
   if (!location.source.writable) throw fileSourceErrors('read-only', { label: location.source.label });
   checkSourcePath(location, 'write');
+}
+
+async function createWriter(
+  deps: FileSourceDeps,
+  source: FileSource,
+  record: TransferRecord,
+  partialName: string,
+): Promise<FileSourceWriter> {
+  if ('folder' in source) return new FolderWriter(source, partialName);
+  if ('bucket' in source) return new BucketWriter(deps, source, record);
+  const { RcloneWriter } = await import('./rclone/rclone-writer.js');
+  return new RcloneWriter(deps, source, partialName);
+}
+
+/** Gives a deadline to a step that a request waits for. */
+async function runStep<T>(
+  { clock, idleMs = STEP_MS }: FileSourceDeps,
+  { source, path }: FileSourceLocation,
+  step: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const deadline = new IdleDeadline(clock, { idleMs, uri: formatFileSourceUri(source, path) });
+  return raceWithAbortSignal(step(deadline.signal), deadline.signal).finally(() => deadline.close());
 }

@@ -1,0 +1,84 @@
+/** Finds the cause of a failure in rclone's messages, and removes secrets from them. No I/O. */
+import { redactUrlCredentials } from '../../../../protocol/runtime/outgoing/child-environment.js';
+
+export interface RcloneFailure {
+  name:
+    | 'host-key-changed'
+    | 'credentials-rejected'
+    | 'access-denied'
+    | 'full'
+    | 'not-there'
+    | 'slow'
+    | 'down'
+    | 'needs-rclone'
+    | 'failed';
+  reason: string;
+}
+
+const REASON_CHARS_MAX = 250;
+/** rclone's exit codes for a missing folder and a missing file. */
+const NOT_FOUND_CODES = [3, 4];
+
+/** The first match applies. Without a reason of its own, a rule reports the matching text. */
+const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] = [
+  [/knownhosts: key|no common algorithm for host key/, 'host-key-changed'],
+  [/unknown flag: \S+/, 'needs-rclone', 'its rclone is too old'],
+  [/\b401 Unauthorized|\bNotAuthenticated/, 'credentials-rejected', 'it answered 401 Unauthorized'],
+  [
+    /unable to authenticate|too many authentication/i,
+    'credentials-rejected',
+    'the user name, password or key is wrong',
+  ],
+  [/(^|: )530 /m, 'credentials-rejected', 'the user name or password is wrong'],
+  [/(parse|read) private key|pem key not formatted/, 'credentials-rejected', 'the key or its passphrase is invalid'],
+  [/ssh-agent/, 'credentials-rejected', 'the file source has neither a password nor a key'],
+  [
+    /invalid_grant|(expired|invalid)_access_token|token expired/,
+    'credentials-rejected',
+    'the token is no longer valid',
+  ],
+  [/\b507 Insufficient|insufficient_space|quota ?(exceeded|limit)/i, 'full', 'the disk or quota on its server is full'],
+  [/no space left|(^|: )[45]52 /im, 'full', 'the disk or quota on its server is full'],
+  [
+    /\b413 (Request Entity|Payload|Content) Too Large|file too large/i,
+    'full',
+    'its server accepts no file of this size',
+  ],
+  [/\b403 Forbidden|\b405 Method Not Allowed/, 'access-denied'],
+  [/permission denied|not enough privileges|read.only file system/i, 'access-denied', 'its server does not permit it'],
+  [/x509: [^\n]*/, 'failed'],
+  [/i\/o timeout|timeout awaiting|deadline exceeded|handshake timeout/, 'slow', 'its server did not respond'],
+  [/connection refused/, 'down', 'it refused the connection'],
+  [/no such host|server misbehaving/, 'down', 'its name could not be looked up'],
+  [/no route to host|network is unreachable/, 'down'],
+  [/connection (reset|lost)|broken pipe|\bEOF\b|closed network connection/, 'down', 'it closed the connection'],
+  [/\b(423 Locked|429 Too Many Requests|502 Bad Gateway|503 Service Unavailable|504 Gateway Time-?out)/, 'down'],
+  [/\b500 Internal Server Error|(^|: )42[156] [^\n]*/m, 'down'],
+];
+
+export function classifyRcloneFailure(
+  { code, messages }: { code: number | null; messages: readonly string[] },
+  { path, secrets }: { path: string; secrets: readonly string[] },
+): RcloneFailure {
+  const scrub = (text: string) => scrubRcloneText(text, secrets);
+  // A file's name must not be taken for the cause.
+  const misleading = path.split('/').filter((name) => RULES.some(([pattern]) => pattern.test(name)));
+  const text = misleading.reduce((rest, name) => rest.replaceAll(name, ''), messages.join('\n'));
+  for (const [pattern, name, reason] of RULES) {
+    const match = pattern.exec(text);
+    if (match) return { name, reason: reason ?? scrub(match[0].replace(/^: /, '')) };
+  }
+  if (NOT_FOUND_CODES.includes(code ?? 0)) return { name: 'not-there', reason: 'it was not found' };
+  if (code === null) return { name: 'down', reason: 'rclone was stopped on this node' };
+  return { name: 'failed', reason: scrub(messages.at(-1) ?? `rclone ended with status ${code}`) };
+}
+
+/** Keeps the end of a long message, because rclone names the innermost cause last. */
+function scrubRcloneText(text: string, secrets: readonly string[]): string {
+  const clean = redactUrlCredentials(secrets.reduce((rest, secret) => rest.replaceAll(secret, '***'), text))
+    .replace(/(https?:\/\/[^\s?"]*)\?[^\s"]*/g, '$1')
+    .replace(/^\d{4}\/\d\d\/\d\d \S+ |^.*last error was: /, '')
+    .replace(/\s+/g, ' ')
+    .trim();
+  return clean.length > REASON_CHARS_MAX ? `…${clean.slice(-REASON_CHARS_MAX)}` : clean;
+}

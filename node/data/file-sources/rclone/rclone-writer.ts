@@ -1,0 +1,158 @@
+/** Writes to a remote file source: uploads under a partial name, and then renames on the server. */
+import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
+import { fileSourceErrors } from '../../../remote/errors.js';
+import { formatFileSourceUri, type RemoteFileSource } from '../file-sources.js';
+import type { FileSourceDeps, FileSourceStat, FileSourceWriter, MeteredContent } from '../source-access.js';
+import { getParentPath, joinSourcePath } from '../source-paths.js';
+import { WRITE_IDLE_MS } from '../source-write.js';
+import { callRclone, ignoreMissing, listRemoteFolder, rejectRemoteLinks, statRemotePath } from './rclone-reader.js';
+import { createScratchFolder, type RcloneCommand, type RemoteLocation, runRclone } from './rclone-run.js';
+import { formatRemotePath } from './rclone-settings.js';
+
+/** Shorter than the idle deadline of the write, so that the error names the queue. */
+const WRITE_QUEUE_MS = WRITE_IDLE_MS - 30_000;
+const SPACE_CHECK_BYTES = 32 * 2 ** 20;
+/** Below this free space, a failure without a reason is attributed to a full disk. */
+const FULL_BELOW_BYTES = 2 ** 20;
+
+/** rclone checks a name and then renames, so two transfers of this process must not do so at once. */
+const commits = new KeyedMutex();
+
+export class RcloneWriter implements FileSourceWriter {
+  constructor(
+    private readonly deps: FileSourceDeps,
+    private readonly source: RemoteFileSource,
+    private readonly partialName: string,
+  ) {}
+
+  async stat(path: string, signal: AbortSignal): Promise<FileSourceStat | undefined> {
+    await rejectRemoteLinks(this.deps, this.locate(path), signal);
+    const found = await statRemotePath(this.deps, this.locate(path), signal);
+    if (!found?.isFolder || this.source.connection.type !== 'rclone') return found;
+    // Object stores report every free name as an empty folder.
+    const inside = await listRemoteFolder(this.deps, this.locate(path), { recursive: false, signal }).catch(
+      ignoreMissing,
+    );
+    return inside?.length ? found : undefined;
+  }
+
+  async stage(path: string, content: MeteredContent, signal: AbortSignal): Promise<number> {
+    const file = await this.openAsFile(path, content);
+    try {
+      const size = file === undefined ? content.size : (content.size ?? (await file.stat()).size);
+      const input = file
+        ? { input: file.fd, onBytes: (bytes: number) => content.report({ sent: Math.min(bytes, size ?? bytes), size }) }
+        : { input: content.read(), onBytes: () => content.report() };
+      await this.upload(path, size, { ...input, signal });
+    } finally {
+      await file?.close();
+    }
+    const stored = await this.statPartial(path, signal);
+    if (stored === undefined) throw this.error('failed', path, 'its server did not keep the uploaded file');
+    return stored.size;
+  }
+
+  commit(path: string, signal: AbortSignal): Promise<boolean> {
+    const target = formatRemotePath(this.source, path);
+    return commits.take(`${this.source.id} ${target}`, async () => {
+      const args = ['moveto', '--ignore-existing', formatRemotePath(this.source, this.getPartialPath(path)), target];
+      await callRclone(this.deps, this.locate(path), args, { signal, idleMs: WRITE_IDLE_MS });
+      // rclone also succeeds if it has skipped the file.
+      return (await this.statPartial(path, signal)) === undefined;
+    });
+  }
+
+  async discard(path: string, signal: AbortSignal): Promise<boolean> {
+    if ((await this.statPartial(path, signal)) === undefined) return false;
+    const args = ['deletefile', formatRemotePath(this.source, this.getPartialPath(path))];
+    await callRclone(this.deps, this.locate(path), args, { signal }).catch(ignoreMissing);
+    return true;
+  }
+
+  private async upload(
+    path: string,
+    size: number | undefined,
+    more: Pick<RcloneCommand, 'input' | 'onBytes'> & { signal: AbortSignal },
+  ): Promise<void> {
+    const target = formatRemotePath(this.source, this.getPartialPath(path));
+    const args = ['rcat', ...(size === undefined ? [] : [`--size=${size}`]), target];
+    // The idle deadline of the write passes first, because it can tell whether the content or the server is late.
+    const limits = { queueMs: WRITE_QUEUE_MS, idleMs: (this.deps.idleMs ?? WRITE_IDLE_MS) + 1000 };
+    try {
+      for await (const _ of runRclone(this.deps, this.locate(path), { ...more, ...limits, args, kind: 'transfer' }));
+    } catch (error) {
+      if (isDomainError(error, 'file-sources/failed') && (await this.isFull(path, more.signal)))
+        throw this.error('full', path, 'the disk on its server is full');
+      throw error;
+    }
+  }
+
+  /** SFTP has no status for a full disk, but OpenSSH reports its free space. */
+  private async isFull(path: string, signal: AbortSignal): Promise<boolean> {
+    const args = ['about', '--json', formatRemotePath(this.source, '')];
+    const usage = await callRclone(this.deps, this.locate(path), args, { signal }).catch(() => '');
+    return Number(/"free":\s*(\d+)/.exec(usage)?.[1]) < FULL_BELOW_BYTES;
+  }
+
+  /** Opens a local file, which rclone then reads without this process. WebDAV needs one if the size is unknown. */
+  private async openAsFile(path: string, content: MeteredContent): Promise<FileHandle | undefined> {
+    if (content.file !== undefined) return open(content.file);
+    if (content.size !== undefined || this.source.connection.type !== 'webdav') return undefined;
+    const folder = await createScratchFolder(this.deps);
+    // The file has no name while it is in use, so a crash frees its space.
+    const spool = await open(join(folder, 'spool'), 'wx+').finally(() => rm(folder, { recursive: true }));
+    try {
+      await this.fillSpool(spool, path, content);
+      return spool;
+    } catch (error) {
+      await spool.close();
+      throw error;
+    }
+  }
+
+  private async fillSpool(spool: FileHandle, path: string, content: MeteredContent): Promise<void> {
+    const { stateFolder = '', minFreeBytes = 0 } = this.deps;
+    let [position, checkedUntil] = [0, 0];
+    for await (const chunk of content.read()) {
+      if (position >= checkedUntil) {
+        const { bavail, bsize } = await statfs(stateFolder);
+        if (bavail * bsize < minFreeBytes + SPACE_CHECK_BYTES)
+          throw this.error('full', path, "the file must be assembled on this node's disk first, which is too full");
+        checkedUntil = position + SPACE_CHECK_BYTES;
+      }
+      // Writing at explicit positions leaves the descriptor at the start, where rclone must begin.
+      for (let done = 0; done < chunk.length; )
+        done += (await spool.write(chunk, done, chunk.length - done, position + done)).bytesWritten;
+      position += chunk.length;
+    }
+  }
+
+  private async statPartial(path: string, signal: AbortSignal): Promise<FileSourceStat | undefined> {
+    const found = await statRemotePath(this.deps, this.locate(path), signal, this.getPartialPath(path));
+    return found?.isFolder ? undefined : found;
+  }
+
+  private getPartialPath(path: string): string {
+    return joinSourcePath(getParentPath(path), this.partialName);
+  }
+
+  private locate(path: string): RemoteLocation {
+    return { source: this.source, path };
+  }
+
+  private error(name: 'failed' | 'full', path: string, reason: string): Error {
+    return fileSourceErrors(name, { uri: formatFileSourceUri(this.source, path), reason });
+  }
+}
+
+export async function createRemoteFolder(
+  deps: FileSourceDeps,
+  location: RemoteLocation,
+  signal: AbortSignal,
+): Promise<void> {
+  await rejectRemoteLinks(deps, location, signal);
+  await callRclone(deps, location, ['mkdir', formatRemotePath(location.source, location.path)], { signal });
+}
