@@ -17,6 +17,7 @@ import { addAuditLogCommand } from './audit.js';
 import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
 import { addToolDataTableCommands } from './data-commands.js';
+import { addFileSourceCommands } from './file-source-commands.js';
 import { addImportCommands } from './import-commands.js';
 import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
@@ -80,6 +81,7 @@ Example:
   addWorkflowCommands(program, readNodeOptions);
   addUsageCommands(program, 'node', readNodeOptions);
   addJobCommands(program, readNodeOptions);
+  addFileSourceCommands(program, readNodeOptions);
   addPoolCommands(program, readNodeOptions);
   addVolunteerCommands(program);
   addServiceInstallCommands(program, 'node', NODE_CONFIG_SPEC);

@@ -1,6 +1,7 @@
 /** The job manager's options, and the settings derived from them for its components. */
 import type { FileSource } from '../data/file-sources/file-sources.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
+import { getFileSourceStateFolder } from '../data/file-sources/source-access.js';
 import type { JobTrackerOptions } from './dispatch/tracker.js';
 
 export interface JobManagerOptions {
@@ -64,6 +65,7 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
       minFreeBytes,
       privateHosts,
       fileSources,
+      fileSourceFolder: getFileSourceStateFolder(options.dataFolder),
       coresMax,
       memoryMbMax,
       processesMax,

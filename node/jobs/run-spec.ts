@@ -294,6 +294,8 @@ export interface JobRunResourceLimits {
   privateHosts?: readonly string[];
   /** The file sources that resolve `gxfiles://` URLs. */
   fileSources?: readonly OfferedFileSource[];
+  /** The node's folder for the host keys of file sources. */
+  fileSourceFolder?: string;
 }
 
 const jsonObject = z.custom<JsonObject>((value) => typeof value === 'object' && value !== null);

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { UNLIMITED_CPU_AND_MEMORY_SHARE } from '../../../protocol/runtime/input/shares.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { readFromFileSource } from '../../data/file-sources/sources.js';
+import { getFileSourceDeps, readFromFileSource } from '../../data/file-sources/sources.js';
 import { addMissingBamIndexes } from '../../data/model-store/indexes.js';
 import {
   type ParsedModelStore,
@@ -164,7 +164,7 @@ async function obtainArchiveFile(
   const limits = { bytesMax: options['uploads.sizeMaxBytes'], signal };
   const bytes = isFileSourceUri(planned.url)
     ? readFromFileSource(
-        { clock },
+        getFileSourceDeps(deps),
         parseFileSourceUri(await getCallerFileSources(deps, { account }), planned.url),
         limits,
       )

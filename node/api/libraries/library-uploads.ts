@@ -2,11 +2,13 @@
  * Library-specific uploads: `tools/fetch` with a library destination, and imports of files on the server. Server files
  * must be in a configured file source, because arbitrary paths would let a Galaxy administrator read the host's files.
  */
+
 import type { LibraryUpload } from '../../../protocol/account/kinds/job.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { type FileSource, type FolderFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
+import { getFileSourceDeps } from '../../data/file-sources/sources.js';
 import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
 import type { LibraryFolderWithAccountView } from '../../data/libraries/libraries.js';
 import { isSameRoles } from '../../data/sharing/restrictions.js';
@@ -101,7 +103,7 @@ export async function listServerImportFiles(
     const isWhole = (await statFileSourcePath(place)).isFolder;
     found.push(
       ...(isWhole
-        ? await listFileSourceFolder({ clock }, place, request.preserve_dirs ?? false)
+        ? await listFileSourceFolder(getFileSourceDeps({ clock, options }), place, request.preserve_dirs ?? false)
         : [toFileSourceFileToImport(place)]),
     );
     if (found.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();

@@ -10,7 +10,7 @@ import {
   type OfferedFileSource,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
-import { listFileSource } from '../../data/file-sources/sources.js';
+import { getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
@@ -39,8 +39,6 @@ const listQuery = z.object({
 const KIND = 'rfs';
 
 export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, deps) => {
-  const { clock } = deps;
-
   app.get('/api/remote_files/plugins', async (request) => {
     // The Export tab of a shared run asks for them, whoever reads it.
     if (request.caller.via === 'visitor' && isWebClient(request)) return [];
@@ -65,7 +63,12 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock'> = (app, de
     }
     const { recursive = false, limit = ENTRIES_MAX, offset = 0 } = query;
     const place = parseFileSourceUri(sources, query.target);
-    const { entries, total } = await listFileSource({ clock }, place, { recursive, limit, offset, query: query.query });
+    const { entries, total } = await listFileSource(getFileSourceDeps(deps), place, {
+      recursive,
+      limit,
+      offset,
+      query: query.query,
+    });
     reply.header('total_matches', total);
     const shown = query.format === 'flat' ? entries.filter(({ isFolder }) => !isFolder) : entries;
     return shown.map((entry) => entryOf(place.source, entry));

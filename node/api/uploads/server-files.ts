@@ -13,7 +13,7 @@ import {
   type OfferedFileSource,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
-import { listFileSource } from '../../data/file-sources/sources.js';
+import { type FileSourceDeps, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
@@ -36,7 +36,7 @@ export function toFileSourceFileToImport({ source, path }: FileSourceLocation): 
  * @throws `uploads/bad-request`, file source errors
  */
 export async function listFileSourceFolder(
-  deps: Pick<ApiDeps, 'clock'>,
+  deps: FileSourceDeps,
   place: FileSourceLocation,
   recursive: boolean,
 ): Promise<FileSourceFileToImport[]> {
@@ -129,7 +129,7 @@ class Expansion {
       };
     }
     const { url: ____, ...others } = rest;
-    const found = await listFileSourceFolder(this.deps, parseFileSourceUri(this.sources, uri), true);
+    const found = await listFileSourceFolder(getFileSourceDeps(this.deps), parseFileSourceUri(this.sources, uri), true);
     this.files += found.length;
     if (this.files > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
     if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });

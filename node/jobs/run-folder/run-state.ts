@@ -169,7 +169,7 @@ const savedRunSchema = z.object({
 
 export function persistJobRunState({ spec, ...rest }: PersistedJobRunState): void {
   // Omit the file sources: they may contain passwords, and only uploads need them.
-  const { fileSources: _, ...limits } = spec.limits;
+  const { fileSources: _, fileSourceFolder: __, ...limits } = spec.limits;
   const work = { ...spec.work, credentials: undefined };
   const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits, work } });
   writeFileSync(getJobRunStateFilePath(getLocalRunPath(spec), 'run.json'), text, { mode: 0o600 });

@@ -7,12 +7,12 @@
  */
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
-import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { readFromFileSource } from '../../data/file-sources/sources.js';
+import { isRetryableSourceError, readFromFileSource } from '../../data/file-sources/sources.js';
 import {
   type ExtractedArchiveFile,
   isArchive,
@@ -64,6 +64,7 @@ type Fetched = Pick<JobRunResult, 'state' | 'outputs' | 'found' | 'elements' | '
 const DOWNLOADS_MAX = 3;
 /** How long one download waits for a server that limits its request rate. The job keeps its slot meanwhile. */
 const WAIT_MAX_MS = 10 * 60_000;
+const SOURCE_PAUSE_MS = 2000;
 const PROGRESS_INTERVAL_MS = 2000;
 const MESSAGES_MAX = 20;
 
@@ -210,7 +211,7 @@ class UploadRun {
       await writeFile(target, Buffer.from(remote.url.slice(INLINE_BASE64_URL_SCHEME.length), 'base64'));
       return undefined;
     }
-    const { privateHosts = [], fileSources = [] } = this.spec.limits;
+    const { privateHosts = [], fileSources = [], fileSourceFolder: stateFolder } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
     const onProgress = (arrived: number, size: number | undefined) => {
       const now = this.deps.clock.monotonic();
@@ -235,11 +236,17 @@ class UploadRun {
       try {
         const options = { bytesMax, signal: this.signal, onProgress, onSize, onWait, waitMaxMs: WAIT_MAX_MS };
         const bytes = isFileSourceUri(remote.url)
-          ? readFromFileSource(this.deps, parseFileSourceUri(fileSources, remote.url), options)
+          ? readFromFileSource(
+              { ...this.deps, stateFolder, privateHosts },
+              parseFileSourceUri(fileSources, remote.url),
+              options,
+            )
           : download(this.deps, remote, { ...options, ...more, privateHosts });
         return await writeAndScan(bytes, target, this.limits);
       } catch (error) {
-        if (!(error instanceof UnresumableDownloadError) || tries >= DOWNLOADS_MAX) throw error;
+        const isSourceFault = isRetryableSourceError(error);
+        if (!(isSourceFault || error instanceof UnresumableDownloadError) || tries >= DOWNLOADS_MAX) throw error;
+        if (isSourceFault) await sleep(this.deps.clock, tries * SOURCE_PAUSE_MS, this.signal);
       }
     }
   }

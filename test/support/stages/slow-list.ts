@@ -25,6 +25,9 @@ export const SLOW_INTEGRATION_FILES = [
   'protocol/ops/monitor/event-loop-blocking',
   // A new SeaweedFS server can take twenty seconds to accept a second object.
   'node/import/files/bucket',
+  'node/data/file-sources/bucket',
+  // Each step of a transfer starts rclone.
+  'node/data/file-sources/remote-servers',
 ];
 
 export function listQuickIntegrationFiles(): string[] {

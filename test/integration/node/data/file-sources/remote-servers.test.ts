@@ -1,0 +1,232 @@
+/** File sources that rclone reaches, against real WebDAV, SSH and FTP servers. */
+import { execFileSync, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished } from 'vitest';
+import { packageRoot } from '../../../../../protocol/runtime/package.js';
+import {
+  createTestFolder,
+  expectFailure,
+  SourceClient,
+  stopAfterTest,
+  streamOf,
+} from '../../../../fixtures/node/data/source-client.js';
+import { FULL_FAULT, STUCK_FAULT, startFaultyFront } from '../../../../support/file-servers/faulty-front.js';
+import {
+  buildRemoteSource,
+  FILE_SERVER_LOGIN,
+  type FileServer,
+  startFtpServer,
+  startOpenSshServer,
+  startPasswordSftpServer,
+  startWebDavServer,
+} from '../../../../support/file-servers/file-servers.js';
+import { itWithPrograms, programPath } from '../../../../support/programs.js';
+import { eventually } from '../../../../support/stand-alone.js';
+
+const it = itWithPrograms('rclone', 'ssh-keygen');
+const OWN = { hasUserHost: true };
+const LOOPBACK = { privateHosts: ['127.0.0.1'] };
+const ODD_NAME = `-n a:b,c='d' [1]*{2}%20#?é.txt`;
+const SERVERS: Record<string, () => Promise<FileServer>> = {
+  WebDAV: () => startWebDavServer(createTestFolder()),
+  OpenSSH: () => startOpenSshServer(createTestFolder(), createTestFolder()),
+  FTP: () => startFtpServer(createTestFolder()),
+};
+
+async function startFrontedWebDav() {
+  const server = await stopAfterTest(startWebDavServer(createTestFolder()));
+  const front = await stopAfterTest(startFaultyFront(server.connection.url));
+  return { server, front, connection: { ...server.connection, url: front.url } };
+}
+
+/** Returns a PATH whose rclone appends its process id and arguments to `log`. */
+function recordRcloneCalls(): { PATH: string; log: string } {
+  const PATH = createTestFolder();
+  const log = join(PATH, 'calls');
+  const script = `#!/bin/sh\necho "$$ $*" >>'${log}'\nexec '${programPath('rclone')}' "$@"\n`;
+  writeFileSync(join(PATH, 'rclone'), script, { mode: 0o755 });
+  return { PATH, log };
+}
+
+describe.each(Object.entries(SERVERS))('%s', (_, start) => {
+  it("writes, lists and reads under the source's root, and keeps existing files", async () => {
+    const server = await stopAfterTest(start());
+    const client = new SourceClient(buildRemoteSource(server, { root: 'lab' }));
+    const [content, file] = [randomBytes(3_000_000), join(createTestFolder(), 'local')];
+    writeFileSync(file, content);
+    await client.write(`run/${ODD_NAME}`, { file });
+    await expectFailure(client.write(`run/${ODD_NAME}`, 'other'), 'exists');
+    await client.createFolder('new');
+    expect(await client.list('', true)).toEqual(['new/', 'run/', `run/${ODD_NAME}`]);
+    expect(readdirSync(join(server.folder, 'lab/run'))).toEqual([ODD_NAME]);
+    expect((await client.read(`run/${ODD_NAME}`)).equals(content)).toBe(true);
+    await expectFailure(client.read('run'), 'not-there');
+    await expectFailure(client.list('none'), 'not-there');
+  });
+
+  it("writes a stream of unknown size to a user's server, but never one that fails", async () => {
+    const server = await stopAfterTest(start());
+    const client = new SourceClient(buildRemoteSource(server, OWN), LOOPBACK);
+    const half = randomBytes(3_000_000);
+    await expect(
+      client.write(
+        'a',
+        streamOf(half, () => Promise.reject(new Error('lost'))),
+      ),
+    ).rejects.toThrow('lost');
+    expect(readdirSync(server.folder)).toEqual([]);
+    expect(await client.write('a', streamOf(half, half))).toEqual({ path: 'a', size: 6_000_000 });
+    expect(readFileSync(join(server.folder, 'a')).equals(Buffer.concat([half, half]))).toBe(true);
+  });
+
+  it('names a private address, rejected credentials and a server that is down', async () => {
+    const server = await stopAfterTest(start());
+    await expectFailure(new SourceClient(buildRemoteSource(server, OWN)).check(), 'host-rejected', 'private network');
+    const connection = { ...server.connection, user: 'nobody' };
+    await expectFailure(new SourceClient(buildRemoteSource({ connection })).write('a', 'x'), 'credentials-rejected');
+    await server.stop();
+    await expectFailure(new SourceClient(buildRemoteSource(server)).write('a', 'x'), 'down', 'refused the connection');
+  });
+});
+
+describe('a WebDAV server', () => {
+  it('that is full, stuck or forbids writing gets no file', async () => {
+    const { server, front, connection } = await startFrontedWebDav();
+    const client = new SourceClient(buildRemoteSource({ connection }));
+    front.fault = FULL_FAULT;
+    await expectFailure(client.write('a', 'x'), 'full');
+    front.fault = ({ method }, response) => method === 'PUT' && Boolean(response.writeHead(403).end());
+    await expectFailure(client.write('a', 'x'), 'access-denied');
+    front.fault = STUCK_FAULT;
+    await expectFailure(new SourceClient(client.source, { idleMs: 1500 }).write('a', 'x'), 'slow');
+    expect(readdirSync(server.folder)).toEqual([]);
+  });
+
+  it('that stores or sends too few bytes is noticed', async () => {
+    const { server, front, connection } = await startFrontedWebDav();
+    const client = new SourceClient(buildRemoteSource({ connection }));
+    front.fault = (request, response) => {
+      if (request.method === 'PUT') writeFileSync(join(server.folder, request.url ?? ''), '12');
+      if (request.method !== 'PUT' && request.method !== 'GET') return false;
+      request.resume().on('end', () => response.end('12'));
+      return true;
+    };
+    await expect(client.write('a', streamOf('12345'))).rejects.toMatchObject({ code: 'file-sources/failed' });
+    expect(readdirSync(server.folder)).toEqual([]);
+    writeFileSync(join(server.folder, 'b'), '12345');
+    await expectFailure(client.read('b'), 'down');
+  });
+
+  it('keeps a file that appears during the transfer', async () => {
+    const server = await stopAfterTest(startWebDavServer(createTestFolder()));
+    const client = new SourceClient(buildRemoteSource(server));
+    const rival = streamOf('mine', () => writeFileSync(join(server.folder, 'a.txt'), 'hers'));
+    expect((await client.write('a.txt', rival, { ifExists: 'number' })).path).toBe('a (2).txt');
+    const texts = readdirSync(server.folder).map((name) => readFileSync(join(server.folder, name), 'utf8'));
+    expect(texts).toEqual(['mine', 'hers']);
+  });
+
+  it("of a user cannot redirect to a private address, and its name is resolved only by the node's check", async () => {
+    const { server, front, connection } = await startFrontedWebDav();
+    const target = await stopAfterTest(startFaultyFront(server.connection.url));
+    const named = { ...connection, url: front.url.replace('127.0.0.1', 'dav.test') };
+    const deps = { privateHosts: ['dav.test'], resolve: async () => ['127.0.0.1'] };
+    const client = new SourceClient(buildRemoteSource({ connection: named }, OWN), deps);
+    writeFileSync(join(server.folder, 'a'), 'x');
+    expect(await client.list()).toEqual(['a']);
+    front.fault = ({ method }, response) =>
+      method === 'GET' && Boolean(response.writeHead(302, { location: `${target.url}/a` }).end());
+    await expectFailure(client.read('a'), 'host-rejected', '127.0.0.1 is in a private network');
+    expect(target.requests).toEqual([]);
+  });
+
+  it('gets no further bytes from a node that was killed, and the repeat replaces the leftover', async () => {
+    const server = await stopAfterTest(startWebDavServer(createTestFolder(), { flags: ['--bwlimit=100k'] }));
+    const { PATH, log } = recordRcloneCalls();
+    const client = new SourceClient(buildRemoteSource(server), { environment: { PATH } });
+    const file = join(PATH, 'large');
+    writeFileSync(file, Buffer.alloc(50_000_000));
+    const script = `
+      const { writeToFileSource } = await import('./node/data/file-sources/sources.js');
+      const { systemClock: clock } = await import('./protocol/runtime/clock.js');
+      const { deps, source, file } = JSON.parse(process.argv[1]);
+      const options = { transferId: 'same', signal: new AbortController().signal };
+      await writeToFileSource({ ...deps, clock }, { source, path: 'a' }, { file }, options);`;
+    const args = ['--input-type=module', '-e', script, JSON.stringify({ ...client, file })];
+    const node = spawn(process.execPath, args, { cwd: join(packageRoot(), 'dist'), stdio: 'inherit' });
+    onTestFinished(() => void node.kill());
+    await eventually('the upload has begun', () => readdirSync(server.folder).length > 0);
+    node.kill('SIGKILL');
+    const status = `/proc/${/^(\d+) rcat/m.exec(readFileSync(log, 'utf8'))?.[1]}/status`;
+    await eventually('rclone has ended', () => !existsSync(status) || /zombie/.test(readFileSync(status, 'utf8')));
+    await server.stop();
+    await stopAfterTest(startWebDavServer(server.folder, { port: server.port }));
+    await client.write('a', 'whole', { transferId: 'same' });
+    expect(readdirSync(server.folder)).toEqual(['a']);
+    expect(readFileSync(log, 'utf8')).not.toContain(FILE_SERVER_LOGIN.password);
+  });
+});
+
+describe('an SFTP server', () => {
+  it('must keep the key of the first use until the administrator forgets it', async () => {
+    const [folder, keys, data] = [createTestFolder(), createTestFolder(), createTestFolder()];
+    const first = await stopAfterTest(startOpenSshServer(folder, keys));
+    const client = new SourceClient(buildRemoteSource(first), { stateFolder: join(data, 'file-sources') });
+    expect(first.hostKeys).toContain((await client.check()).hostKey);
+    await first.stop();
+    for (const type of ['ecdsa', 'ed25519']) rmSync(join(keys, `host-${type}`));
+    const second = await stopAfterTest(startOpenSshServer(folder, keys, { port: first.port }));
+    await expectFailure(client.write('a', 'x'), 'host-key-changed');
+    expect(second.output()).not.toContain('Accepted');
+    const command = ['file-source', 'forget-key', 'lab', '--data', data];
+    const program = spawn(process.execPath, [join(packageRoot(), 'dist/bin/galaxy-node.js'), ...command]);
+    expect(await once(program, 'exit')).toEqual([0, null]);
+    await client.write('a', 'x');
+    expect(second.output()).not.toMatch(/session: (command|shell)/);
+  });
+
+  it('must have the configured key or fingerprint', async () => {
+    const keys = createTestFolder();
+    const server = await stopAfterTest(startOpenSshServer(createTestFolder(), keys));
+    const check = (hostKey = '') =>
+      new SourceClient(buildRemoteSource({ connection: { ...server.connection, hostKey } })).check();
+    const fingerprintOf = (name: string) => String(execFileSync('ssh-keygen', ['-lf', join(keys, name)]));
+    await check(server.hostKeys[0]);
+    await check(fingerprintOf('host-ecdsa'));
+    const [wrong = ''] = /SHA256:\S+/.exec(fingerprintOf('user')) ?? [];
+    await expectFailure(check(readFileSync(join(keys, 'user.pub'), 'utf8')), 'host-key-changed', wrong);
+    await expectFailure(check(wrong), 'host-key-changed');
+    await expectFailure(check('nonsense'), 'failed', 'host key');
+  });
+
+  it('accepts a password, and a key with a passphrase', async () => {
+    const keys = createTestFolder();
+    await new SourceClient(buildRemoteSource(await stopAfterTest(startPasswordSftpServer(keys, keys)))).check();
+    const server = await stopAfterTest(startOpenSshServer(createTestFolder(), keys));
+    execFileSync('ssh-keygen', ['-p', '-a', '1', '-N', 'phrase', '-f', join(keys, 'user')]);
+    const connection = {
+      ...server.connection,
+      privateKey: readFileSync(join(keys, 'user'), 'utf8'),
+      password: 'phrase',
+    };
+    await new SourceClient(buildRemoteSource({ connection })).check();
+  });
+
+  it("cannot lead out of the administrator's root by a symbolic link", async () => {
+    const server = await stopAfterTest(startOpenSshServer(createTestFolder(), createTestFolder()));
+    const [root, outside] = [createTestFolder(), createTestFolder()];
+    writeFileSync(join(outside, 'secret'), 'x');
+    mkdirSync(join(root, 'in'));
+    symlinkSync(outside, join(root, 'in/out'));
+    symlinkSync(join(outside, 'secret'), join(root, 'link'));
+    const client = new SourceClient(buildRemoteSource(server, { root }));
+    expect(await client.list('', true)).toEqual(['in/']);
+    await expectFailure(client.read('link'), 'bad-path', 'symbolic link');
+    await expectFailure(client.list('in/out'), 'bad-path');
+    await expectFailure(client.write('in/out/new/a', 'x'), 'bad-path');
+    expect(readdirSync(outside)).toEqual(['secret']);
+  });
+});
