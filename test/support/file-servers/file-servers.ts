@@ -17,7 +17,7 @@ const HOST = '127.0.0.1';
 export interface FileServer<T extends RemoteConnection['type'] = RemoteConnection['type']> {
   folder: string;
   port: number;
-  connection: Extract<RemoteConnection, { type: T }>;
+  connection: RemoteConnection & { type: T };
   /** Returns what the server has logged so far. */
   output(): string;
   stop(): Promise<void>;

@@ -58,7 +58,7 @@ export function listSecretTexts(connection: RemoteConnection, settings: RemoteSe
       : [],
   );
   const { user = '', password = '' } = connection.type === 'rclone' ? {} : connection;
-  const forms = [password, encodeURIComponent(password.toWellFormed()), JSON.stringify(password).slice(1, -1)];
+  const forms = [password, encodeURIComponent(Buffer.from(password).toString()), JSON.stringify(password).slice(1, -1)];
   const basic = password && Buffer.from(`${user}:${password}`).toString('base64');
   return [...configured, ...forms, basic].filter(Boolean).sort((a, b) => b.length - a.length);
 }
