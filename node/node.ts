@@ -147,7 +147,7 @@ async function assemble(
   lifecycle.add('taking part', {
     start: async () => {
       if (membership.record) await takePart(membership.record);
-      const queues = [domain.jobs, domain.scheduler, domain.changes];
+      const queues = [domain.jobs, domain.scheduler, domain.changes, domain.archiveExports];
       await startServingAfterHomeCheck({ neighbours, clock, queues, openRequests: site.opening.end });
     },
     stop: () => shutdown.flush(),

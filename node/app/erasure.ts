@@ -95,6 +95,7 @@ async function eraseLocalState(
   await accounts.administration.erase(account);
   domain.scheduler.release(account);
   await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
+    await raceWithAbortSignal(domain.archiveExports.release(account), limit);
     await raceWithAbortSignal(domain.uploads.erase(account), limit);
     await domain.jobs.erase(account, (outputs) => files.add(account, outputs), limit);
     // Another user's import may still be writing references to the erased account's files.

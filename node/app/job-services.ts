@@ -30,7 +30,7 @@ export async function createJobManager(
   tools: ToolServices,
   fetchBlob: NetworkDataReplicationClient['bringBlob'] = (...request) => core.neighbours.now.bringBlob(...request),
   refresher?: MetadataRefresher,
-  /** What a volunteer's job manager has in place of a node's. */
+  /** What only a node's job manager has, or what a volunteer's has in its place. */
   replacements: Partial<JobManagerDeps> = {},
 ): Promise<JobManager> {
   const { options, live, lifecycle, folder, key, store, ids, log, blobs, accounts, membership, neighbours } = core;

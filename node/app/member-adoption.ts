@@ -21,7 +21,7 @@ import type { NodeFeatureServices } from './services.js';
 
 export interface AccountHomeChangeHandlerDeps {
   core: NodeCore;
-  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler'>;
+  domain: Pick<NodeFeatureServices, 'jobs' | 'scheduler'> & Partial<Pick<NodeFeatureServices, 'archiveExports'>>;
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
   replication: Pick<ReplicationDurabilityTracker, 'adopt'>;
   blobReplicator: Pick<BlobReplicator, 'survey'>;
@@ -57,6 +57,7 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
     await this.deps.waiting.look(account);
     await jobs.across.adopt(account, this.findRemoteRuns(view));
     await scheduler.adopt(account);
+    this.deps.domain.archiveExports?.adopt(account);
     this.deps.elsewhere.look();
   }
 
@@ -65,6 +66,7 @@ export class AccountHomeChangeHandler implements HomeNodeChangeListener {
     this.deps.waitingIds?.left(account);
     this.deps.reporter?.().released(account);
     scheduler.release(account);
+    void this.deps.domain.archiveExports?.release(account);
     return jobs.across.release(account);
   }
 

@@ -81,9 +81,13 @@ export function createProxyAndFallbackRouting(deps: ProxyAndFallbackRoutingDeps)
         .statuses()
         .every(({ state, readsGuests }) => readsGuests || ['joined', 'drained', 'revoked'].includes(state)),
     work: {
-      resume: (account) => jobs.across.adopt(account),
+      resume: (account) => {
+        deps.domain.archiveExports?.adopt(account);
+        return jobs.across.adopt(account);
+      },
       release: (account) => {
         scheduler.release(account);
+        void deps.domain.archiveExports?.release(account);
         return jobs.across.release(account);
       },
     },

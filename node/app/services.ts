@@ -30,6 +30,7 @@ import {
   createShareableItemDeps,
   type FetchAccountBlob,
 } from './data-services.js';
+import { createArchiveExports, createExportTransfers } from './export-services.js';
 import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
@@ -63,7 +64,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const tools = await createToolServices(core);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
-  const jobs = await createJobManager(core, tools, fetchBlob, refresher);
+  const exportTransfers = createExportTransfers(core);
+  const jobs = await createJobManager(core, tools, fetchBlob, refresher, { exportTransfers });
   const notices = (): JobEmailNotifier => accountServices.notices;
   const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
     jobs,
@@ -80,6 +82,9 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));
   const { leases, store, runtime } = core;
   lifecycle.add('missed roles', new MissedRoleRepair({ ...sharing, leases, store, logger: runtime.logger }));
+  const invocations = new Invocations({ log, ids, clock, definition: loadWorkflowDefinition });
+  const exported = { ...historyServices, invocations, jobs, toolbox, datatypes, siteUrl };
+  const archiveExports = createArchiveExports(core, exportTransfers, exported);
   const site = await createSiteServices(core);
   registerOptionChangeHandlers(core, { jobs, mail, openId, tables, toolbox, tours: site.tours });
 
@@ -113,7 +118,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     namesOfNodesWith: (needs: readonly ToolOrDataRequirement[], signal: AbortSignal) =>
       neighbours.now.namesOfNodesWith(needs, signal),
     toolRequests: new ToolRunRequestService({ log, ids, clock }),
-    invocations: new Invocations({ log, ids, clock, definition: loadWorkflowDefinition }),
+    invocations,
+    archiveExports,
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),
     userPlacement: new UserDataPlacementService({
       policy: core.placement,

@@ -66,7 +66,7 @@ import { JobSubmitter } from './submit/submitter.js';
 export interface JobManagerDeps
   extends Omit<JobRouterDeps, 'executor'>,
     Pick<CollectionOperationRunnerDeps, 'datatypes'>,
-    Pick<JobTrackerDeps, 'confinement' | 'refresher'> {
+    Pick<JobTrackerDeps, 'confinement' | 'refresher' | 'exportTransfers'> {
   log: AccountLog;
   store: KeyValueStore;
   leases: AccountLogWriteLeaseSource;

@@ -29,6 +29,7 @@ export interface ToolParameter {
     | 'hidden'
     | 'data_column'
     | 'color'
+    | 'directory_uri'
     | 'conditional'
     | 'repeat'
     | 'section'
@@ -192,9 +193,10 @@ export interface Tool {
   testCount?: number;
   /**
    * How the tool runs. `internal`: implemented by the node (upload1, __DATA_FETCH__); `operation`: rearranges
-   * collections; `source`: imports data from an external site; `expression`: the node evaluates JavaScript.
+   * collections; `source`: imports data from an external site; `expression`: the node evaluates JavaScript;
+   * `export`: the node writes the inputs to a file source.
    */
-  action: 'command' | 'internal' | 'operation' | 'source' | 'expression';
+  action: 'command' | 'internal' | 'operation' | 'source' | 'expression' | 'export';
   dataSource?: DataSourceToolConfig;
   /** The web servers of an interactive tool. Such a tool only runs on the machine of the user's own node. */
   entryPoints?: InteractiveToolEntryPointSpec[];

@@ -190,7 +190,8 @@ function valueField(
     case 'boolean':
       return { type: 'boolean', value: isTrue(value) };
     case 'color':
-      return { type: 'color', ...initial };
+    case 'directory_uri':
+      return { type: state.parameter_type, ...initial };
     default: {
       const options = optionsOf(choices ?? normalizeInputChoices(state.restrictions), value);
       if (choices || options.length > 0)

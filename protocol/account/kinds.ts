@@ -6,6 +6,7 @@ import type { AccountLogRecordBase, AccountRecordKindDefinition } from './kind.j
 import { accountKind, apiKeyKind, revokedSessionKind } from './kinds/account.js';
 import { collectionKind } from './kinds/collection.js';
 import { datasetRecordKind } from './kinds/dataset.js';
+import { exportRecordKind } from './kinds/export.js';
 import { customGenomeBuildRecordKind } from './kinds/genome-build.js';
 import { historyKind } from './kinds/history.js';
 import { openIdIdentityKind } from './kinds/identity.js';
@@ -59,6 +60,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   workflow: workflowKind,
   workflowVersion: workflowVersionKind,
   invocation: invocationKind,
+  export: exportRecordKind,
   genomeBuild: customGenomeBuildRecordKind,
   institutionRole: institutionRoleRecordKind,
   group: userGroupRecordKind,

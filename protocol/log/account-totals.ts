@@ -21,6 +21,8 @@ export const accountTotalsSchema = z.object({
   invocations: count,
   /** The number of invocations that still need scheduling, cleanup or a notification. */
   openInvocations: count,
+  /** The number of unfinished exports. Absent if there is none. */
+  openExports: count.optional(),
   /** The number of unpurged histories. */
   histories: count,
   datasets: count,
@@ -51,6 +53,8 @@ export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRe
     if (record.best.outcome === undefined) tally.openJobs += by;
   } else if (record.kind === 'history') {
     if (record.once.purged !== true) tally.histories += by;
+  } else if (record.kind === 'export') {
+    if (record.best.outcome === undefined) tally.openExports = (tally.openExports ?? 0) + by || undefined;
   } else if (record.kind === 'invocation') {
     tally.invocations += by;
     if (isInvocationInProgress(toPlainRecord(record) as unknown as InvocationRecord)) tally.openInvocations += by;

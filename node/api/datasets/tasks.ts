@@ -1,6 +1,8 @@
 /** Routes for polling the state and result of asynchronous tasks: /api/tasks. */
+
 import type { FastifyRequest } from 'fastify';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
+import { describeExportTask } from '../exports/export-records.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
@@ -8,11 +10,12 @@ import { entityIdParam } from '../http/validation.js';
 
 interface Task {
   state: 'PENDING' | 'STARTED' | 'SUCCESS' | 'FAILURE';
-  /** The task's result or failure reason. Empty while the task is running. */
+  /** The task's result or failure reason. While the task is running, its progress if it has any. */
   result: string;
 }
 
-export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums'> = (app, { histories, checksums }) => {
+export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums' | 'archiveExports'> = (app, deps) => {
+  const { histories, checksums } = deps;
   /** Looks up the task in the request path. As in Galaxy, an unknown id is reported as pending. */
   const taskOf = async (request: FastifyRequest): Promise<Task> => {
     const { view } = requireUserOrAnonymousAccount(request);
@@ -22,6 +25,8 @@ export const asyncTaskStatusRoutes: ApiRouteRegistrar<'histories' | 'checksums'>
       await histories.holderOf(request.caller, checksum.dataset);
       return checksum;
     }
+    const exported = view.get('export', id);
+    if (exported) return describeExportTask(deps, exported);
     const job = view.get('job', id);
     if (job?.outcome === undefined) return { state: 'PENDING', result: '' };
     return { state: job.outcome.state === 'ok' ? 'SUCCESS' : 'FAILURE', result: getJobOutcomeMessage(job) };

@@ -4,9 +4,12 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, encodeExportId } from '../../data/model-store/exports.js';
 import { createDisconnectSignal } from '../datasets/display.js';
+import { serializeExportRecords } from '../exports/export-records.js';
+import { acceptWriteStore } from '../exports/export-requests.js';
 import { requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
@@ -15,20 +18,26 @@ import { entityIdParam, integerParam, parseRequestInput } from '../http/validati
 import { serializeHistoryItem } from './contents.js';
 import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreImportRequestSchema } from './history-import.js';
 import {
+  type ArchivePlanDeps,
+  type ArchivePlanOptions,
+  addRoCrateMetadata,
+  type ExportArchive,
   parseArchiveExportRequest,
-  rejectFileSourceExport,
   reserveExportSlot,
-  sendExportArchive,
+  sendModelStore,
   toPreparedDownload,
 } from './store-download.js';
 
-type Uses = HistoryImportDepKeys | 'datasets' | 'collections' | 'datatypes';
+type Uses = HistoryImportDepKeys | 'datasets' | 'collections' | 'datatypes' | 'archiveExports';
 type Item = ArchiveExportRequest & { of: 'item' };
 
 const exportsQuery = z.object({
   limit: integerParam({ min: 1, max: 10_000 }).nullish(),
   days: integerParam({ min: 0, max: 10_000 }).nullish(),
 });
+
+const DAY_MS = 24 * 3_600_000;
+const RECENT_DAYS = 30;
 
 const KINDS = { datasets: 'dataset', dataset_collections: 'collection' } as const;
 
@@ -58,11 +67,14 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
     return items.map((item) => serializeHistoryItem(deps, caller.view, item, wanted, true));
   });
 
-  // Galaxy lists exports to file sources here. File sources are read-only on this node, so the list is empty.
   app.get('/api/exports', async (request) => {
-    requireSignedInUser(request);
-    parseRequestInput(exportsQuery, request.query);
-    return [];
+    const { view } = requireSignedInUser(request);
+    const { limit, days } = parseRequestInput(exportsQuery, request.query);
+    const since = deps.clock.now() - (days ?? RECENT_DAYS) * DAY_MS;
+    const recent = [...view.list('export')].filter(
+      ({ of, createdAt }) => (of === 'history' || of === 'invocation') && createdAt >= since,
+    );
+    return serializeExportRecords(deps, view, recent.reverse().slice(0, limit ?? undefined));
   });
 
   for (const [path, kind] of Object.entries(KINDS)) {
@@ -80,8 +92,8 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
     });
 
     app.post(`${one}/write_store`, async (request) => {
-      own(request);
-      return rejectFileSourceExport(request.body);
+      const { id: item } = own(request);
+      return acceptWriteStore(deps, request, requireSignedInUser(request).view, { of: kind, item });
     });
   }
 };
@@ -96,16 +108,24 @@ export async function sendHistoryItemArchive(
   view: AccountView,
   wanted: Item,
 ): Promise<unknown> {
-  const { histories, datasets, collections } = deps;
-  const item = wanted.kind === 'dataset' ? datasets.get(view, wanted.id) : collections.get(view, wanted.id);
-  const history = histories.own(view, item.record.history);
+  const item = wanted.kind === 'dataset' ? deps.datasets.get(view, wanted.id) : deps.collections.get(view, wanted.id);
+  if (wanted.kind === 'collection') await reserveExportSlot(reply, view, item.record.history);
+  return sendModelStore(deps, reply, view, await planItemArchive(deps, view, item, wanted));
+}
+
+export async function planItemArchive(
+  deps: ArchivePlanDeps & Pick<ApiDeps, 'histories'>,
+  view: AccountView,
+  item: ComputedHistoryItemState,
+  wanted: ArchivePlanOptions,
+): Promise<ExportArchive> {
+  const history = deps.histories.own(view, item.record.history);
   // An item requested by id is exported even if it is hidden or deleted.
-  const options = { includeFiles: wanted.includeFiles, includeDeleted: true, includeHidden: true };
-  if (wanted.kind === 'collection') await reserveExportSlot(reply, view, history.id);
+  const options = { ...wanted, includeDeleted: true, includeHidden: true };
   const members = await new EventLoopYielder('exporting a history item').run(
-    buildHistoryArchiveMembers(view, history, [item], (id) => datasets.get(view, id), options),
+    buildHistoryArchiveMembers(view, history, [item], (id) => deps.datasets.get(view, id), options),
   );
   const { name } = item.record;
-  const description = `The Galaxy ${wanted.kind} "${name}"`;
-  return sendExportArchive(deps, reply, view, { name, description, format: wanted.format, members });
+  const description = `The Galaxy ${item.kind} "${name}"`;
+  return addRoCrateMetadata(deps, view, { name, description, format: wanted.format, members });
 }

@@ -12,6 +12,8 @@ import { isQueryBySize } from '../../data/histories/selection.js';
 import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
+import { archiveWithExport } from '../exports/archive-history.js';
+import { serializeArchiveExport } from '../exports/export-records.js';
 import { requireAdmin, requireSignedInUser, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -71,10 +73,11 @@ const change = z.object({
   genome_build: z.string().max(255).optional(),
 });
 
-const archiving = z.object({ purge_history: booleanParam.nullish() });
+const archiving = z.object({ purge_history: booleanParam.nullish(), archive_export_id: entityId.nullish() });
+const restoring = z.object({ force: booleanParam.nullish() });
 const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: booleanParam.optional() });
 
-export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps) => {
+export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' | 'archiveExports'> = (app, deps) => {
   const { histories } = deps;
   const respond = createHistoryHttpResponder(histories);
   const serializeAll = async (
@@ -157,9 +160,10 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
     const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
-    const found = await listOwnHistories(histories, view, archivedOnly);
+    const found = await listOwnHistories(histories, view, { ...archivedOnly, includesExported: true });
     reply.header('total_matches', found.total);
-    return serializeAll(request, found.histories, query);
+    const shown = await serializeAll(request, found.histories, query);
+    return found.histories.map(({ record }, index) => ({ ...shown[index], ...serializeArchiveExport(view, record) }));
   });
 
   // The client also requests this count on its sign-in page, so it must work without an account.
@@ -273,17 +277,27 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys> = (app, deps
 
   app.post('/api/histories/:id/archive', async (request, reply) => {
     const caller = requireSignedInUser(request);
-    const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    if (parseRequestInput(archiving, request.body).purge_history) {
-      const reason = 'needs an export that is stored in a file source, and file sources are read-only on this node';
+    const history = await histories.changeable(caller, entityIdParam(request.params));
+    const { purge_history: purge, archive_export_id: exportId } = parseRequestInput(archiving, request.body);
+    if (exportId) {
+      const record = await archiveWithExport(deps, caller.view, history, { exportId, purge: purge ?? false });
+      const shown = JSON.parse(String(await respond(reply, caller.view, record))) as object;
+      return { ...shown, ...serializeArchiveExport(caller.view, record) };
+    }
+    if (purge) {
+      const reason = 'needs archive_export_id, the id of a finished export of the history to a file source';
       throw apiErrors('bad-parameter', { parameter: 'purge_history', reason });
     }
-    return respond(reply, caller.view, await histories.archive(caller.account, id));
+    return respond(reply, caller.view, await histories.archive(caller.account, history.id));
   });
 
   app.put('/api/histories/:id/archive/restore', async (request, reply) => {
     const caller = requireSignedInUser(request);
-    const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    const { id, purged, archiveExport } = await histories.changeable(caller, entityIdParam(request.params));
+    if (purged && archiveExport && !parseRequestInput(restoring, request.query).force) {
+      const reason = 'is needed to unarchive a purged history, which stays empty. Import its export instead';
+      throw apiErrors('bad-parameter', { parameter: 'force', reason });
+    }
     return respond(reply, caller.view, await histories.restoreArchived(caller.account, id));
   });
 

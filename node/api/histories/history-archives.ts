@@ -6,14 +6,19 @@ import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
+import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
+import { requireUnpurged } from '../../data/exports/omissions.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';
+import { listItemExports, serializeExportRecords } from '../exports/export-records.js';
+import { acceptWriteStore, requestExport } from '../exports/export-requests.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
+import { pagingQuerySchemas } from '../http/queries.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
@@ -24,10 +29,14 @@ import {
 import { loadAndSendCollectionZip } from './archives.js';
 import { sendHistoryItemArchive } from './content-stores.js';
 import {
+  type ArchivePlanDeps,
+  type ArchivePlanOptions,
+  addRoCrateMetadata,
+  type ExportArchive,
   parseArchiveExportRequest,
-  rejectFileSourceExport,
   reserveExportSlot,
-  sendExportArchive,
+  sendModelStore,
+  toExportOptions,
   toPreparedDownload,
 } from './store-download.js';
 
@@ -36,20 +45,23 @@ const exportBody = z.object({
   include_hidden: booleanParam.nullish(),
   include_deleted: booleanParam.nullish(),
   force: booleanParam.nullish(),
-  directory_uri: z.string().max(4096).nullish(),
+  directory_uri: z.string().max(3500).nullish(),
+  file_name: z.string().max(255).nullish(),
 });
 
 const OMITTED_ITEMS_WARNING =
   'The archive lists the names and jobs of hidden and deleted datasets, even where it omits their content.';
 
+/** The media type by which clients ask for the exports to file sources. */
+const EXPORT_RECORDS_TYPE = 'application/vnd.galaxy.task.export+json';
+
 const requestId = z.object({ id: z.string().regex(/^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$/i, 'must be a UUID') });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
 
-export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | 'options' | 'identity'> = (
-  app,
-  deps,
-) => {
+export const historyExportRoutes: ApiRouteRegistrar<
+  InvocationArchiveDepKeys | 'options' | 'identity' | 'archiveExports'
+> = (app, deps) => {
   const { histories } = deps;
 
   /** Finds the account to export from. Shared histories, their collections and shared runs can be exported; other items only by their owner. */
@@ -87,8 +99,10 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
   });
 
   app.post('/api/histories/:id/write_store', async (request) => {
-    histories.own(requireUserOrAnonymousAccount(request).view, entityIdParam(request.params));
-    return rejectFileSourceExport(request.body);
+    const item = entityIdParam(request.params);
+    const { view } = await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), item);
+    requireUnpurged(view, item);
+    return acceptWriteStore(deps, request, view, { of: 'history', item });
   });
 
   app.post('/api/dataset_collections/:id/prepare_download', async (request) => {
@@ -134,7 +148,13 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
       ...(request.query as object),
       ...((request.body as object | null) ?? {}),
     });
-    if (body.directory_uri) throw historyErrors('not-writable', { place: body.directory_uri });
+    if (body.directory_uri) {
+      const format = (body.gzip ?? true) ? 'tar.gz' : 'tar';
+      const file = sanitizePathSegment(body.file_name || `Galaxy-History-${history.name}`);
+      const uri = `${body.directory_uri}/${file}${file.endsWith(`.${format}`) ? '' : `.${format}`}`;
+      const wanted = { of: 'history', item: history.id, uri, format, ...toExportOptions(body) } as const;
+      return { job_id: await requestExport(deps, request, view, wanted) };
+    }
     const last = histories.exports.last(view, history.id);
     const name =
       last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
@@ -151,6 +171,11 @@ export const historyExportRoutes: ApiRouteRegistrar<InvocationArchiveDepKeys | '
   app.get('/api/histories/:id/exports', async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
+    if (request.headers.accept?.includes(EXPORT_RECORDS_TYPE)) {
+      const { limit, offset = 0 } = parseRequestInput(z.object(pagingQuerySchemas), request.query);
+      const records = listItemExports(view, history.id).reverse().slice(offset);
+      return serializeExportRecords(deps, view, records.slice(0, limit));
+    }
     const last = histories.exports.last(view, history.id);
     return [serializeExport(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
   });
@@ -190,17 +215,26 @@ async function send(
   wanted: ArchiveExportRequest,
   mayRead?: ReadPermissionCheck,
 ): Promise<unknown> {
-  const { histories, datasets } = deps;
   if (wanted.of === 'collection') return loadAndSendCollectionZip(deps, request, reply, view, wanted.collection);
   if (wanted.of === 'invocation') return sendInvocationExport(deps, reply, view, wanted, mayRead);
   if (wanted.of === 'item') return sendHistoryItemArchive(deps, reply, view, wanted);
-  const history = histories.own(view, wanted.history);
+  const history = deps.histories.own(view, wanted.history);
   await reserveExportSlot(reply, view, history.id);
+  return sendModelStore(deps, reply, view, await planHistoryArchive(deps, view, history, { ...wanted, mayRead }));
+}
+
+export async function planHistoryArchive(
+  deps: ArchivePlanDeps,
+  view: AccountView,
+  history: HistoryRecord,
+  wanted: ArchivePlanOptions,
+): Promise<ExportArchive> {
+  const { datasets } = deps;
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
   const members = await new EventLoopYielder('exporting a history').run(
-    buildHistoryArchiveMembers(view, history, items, (id) => datasets.get(view, id), { ...wanted, mayRead }),
+    buildHistoryArchiveMembers(view, history, items, (id) => datasets.get(view, id), wanted),
   );
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;
-  return sendExportArchive(deps, reply, view, { name, description, format: wanted.format, members });
+  return addRoCrateMetadata(deps, view, { name, description, format: wanted.format, members });
 }

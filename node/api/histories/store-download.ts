@@ -1,17 +1,22 @@
 /** Streams export archives as they are generated, without storing them on the node. */
-import { Readable } from 'node:stream';
+
+import { pipeline, Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import type { ArchiveExportOptions, ExportArchiveFile } from '../../data/model-store/export.js';
+import type {
+  ArchiveExportOptions,
+  ExportArchiveFile,
+  FilteredHistoryExportOptions,
+} from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder, type RoCrateDatasetDescriber, type RoCrateRoot } from '../../data/model-store/ro-crate.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { computeTarLength, streamTarArchive, type TarFileToWrite } from '../../formats/archives/tar.js';
-import { streamZipArchive } from '../../formats/archives/zip-writer.js';
+import { computeZipLength, streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
@@ -49,21 +54,13 @@ export function parseArchiveExportRequest(body: unknown): ArchiveExportOptions &
   return { format: ARCHIVE_FORMATS[input.model_store_format ?? 'tar.gz'], ...toExportOptions(input) };
 }
 
-/**
- * Rejects an export to a file source, because all file sources are read-only.
- * @throws `histories/not-writable`
- */
-export function rejectFileSourceExport(body: unknown): never {
-  const { target_uri: place } = parseRequestInput(z.object({ target_uri: z.string().min(1).max(4096) }), body);
-  throw historyErrors('not-writable', { place });
-}
-
 /** Builds the response for a prepared download. Clients poll `storage_request_id`; the task is marked as ignored. */
 export function toPreparedDownload(id: string): components['schemas']['AsyncFile'] {
   return { storage_request_id: id, task: { id, ignored: true, name: null, queue: null } };
 }
 
 const SMALL_HISTORY_ITEMS = 1000;
+const GZIP_CHUNK_BYTES = 256 * 1024;
 
 /** Reserves an export slot for a large history, because an archive's item lists stay in memory until they are sent. */
 export async function reserveExportSlot({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
@@ -71,7 +68,7 @@ export async function reserveExportSlot({ request }: FastifyReply, view: Account
 }
 
 export function buildRoCrateRoot(
-  { clock }: Pick<ApiDeps, 'clock'>,
+  { clock }: Pick<ArchivePlanDeps, 'clock'>,
   view: AccountView,
   input: Pick<RoCrateRoot, 'name' | 'description' | 'license'>,
 ): RoCrateRoot {
@@ -89,30 +86,44 @@ export function createRoCrateDatasetDescriber(
   };
 }
 
-/** Sends an export archive. The zip format is an RO-Crate, so it also gets a metadata file. */
-export function sendExportArchive(
-  deps: Pick<ApiDeps, 'datasets' | 'datatypes' | 'clock'>,
-  reply: FastifyReply,
+/** An archive whose members are known. Their content is read when it is streamed. */
+export interface ExportArchive {
+  name: string;
+  format: ArchiveFormat;
+  members: readonly ExportArchiveFile[];
+}
+
+export type ArchivePlanDeps = Pick<ApiDeps, 'datasets' | 'datatypes'> & { clock: Pick<ApiDeps['clock'], 'now'> };
+export type ArchivePlanOptions = FilteredHistoryExportOptions & { format: ArchiveFormat };
+
+/** The zip format is an RO-Crate, so it also gets a metadata file. */
+export function addRoCrateMetadata(
+  deps: ArchivePlanDeps,
   view: AccountView,
-  input: { name: string; description: string; format: ArchiveFormat; members: readonly ExportArchiveFile[] },
-): unknown {
-  const { name, description, format, members } = input;
-  if (format !== 'zip') return sendModelStore(deps, reply, view, { name, format, members });
+  { name, description, format, members }: ExportArchive & { description: string },
+): ExportArchive {
+  if (format !== 'zip') return { name, format, members };
   const crate = new RoCrateBuilder(
     buildRoCrateRoot(deps, view, { name, description }),
     members,
     createRoCrateDatasetDescriber(deps, view),
   );
-  return sendModelStore(deps, reply, view, { name, format, members: [crate.member(), ...members] });
+  return { name, format, members: [crate.member(), ...members] };
 }
 
-export function sendModelStore(
+/** Returns the size of an archive, unless it is compressed. */
+export function computeArchiveLength({ format, members }: ExportArchive): number | undefined {
+  if (format === 'tar.gz') return undefined;
+  return format === 'zip' ? computeZipLength(members) : computeTarLength(members);
+}
+
+/** Generates an archive. If a file cannot be read, it fails instead of ending, so that it does not look complete. */
+export async function* streamExportArchive(
   { datasets }: Pick<ApiDeps, 'datasets'>,
-  reply: FastifyReply,
   view: AccountView,
-  { name, format, members }: { name: string; format: ArchiveFormat; members: readonly ExportArchiveFile[] },
-): unknown {
-  const signal = createDisconnectSignal(reply);
+  { format, members }: ExportArchive,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
   const reach = datasets.fetchAhead(
     members.map((member) => ({ ...member, view })),
     signal,
@@ -129,21 +140,44 @@ export function sendModelStore(
       },
     }),
   );
+  const plain = coalesceChunks(format === 'zip' ? streamZipArchive(opened) : streamTarArchive(opened));
+  // An error of the pipeline destroys the compressor, and so reaches its reader.
+  yield* format === 'tar.gz' ? pipeline(plain, createGzip({ level: 1, chunkSize: GZIP_CHUNK_BYTES }), () => {}) : plain;
+}
+
+export function sendModelStore(
+  deps: Pick<ApiDeps, 'datasets'>,
+  reply: FastifyReply,
+  view: AccountView,
+  archive: ExportArchive,
+): unknown {
+  const { name, format } = archive;
   const isZip = format === 'zip';
   reply.type(isZip ? 'application/zip' : format === 'tar' ? 'application/x-tar' : 'application/gzip');
   reply.header('content-disposition', formatContentDisposition(`${name}.${isZip ? 'rocrate.zip' : format}`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
-  if (isZip) return reply.send(Readable.from(coalesceChunks(streamZipArchive(opened)), { objectMode: false }));
-  const tar = Readable.from(coalesceChunks(streamTarArchive(opened)), { objectMode: false });
   // Send Content-Length so that truncation is detected: Caddy 2.6 hides it otherwise, and tar readers may not notice.
-  if (format === 'tar') return reply.header('content-length', computeTarLength(opened)).send(tar);
-  const gzip = createGzip({ level: 1 });
-  // Abort the download if a file cannot be read, so that the client sees a truncated archive.
-  tar.on('error', (error) => gzip.destroy(error));
-  gzip.on('close', () => tar.destroy());
-  return reply.send(tar.pipe(gzip));
+  if (format === 'tar') reply.header('content-length', computeArchiveLength(archive));
+  const bytes = streamExportArchive(deps, view, archive, createDisconnectSignal(reply));
+  return reply.send(Readable.from(bytes, { objectMode: false }));
 }
 
 async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
   if (bytes.length > 0) yield bytes;
+}
+
+/** @deprecated Kept for programs written against 0.1.0 to 0.3.0. Use `addRoCrateMetadata` and `sendModelStore`. */
+export function sendExportArchive(
+  deps: ArchivePlanDeps,
+  reply: FastifyReply,
+  view: AccountView,
+  input: ExportArchive & { description: string },
+): unknown {
+  return sendModelStore(deps, reply, view, addRoCrateMetadata(deps, view, input));
+}
+
+/** @deprecated Kept for programs written against 0.1.0 to 0.3.0. */
+export function rejectFileSourceExport(body: unknown): never {
+  const { target_uri: place } = parseRequestInput(z.object({ target_uri: z.string().min(1).max(4096) }), body);
+  throw historyErrors('not-writable', { place });
 }

@@ -27,6 +27,7 @@ import type { DatasetCollectionService } from '../../data/collections/collection
 import type { DatasetChecksumService } from '../../data/datasets/checksums.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import type { CustomGenomeBuilds } from '../../data/datasets/genome-builds.js';
+import type { ArchiveExports } from '../../data/exports/archive-exports.js';
 import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
 import type { Histories } from '../../data/histories/histories.js';
 import type { ImportedIdResolver } from '../../data/imported/id-resolver.js';
@@ -102,6 +103,8 @@ export interface ApiDeps {
   toolRequests: ToolRunRequestService;
   landings: LandingRequests;
   invocations: Invocations;
+  /** Without it, nothing can be exported to a file source. */
+  archiveExports?: ArchiveExports | undefined;
   workflowNeeds?: Pick<WorkflowToolAndDataVersionPinner, 'pin'>;
   scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
   notices: Pick<JobEmailNotifier, 'ask'>;

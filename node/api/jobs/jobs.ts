@@ -27,6 +27,7 @@ import { getJobRemapOption } from '../../jobs/submit/replacement.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { createDisconnectSignal } from '../datasets/display.js';
+import { findExportJob } from '../exports/export-records.js';
 import { requireAccountOrMasterKey, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -86,6 +87,7 @@ type Uses =
   | 'siteUrl'
   | 'clock'
   | 'identity'
+  | 'archiveExports'
   | 'seekTools'
   | 'namesOfNodesWith';
 
@@ -174,7 +176,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/jobs/:id', async (request) => {
     const { full } = parseRequestInput(showQuery, request.query);
-    const found = await facts(request);
+    const found = findExportJob(deps, request.caller.view, entityIdParam(request.params)) ?? (await facts(request));
     // A reader from whom the reason is withheld would be told that the job runs on this node.
     const local = found.local?.reason === '' ? undefined : found.local;
     const place = describeJobPlace(found.record, local, deps.identity.name);

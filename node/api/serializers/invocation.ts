@@ -1,4 +1,5 @@
 /** Serialises workflow invocations for Galaxy's API. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
@@ -32,6 +33,7 @@ import {
   resolveStepOutput,
 } from '../../workflows/invocations/progress.js';
 import { listWorkflowVersions, loadWorkflowDefinition } from '../../workflows/versions.js';
+import { serializeCompletionExports } from '../exports/export-records.js';
 import { getApiJobState, serializeJobSummary } from './job.js';
 import { formatGalaxyTime } from './time.js';
 
@@ -60,6 +62,7 @@ export function serializeInvocationSummary(
   record: InvocationRecord,
   { isNew = false, newest }: { isNew?: boolean; newest?: ReadonlyMap<string, string> } = {},
 ): InvocationSummary {
+  const actions = [...(record.told ? [{ send_notification: {} }] : []), ...serializeCompletionExports(view, record.id)];
   return {
     id: record.id,
     model_class: 'WorkflowInvocation',
@@ -70,7 +73,7 @@ export function serializeInvocationSummary(
     create_time: formatGalaxyTime(getCreationTime(record)),
     update_time: formatGalaxyTime(getLastChangeTime(record)),
     landing_uuid: null,
-    on_complete: record.told ? [{ send_notification: {} }] : null,
+    on_complete: actions.length > 0 ? actions : null,
   };
 }
 

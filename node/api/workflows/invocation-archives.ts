@@ -25,6 +25,7 @@ import {
 import { addInvocationToRoCrate } from '../../workflows/invocations/crate.js';
 import type { ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
+import { acceptWriteStore } from '../exports/export-requests.js';
 import {
   type HistoryImportDepKeys,
   loadModelStoreFromBody,
@@ -32,10 +33,12 @@ import {
 } from '../histories/history-import.js';
 import {
   ARCHIVE_FORMATS,
+  type ArchivePlanDeps,
+  type ArchivePlanOptions,
   archiveExportOptionsSchema,
   buildRoCrateRoot,
   createRoCrateDatasetDescriber,
-  rejectFileSourceExport,
+  type ExportArchive,
   reserveExportSlot,
   sendModelStore,
   toExportOptions,
@@ -69,7 +72,7 @@ const fromStoreBody = modelStoreImportRequestSchema.extend({
 });
 
 export const invocationArchiveRoutes: ApiRouteRegistrar<
-  InvocationArchiveDepKeys | HistoryImportDepKeys | 'workflows'
+  InvocationArchiveDepKeys | HistoryImportDepKeys | 'workflows' | 'archiveExports'
 > = (app, deps) => {
   const { invocations, histories, workflows } = deps;
 
@@ -114,8 +117,10 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
   );
 
   app.post('/api/invocations/:invocation/write_store', async (request) => {
-    invocations.get(requireSignedInUser(request).view, entityIdParam(request.params, 'invocation'));
-    return rejectFileSourceExport(request.body);
+    const { view: own } = requireSignedInUser(request);
+    const item = entityIdParam(request.params, 'invocation');
+    const { view } = invocations.get((await findSharedInvocationHolder(deps, request.caller, item)) ?? own, item);
+    return acceptWriteStore(deps, request, view, { of: 'invocation', item });
   });
 };
 
@@ -150,21 +155,38 @@ export async function sendInvocationExport(
   wanted: ArchiveExportRequest & { of: 'invocation' },
   mayRead?: ReadPermissionCheck,
 ): Promise<unknown> {
-  const { invocations, histories, datasets, collections, toolbox } = deps;
-  const invocation = invocations.get(view, wanted.invocation);
-  const { definition, record } = invocation;
+  const invocation = deps.invocations.get(view, wanted.invocation);
   const { format } = wanted;
   if (format === 'bco.json') return sendBioComputeObject(deps, reply, invocation);
-  await reserveExportSlot(reply, view, record.history);
+  await reserveExportSlot(reply, view, invocation.record.history);
+  return sendModelStore(
+    deps,
+    reply,
+    view,
+    await planInvocationArchive(deps, invocation, { ...wanted, format, mayRead }),
+  );
+}
+
+export async function planInvocationArchive(
+  deps: ArchivePlanDeps & Pick<ApiDeps, 'histories' | 'collections' | 'toolbox' | 'options'>,
+  invocation: ResolvedWorkflowInvocation,
+  wanted: ArchivePlanOptions,
+): Promise<ExportArchive> {
+  const { histories, datasets, collections, toolbox } = deps;
+  const { view, definition, record } = invocation;
+  const { format, mayRead } = wanted;
   const withFiles = new Set<string>();
   const items = listInvocationItems(invocation).flatMap((ref) => {
-    if (view.get(ref.kind, ref.id) === undefined || mayRead?.(ref.kind, ref.id) === false) return [];
+    if (view.get(ref.kind, ref.id) === undefined || mayRead?.(ref.kind, ref.id) === false) {
+      wanted.omissions?.addWithheld();
+      return [];
+    }
     const item = ref.kind === 'dataset' ? datasets.get(view, ref.id) : collections.get(view, ref.id);
     if (isIncludedInExport(item, ref, wanted)) withFiles.add(item.id);
     return [item];
   });
   items.sort((a, b) => a.hid - b.hid);
-  const options = { ...wanted, mayRead, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
+  const options = { ...wanted, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
   const dataMembers = await new EventLoopYielder('exporting an invocation').run(
@@ -172,9 +194,7 @@ export async function sendInvocationExport(
   );
   const [workflow, format2] = buildWorkflowArchiveMembers(invocation);
   const members = [...dataMembers, format2];
-  if (format !== 'zip') {
-    return sendModelStore(deps, reply, view, { name: definition.name, format, members: [...members, workflow] });
-  }
+  if (format !== 'zip') return { name: definition.name, format, members: [...members, workflow] };
   const { license } = definition.rest;
   const root = buildRoCrateRoot(deps, view, {
     name: `Run of ${definition.name}`,
@@ -188,6 +208,5 @@ export async function sendInvocationExport(
     toolbox,
     mentionsOnlyMainRun: deps.options['api.strictGalaxy'],
   });
-  const all = [crate.member(), workflow, ...members];
-  return sendModelStore(deps, reply, view, { name: definition.name, format, members: all });
+  return { name: definition.name, format, members: [crate.member(), workflow, ...members] };
 }

@@ -29,6 +29,7 @@ import { generateParameterValidation, getStepStatesBeforeRun } from '../../workf
 import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import { UNNAMED_EMBEDDED_TOOL } from '../../workflows/step-model.js';
 import { buildWorkflowVersionDrafts, findVersionNumber, loadWorkflowDefinition } from '../../workflows/versions.js';
+import { prepareCompletionExports } from '../exports/export-requests.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -69,7 +70,7 @@ type Body = z.output<typeof body>;
 export type InvocationRequestDepKeys =
   | UploadDepKeys
   | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
-  | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds' | 'options');
+  | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds' | 'options' | 'archiveExports');
 
 export interface PreparedInvocations {
   invocations: NewInvocation[];
@@ -106,6 +107,8 @@ export async function prepareInvocations(
   requireTools(deps, caller.view, definition, payload.require_exact_tool_versions ?? true);
   const replacements = replacementsIn(payload);
   const isTold = wantsNotice(payload);
+  const exported = { workflow: name, runs: runs.length };
+  const alongside = await prepareCompletionExports(deps, caller.view, payload.on_complete ?? [], exported);
   // Validate all runs before creating anything for any of them.
   const context = createToolParameterDataLookup(caller.view, '', deps);
   const authored = { workflow, version, definition };
@@ -157,6 +160,7 @@ export async function prepareInvocations(
       isCorrected: payload.allow_tool_state_corrections ?? false,
       isTidy: shouldDeleteIntermediates(definition),
       isTold,
+      alongside,
     };
     const needs = await deps.workflowNeeds?.pin(caller.view, definition, invocation);
     invocations.push({ ...invocation, ...(needs && { needs }) });
@@ -218,18 +222,15 @@ function runsIn(payload: Body, definition: WorkflowDefinition): NormalizedInvoca
   });
 }
 
-/** Whether `on_complete` requests a notification. Throws for any other action. */
+/** Whether `on_complete` requests a notification. Throws for an unknown action. */
 function wantsNotice({ on_complete: actions }: Body): boolean {
   const names = (actions ?? []).flatMap((action) => Object.keys(action));
-  for (const name of names) {
-    if (name === 'send_notification') continue;
-    const reason =
-      name === 'export_to_file_source'
-        ? 'cannot export to a file source, because all file sources are read-only. Export the invocation from its page when it has finished'
-        : `contains the unknown action "${name.slice(0, 100)}"; only send_notification is supported`;
+  const unknown = names.find((name) => name !== 'send_notification' && name !== 'export_to_file_source');
+  if (unknown !== undefined) {
+    const reason = `contains the unknown action "${unknown.slice(0, 100)}"; use send_notification or export_to_file_source`;
     throw apiErrors('bad-parameter', { parameter: 'on_complete', reason });
   }
-  return names.length > 0;
+  return names.includes('send_notification');
 }
 
 function replacementsIn({ replacement_params: given }: Body): Record<string, string> {

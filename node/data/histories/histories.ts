@@ -125,14 +125,20 @@ export class Histories {
   }
 
   /**
-   * Archives a history, which makes it read-only and hides it from the default list.
+   * Archives a history, which makes it read-only and hides it from the default list. `check` may reject that.
    * @throws `histories/already-archived`, `histories/immutable`
    */
-  archive(account: string, id: string): Promise<HistoryRecord> {
-    return this.changeEach(account, [id], (record) => {
+  archive(
+    account: string,
+    id: string,
+    { archiveExport, check }: { archiveExport?: string; check?(now: AccountView): void } = {},
+  ): Promise<HistoryRecord> {
+    return this.changeEach(account, [id], (record, now) => {
       if (record.archived) throw historyErrors('already-archived', { name: record.name });
       requireMutable(record);
-      return [{ type: 'history.updated', payload: { id, archived: true } }];
+      check?.(now);
+      const exported = (archiveExport ?? record.archiveExport) && { archiveExport: archiveExport ?? null };
+      return [{ type: 'history.updated', payload: { id, archived: true, ...exported } }];
     }).then(([record]) => record!);
   }
 

@@ -16,6 +16,8 @@ export interface HistoryListQuery {
   search?: string;
   /** Whether archived histories are listed beside the others. */
   includesArchived?: boolean;
+  /** Whether the default also lists histories that were purged when they were archived with an export. */
+  includesExported?: boolean;
 }
 
 export function selectHistories(
@@ -28,7 +30,9 @@ export function selectHistories(
   const names = [...(query.q ?? []), ...filters.map(([name]) => name)];
   const values = [...(query.qv ?? []), ...filters.map(([, value]) => value)];
   const filtersByDeletion = names.some((name) => /^(deleted|purged)(-|$)/.test(name));
-  if (query.deleted !== undefined || !filtersByDeletion) {
+  const keepsExported = query.includesExported && query.deleted === undefined && !filtersByDeletion;
+  const isKept = ({ record }: HistoryWithOwner) => (record.purged ? record.archiveExport : !record.deleted);
+  if (!keepsExported && (query.deleted !== undefined || !filtersByDeletion)) {
     names.push('deleted');
     values.push(String(query.deleted ?? false));
   }
@@ -36,7 +40,9 @@ export function selectHistories(
     names.push('archived');
     values.push('false');
   }
-  const matching = owned.filter(compileFilters(fields, names, values)).filter((one) => hasAllWords(one, words));
+  const matching = (keepsExported ? owned.filter(isKept) : owned)
+    .filter(compileFilters(fields, names, values))
+    .filter((one) => hasAllWords(one, words));
   matching.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
   return { histories: applyOffsetAndLimit(matching, query.offset, query.limit), total: matching.length };
 }

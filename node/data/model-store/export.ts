@@ -35,6 +35,15 @@ export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
   mayRead?: ReadPermissionCheck | undefined;
   /** Selects the history items whose files are exported. Overrides `includeDeleted` and `includeHidden`. */
   isWanted?(item: ComputedHistoryItemState): boolean;
+  /** Is told what the archive lacks, and may reject that or add a note. */
+  omissions?: ArchiveOmissionListener | undefined;
+}
+
+export interface ArchiveOmissionListener {
+  add(requested: ComputedHistoryItemState): void;
+  addUnwanted(item: ComputedHistoryItemState): void;
+  addWithheld(): void;
+  listNotes(): ExportArchiveFile[];
 }
 
 /** A file in an exported archive: generated text, or dataset content. `file` selects an extra file or an index. */
@@ -63,7 +72,7 @@ export function* buildHistoryArchiveMembers(
   history: HistoryRecord,
   items: readonly ComputedHistoryItemState[],
   facts: (id: string) => ComputedDatasetState,
-  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: FilteredHistoryExportOptions,
+  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions }: FilteredHistoryExportOptions,
   run?: InvocationExportData,
 ): Generator<void, ExportArchiveFile[]> {
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
@@ -73,6 +82,7 @@ export function* buildHistoryArchiveMembers(
   const wanted = new Set<string>();
   for (const item of items) {
     yield;
+    if (item.kind === 'dataset' && !isReadable(item.id) && isIncluded(item)) omissions?.addWithheld();
     if (item.kind !== 'dataset' || !isReadable(item.id) || (item.purged && !isIncluded(item))) continue;
     listed.set(item.id, item);
     if (isIncluded(item)) wanted.add(item.id);
@@ -81,9 +91,13 @@ export function* buildHistoryArchiveMembers(
     if (item.kind !== 'collection' || (item.deleted && !isIncluded(item))) continue;
     const inside = Array.from(iterateCollectionDatasets(view, item.record));
     // Omit a partly readable collection, which would be mistaken for the complete one.
-    if (!inside.every((one) => isReadable(one.id) || toDiscardedElement(view, one))) continue;
+    if (!inside.every((one) => isReadable(one.id) || toDiscardedElement(view, one))) {
+      omissions?.addWithheld();
+      continue;
+    }
     // The same applies to a collection with unknown elements, but the datasets that it already has are exported.
     if (getPopulatedState(view, item.record).is === 'ok') collections.push(item.record);
+    else if (isIncluded(item)) omissions?.add(item);
     for (const element of inside) {
       const { id } = element;
       const record = toDiscardedElement(view, element);
@@ -101,6 +115,8 @@ export function* buildHistoryArchiveMembers(
   const serialize = (one: ComputedDatasetState): JsonObject => {
     const members = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...members);
+    if (!wanted.has(one.id)) omissions?.addUnwanted(one);
+    else if (includeFiles && (members.length === 0 || one.isLost)) omissions?.add(one);
     return {
       ...serializeDataset(wanted.has(one.id) ? one : withoutContent(one), members),
       history_encoded_id: one.record.history === history.id ? history.id : OTHER_HISTORY,
@@ -132,6 +148,7 @@ export function* buildHistoryArchiveMembers(
     yield* listMember(MODEL_STORE_FILES.jobs, jobs.lines(wanted), (job) => job),
     member(MODEL_STORE_FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
     ...(run ? [member(MODEL_STORE_FILES.invocations, [run.invocation((id) => included.has(id))])] : []),
+    ...(omissions?.listNotes() ?? []),
     ...files,
   ];
 }

@@ -72,6 +72,18 @@ export async function* streamZipArchive(
   yield endOf(written.length, length, offset);
 }
 
+/** The number of bytes that `streamZipArchive` yields for these members. */
+export function computeZipLength(members: Iterable<Pick<ZipEntryToWrite, 'path' | 'size'>>): number {
+  let [count, length, offset] = [0, 0, 0];
+  for (const { path, size } of members) {
+    const name = Buffer.from(sanitizeArchivePath(path), 'utf8');
+    count += 1;
+    length += centralHeader({ name, crc: 0, size, offset }).length;
+    offset += localHeader(name, size >= FULL).length + size + descriptorOf(0, size, size >= FULL).length;
+  }
+  return offset + length + endOf(count, length, offset).length;
+}
+
 function localHeader(name: Buffer, isZip64: boolean): Buffer {
   const header = Buffer.alloc(30);
   header.writeUInt32LE(LOCAL, 0);

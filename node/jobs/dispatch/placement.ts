@@ -29,6 +29,8 @@ export type JobSchedulingDecision =
   | { in: 'lacking'; lack: MissingToolOrReferenceData }
   /** The job is a collection operation or expression, which the node runs immediately (collection-ops/). */
   | { in: 'operation' }
+  /** The job copies its inputs to a file source, which the home node does itself (export-jobs.ts). */
+  | { in: 'export' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
@@ -49,6 +51,7 @@ export interface JobSchedulingContext extends JobInputReadinessContext {
   isHome: boolean;
   lackOf?(job: JobRecord): MissingToolOrReferenceData | undefined;
   isExpression?(job: JobRecord): boolean;
+  isExport?(job: JobRecord): boolean;
 }
 
 export function decideJobScheduling(
@@ -105,6 +108,8 @@ export function decideJobScheduling(
     return item.note.loan ? { in: 'outcome', end: 'unable', reason: `it needs ${lack.text}` } : { in: 'lacking', lack };
   switch (ready.is) {
     case 'ready':
+      if (context.isExport?.(job))
+        return item.note.loan ? { in: 'outcome', end: 'unable', reason: 'exports are not lent' } : { in: 'export' };
       return { in: operation || context.isExpression?.(job) ? 'operation' : 'queue' };
     case 'failed':
       return { in: 'outcome', end: 'error', reason: ready.reason };

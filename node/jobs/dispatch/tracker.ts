@@ -24,6 +24,7 @@ import { getDeferredDownloads, getRequiredConversions, indexFinishedDownloads } 
 import { DatatypeConversionSubmitter } from './conversion-submitter.js';
 import { JobDispatcher, type JobDispatcherDeps, type JobDispatcherOptions } from './dispatcher.js';
 import { JobStartWriteCoalescer } from './early-start.js';
+import { ExportJobs, type ExportJobsDeps } from './export-jobs.js';
 import { createExpressionToolEvaluator } from './expression-job.js';
 import { InputFetcher, type InputFetcherDeps } from './input-fetcher.js';
 import { JobsAwaitingToolsOrData } from './job-needs.js';
@@ -34,6 +35,7 @@ export interface JobTrackerDeps extends JobDispatcherDeps {
   store: KeyValueStore;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   bringBlob: InputFetcherDeps['bringBlob'];
+  exportTransfers?: ExportJobsDeps['exportTransfers'];
   refresher?: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
   /** Called when this node is done with a job that ran in a lent slot, with or without an outcome. */
   onLoanEnded?: (account: string) => void;
@@ -73,6 +75,7 @@ export class JobTracker {
   /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
   private readonly remoteJobs = new Map<TrackedJob, string>();
   readonly conversions: DatatypeConversionSubmitter;
+  private readonly exports: ExportJobs;
   private readonly waiters = new WaitingJobIndex();
   private readonly listeners = new Listeners<JobStateChange>();
   private readonly unsubscribe: (() => void)[] = [];
@@ -107,6 +110,7 @@ export class JobTracker {
       },
       options,
     );
+    this.exports = new ExportJobs({ ...deps, keeper: this }, options);
     this.prospects = new JobWaitExplainer({
       queue: deps.queue,
       clock: deps.clock,
@@ -243,6 +247,7 @@ export class JobTracker {
     this.waiters.leave(item.job);
     this.needs.leave(item);
     const decision = this.placeOf(item, view);
+    if (decision.in !== 'export') this.exports.abort(item.job);
     if (decision.in === 'queue') {
       this.enqueue(item, view, why);
       return;
@@ -260,6 +265,8 @@ export class JobTracker {
       this.move(item, 'waiting', `waiting for ${decision.lack.text}`, true);
     } else if (decision.in === 'operation') {
       this.operations.begin(item);
+    } else if (decision.in === 'export') {
+      this.exports.begin(item, this.dispatcher.isTaking);
     } else if (decision.in === 'elsewhere') {
       this.remoteJobs.set(item, decision.peer);
       item.lender = decision.lender;
@@ -345,6 +352,7 @@ export class JobTracker {
         return this.deps.blobs.has(blob);
       },
       isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
+      isExport: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'export',
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
       whyPaused: (upstream) => this.table.get(upstream)?.reason,
       // A lent job's inputs were refreshed by its home node.
@@ -407,6 +415,7 @@ export class JobTracker {
 
   forget(item: TrackedJob): void {
     if (!this.table.delete(item.job)) return;
+    this.exports.abort(item.job);
     this.remoteJobs.delete(item);
     this.waiters.leave(item.job);
     this.needs.leave(item);

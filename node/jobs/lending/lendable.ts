@@ -79,7 +79,7 @@ export function checkToolOffloadable(
   if (tool.dataManager !== undefined) return 'a data manager fills the data tables of its own node';
   if (tool.credentials) return "tools that use credentials run only on the user's home node";
   if ('entryPoints' in tool) return "interactive tools run only on the user's home node";
-  return ['internal', 'operation', 'source', 'expression'].includes(tool.action)
+  return ['internal', 'operation', 'source', 'expression', 'export'].includes(tool.action)
     ? 'the tool runs inside the node itself'
     : undefined;
 }

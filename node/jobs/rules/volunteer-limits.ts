@@ -47,7 +47,8 @@ export function checkJobFitsVolunteer(tool: Tool, job: JobRecord, commandLine: s
 }
 
 function findSignOfNetworkUse(tool: Tool, job: JobRecord, command: string): string | undefined {
-  if (tool.action === 'source' || tool.credentials || tool.entryPoints) return 'the tool connects to other services';
+  if (tool.action === 'source' || tool.action === 'export' || tool.credentials || tool.entryPoints)
+    return 'the tool connects to other services';
   if (listSelectedTexts(job.params, true, (text) => URL_START.test(text)).length > 0) return 'a parameter has a URL';
   const program =
     (DOWNLOAD_COMMAND.exec(command) ?? DOWNLOAD_CALL.exec(command))?.[0] ??

@@ -40,7 +40,7 @@ export function buildToolForm(
     job_id: null,
     job_remap: null,
     history_id: deps.context.historyId,
-    display: tool.action === 'command' || tool.action === 'expression',
+    display: ['command', 'expression', 'export'].includes(tool.action),
     action: '/tool_runner/index',
     method: 'post',
     enctype: 'application/x-www-form-urlencoded',

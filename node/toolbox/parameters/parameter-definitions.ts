@@ -91,6 +91,13 @@ function definition(parameter: LoadedToolParameter): ParameterDefinition {
       return { ...common, parameter_type: 'gx_color', type, value: textOrNull(value) };
     case 'rules':
       return { ...common, parameter_type: 'gx_rules', type };
+    case 'directory_uri':
+      return {
+        ...common,
+        parameter_type: 'gx_directory_uri',
+        type: 'directory',
+        validators: validators(parameter, ['length', 'regex', 'expression', 'empty_field']),
+      };
     case 'baseurl':
       return { ...common, parameter_type: 'gx_baseurl', type };
     case 'hidden':

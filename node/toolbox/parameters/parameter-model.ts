@@ -37,6 +37,7 @@ const MODEL_CLASSES: Record<LoadedToolParameter['type'], string> = {
   hidden: 'HiddenToolParameter',
   data_column: 'ColumnListParameter',
   color: 'ColorToolParameter',
+  directory_uri: 'DirectoryUriToolParameter',
   conditional: 'Conditional',
   repeat: 'Repeat',
   section: 'Section',

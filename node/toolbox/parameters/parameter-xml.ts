@@ -41,6 +41,7 @@ const SIMPLE_TYPES = [
   'hidden',
   'data_column',
   'color',
+  'directory_uri',
   'baseurl',
   'hidden_data',
   'genomebuild',

@@ -34,7 +34,7 @@ import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { jsonToPyValue } from './template-values.js';
 
-const TEXT_TYPES: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl']);
+const TEXT_TYPES: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl', 'directory_uri']);
 const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'data_column', 'drill_down', 'group_tag', 'genomebuild']);
 
 /** Formats a colour as a name or `#rrggbb`, which need no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */

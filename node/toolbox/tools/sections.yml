@@ -2,6 +2,9 @@
 - id: getext
   name: Get Data
   tools: [upload1, __DATA_FETCH__, ucsc_table_direct1, sra_source, ebi_sra_main]
+- id: send
+  name: Send Data
+  tools: [export_remote]
 - id: collection_operations
   name: Collection Operations
   tools:

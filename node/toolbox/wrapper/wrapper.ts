@@ -67,7 +67,11 @@ const KNOWN_ELEMENTS = new Set([
 const UNSUPPORTED_ELEMENTS = new Set(['action', 'type', 'expression', 'entry_points', 'request_param_translation']);
 
 /** Ids of the tools that the node implements itself. */
-const INTERNAL = new Set(['upload1', '__DATA_FETCH__']);
+const OWN_ACTIONS = new Map<string, ToolMetadata['action']>([
+  ['upload1', 'internal'],
+  ['__DATA_FETCH__', 'internal'],
+  ['export_remote', 'export'],
+]);
 /** The `tool_type` of tools that import data selected on an external site. */
 const DATA_SOURCE = 'data_source';
 const EXPRESSION = 'expression';
@@ -91,7 +95,7 @@ export function readTool(
   const isSource = root.attributes.tool_type === DATA_SOURCE;
   // Ignore a data source's command: it calls Galaxy's download script, which the node replaces.
   const command = isSource ? undefined : childElement(root, 'command');
-  const ownAction = isCollectionOperationId(root.attributes.id ?? '') ? 'operation' : 'internal';
+  const ownAction = OWN_ACTIONS.get(root.attributes.id ?? '') ?? 'operation';
   const isExpression = root.attributes.tool_type === EXPRESSION;
   const action = isSource ? 'source' : internal ? ownAction : isExpression ? 'expression' : 'command';
   const script = isSource ? childElement(childElement(root, 'configfiles'), 'configfile') : undefined;
@@ -233,7 +237,7 @@ function checkKind(root: XmlElement, internal: boolean, rules: ToolProfileBehavi
       throw invalidWrapperError(`the id, the name or the version is longer than ${TEXT_CHARS_MAX} characters`, root);
     }
   }
-  if (internal && !INTERNAL.has(id) && !isCollectionOperationId(id))
+  if (internal && !OWN_ACTIONS.has(id) && !isCollectionOperationId(id))
     throw unsupportedFeatureError('tool_type="node" for a tool that is not built in', root);
   if (
     toolType !== undefined &&

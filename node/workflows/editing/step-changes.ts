@@ -23,7 +23,9 @@ import { buildToolStepForm } from '../tool-form.js';
 
 /** The type of workflow input that can feed each type of tool parameter. */
 const INPUT_TYPES = new Map([
-  ...['data', 'data_collection', 'text', 'integer', 'float', 'boolean', 'color'].map((type) => [type, type] as const),
+  ...['data', 'data_collection', 'text', 'integer', 'float', 'boolean', 'color', 'directory_uri'].map(
+    (type) => [type, type] as const,
+  ),
   ['select', 'text'],
   ['genomebuild', 'text'],
   ['data_column', 'integer'],

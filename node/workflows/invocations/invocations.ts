@@ -41,6 +41,8 @@ export interface NewInvocation {
   isTidy?: boolean;
   /** Whether to notify the owner when the invocation finishes. */
   isTold?: boolean;
+  /** Returns entries that must be written together with the invocation, such as the request for its export. */
+  alongside?(invocation: string): DraftLogEntry[];
 }
 
 export class Invocations {
@@ -64,6 +66,7 @@ export class Invocations {
         isCorrected,
         isTidy,
         isTold,
+        alongside: _,
         ...one
       }): LogEntryPayload<'invocation.created'> => ({
         ...one,
@@ -77,7 +80,10 @@ export class Invocations {
         ...(isTold ? { told: true } : {}),
       }),
     );
-    const drafts = created.map((one) => createDraftEntry('invocation.created', one));
+    const drafts = created.flatMap((one, index) => [
+      createDraftEntry('invocation.created', one),
+      ...(given[index]?.alongside?.(one.id) ?? []),
+    ]);
     // The scheduler watches the account log, so it needs no separate notification.
     const { view } = await log.append(account, () => [...before, ...drafts]);
     return created.map(({ id }) => view.get('invocation', id) as InvocationRecord);

@@ -20,6 +20,8 @@ const fields = {
   tags: tagListSchema.optional(),
   deleted: z.boolean().optional(),
   archived: z.boolean().optional(),
+  /** The export with which the history was last archived. Absent up to 0.3.0. */
+  archiveExport: entityId.nullable().optional(),
   published: z.boolean().optional(),
   importable: z.boolean().optional(),
   slug: z.string().max(255).nullable().optional(),

@@ -75,6 +75,7 @@ const PARAMETERS: Record<ToolParameter['type'], string> = {
   hidden: 'a fixed text',
   data_column: 'a column of the dataset in `data_ref`',
   color: 'a colour',
+  directory_uri: 'a folder in a file source, as its URI; only the bundled tool `export_remote` can write there',
   conditional: 'one parameter that chooses a `<when>`',
   repeat: 'a group that is repeated, with `min` and `max`',
   section: 'a group with a title',
@@ -88,7 +89,7 @@ const PARAMETERS: Record<ToolParameter['type'], string> = {
 const GROUPS = ['conditional', 'repeat', 'section'];
 
 describe('parameter types', () => {
-  testSection('parameter types', PARAMETERS, ['file', 'ftpfile', 'library_data', 'directory_uri'], (type) => {
+  testSection('parameter types', PARAMETERS, ['file', 'ftpfile', 'library_data'], (type) => {
     const group = GROUPS.includes(type);
     return parseInputs(
       xml(group ? `<inputs><${type} name="a"/></inputs>` : `<inputs><param name="a" type="${type}"/></inputs>`),

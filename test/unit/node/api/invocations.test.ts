@@ -219,7 +219,10 @@ it('rejects an invalid request with the reason and changes nothing', async () =>
       { inputs: { 0: { src: 'hdca', id: dataset } } },
       `The input lines refers to the dataset ${dataset} as a collection`,
     ],
-    [{ inputs: { 0: input }, on_complete: [{ export_to_file_source: { target_uri: 'gxfiles://x' } }] }, 'Export the'],
+    [
+      { inputs: { 0: input }, on_complete: [{ export_to_file_source: { target_uri: 'gxfiles://x' } }] },
+      'are read-only',
+    ],
     [{ inputs: { 0: input }, on_complete: [{ dance: {} }] }, 'contains the unknown action "dance"'],
   ];
   for (const [sent, message] of wrong) {

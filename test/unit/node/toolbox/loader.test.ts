@@ -112,7 +112,7 @@ describe('is rejected with the reason, file and line', () => {
     ['<expression type="ecma5.1">1</expression>', '<expression>'],
     ['<entry_points><entry_point><port>80</port></entry_point></entry_points>', '<entry_points>'],
     ['<request_param_translation/>', '<request_param_translation>'],
-    ['<inputs><param name="a" type="directory_uri"/></inputs>', 'the parameter type "directory_uri"'],
+    ['<inputs><param name="a" type="library_data"/></inputs>', 'the parameter type "library_data"'],
   ])('%s', async (inside, name) => {
     const reported = await problem(`${command}\n${inside}`);
     expect(reported).toMatchObject({ file: join(folder.path, 't.xml'), line: 3 });

@@ -92,7 +92,7 @@ describe('a wrapper written while the node runs', () => {
 describe('an unsupported feature is rejected by name and line, and other tools still load', () => {
   it.each([
     ['<param name="a" type="file"/>', 'the parameter type "file"'],
-    ['<param name="a" type="directory_uri"/>', 'the parameter type "directory_uri"'],
+    ['<param name="a" type="library_data"/>', 'the parameter type "library_data"'],
     ['<param name="a" type="drill_down"><options><option name="x"/></options></param>', 'drill_down needs a value'],
     ['<param name="a" type="select"><options from_parameter="b"/></param>', '<options from_parameter="b">'],
     ['<param name="a" type="select"><options from_parameter="b"/></param>', '<options from_parameter="b">'],

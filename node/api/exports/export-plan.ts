@@ -1,0 +1,108 @@
+/** Plans the archive of an export to a file source, with the code and the access rules of downloads. */
+import { Readable } from 'node:stream';
+import type { ExportRecord } from '../../../protocol/account/kinds/export.js';
+import { hasPendingCompletionActions } from '../../../protocol/account/kinds/invocation.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { PlannedArchive } from '../../data/exports/archive-exports.js';
+import { exportErrors } from '../../data/exports/errors.js';
+import { computeHistoryDigest } from '../../data/exports/history-digest.js';
+import { ArchiveOmissions, requireUnpurged } from '../../data/exports/omissions.js';
+import type { UserRequestingDataAccess } from '../../data/sharing/access.js';
+import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
+import { planItemArchive } from '../histories/content-stores.js';
+import { planHistoryArchive } from '../histories/history-archives.js';
+import {
+  ARCHIVE_FORMATS,
+  computeArchiveLength,
+  type ExportArchive,
+  streamExportArchive,
+} from '../histories/store-download.js';
+import type { ApiDeps } from '../http/context.js';
+import { buildBioComputeObject } from '../serializers/biocompute.js';
+import {
+  findSharedInvocationHolder,
+  type InvocationArchiveDepKeys,
+  planInvocationArchive,
+} from '../workflows/invocation-archives.js';
+
+export type ExportPlanDeps = Pick<ApiDeps, InvocationArchiveDepKeys | 'jobs'>;
+
+/**
+ * Plans an export for the account whose view is `own`.
+ * @throws `exports/unfinished`, `exports/no-data`, `exports/run-stopped`, and the errors of looking up the item
+ */
+export async function planExport(
+  services: ExportPlanDeps,
+  own: AccountView,
+  record: ExportRecord,
+): Promise<PlannedArchive> {
+  // With a fixed date, every attempt and every node generates the same bytes.
+  const deps = { ...services, clock: { now: () => record.createdAt } };
+  const { histories, datasets } = deps;
+  const { of, item: id, includeFiles, includeDeleted, includeHidden } = record;
+  const reader: UserRequestingDataAccess = {
+    view: own,
+    admin: false,
+    links: new Set(record.link ? [record.link] : []),
+  };
+  const omissions = new ArchiveOmissions({ ignoresErrors: record.ignoresErrors ?? false });
+  const format = record.format === 'bco.json' ? 'tar' : ARCHIVE_FORMATS[record.format];
+  const wanted = { format, includeFiles, includeDeleted, includeHidden, omissions };
+  const forReader = (view: AccountView) => ({
+    ...wanted,
+    mayRead: view.account === own.account ? undefined : histories.items.readableBy(reader, view),
+  });
+  const planned = (view: AccountView, archive: ExportArchive): PlannedArchive => ({
+    file: {
+      path: '',
+      size: computeArchiveLength(archive),
+      open: (signal) => streamExportArchive(deps, view, archive, signal),
+    },
+    ...(omissions.warning && { message: omissions.warning }),
+  });
+
+  if (of === 'history') {
+    const { view, record: history } = await histories.readableOrNotFound(reader, id);
+    requireUnpurged(view, id);
+    // The digest comes first, so that a change while the archive is planned makes the export outdated.
+    const digest = view.account === own.account ? await computeHistoryDigest(datasets, view, history) : undefined;
+    const archive = await planHistoryArchive(deps, view, history, forReader(view));
+    const isWhole = includeFiles && !omissions.isLossy;
+    return { ...planned(view, archive), ...(digest && { digest }), ...(digest && isWhole && { isWhole }) };
+  }
+  if (of === 'invocation') {
+    const view = (await findSharedInvocationHolder(deps, reader, id)) ?? own;
+    const invocation = deps.invocations.get(view, id);
+    requireUnpurged(view, invocation.record.history);
+    if (!record.ignoresErrors) requireEnded(services, invocation, record);
+    if (record.format !== 'bco.json') {
+      return planned(view, await planInvocationArchive(deps, invocation, forReader(view)));
+    }
+    const text = Buffer.from(JSON.stringify(buildBioComputeObject(invocation, { ...deps, site: deps.siteUrl() })));
+    return { file: { path: '', size: text.length, open: () => Readable.from([text]) } };
+  }
+  const item = of === 'dataset' ? datasets.get(own, id) : deps.collections.get(own, id);
+  const archive = await planItemArchive(deps, own, item, wanted);
+  const isEmpty = item.kind === 'dataset' ? item.state !== 'deferred' : item.population.is !== 'ok';
+  if (includeFiles && isEmpty && !archive.members.some((member) => 'dataset' in member)) {
+    const reason = item.kind === 'dataset' && item.purged ? 'it was purged' : `its state is "${item.state}"`;
+    throw exportErrors('no-data', { what: `The ${of} "${item.record.name}"`, reason });
+  }
+  return planned(own, archive);
+}
+
+/** Throws until no job of a run can finish without the user. A paused job waits for the user. */
+function requireEnded({ jobs }: ExportPlanDeps, invocation: ResolvedWorkflowInvocation, wanted: ExportRecord): void {
+  const { view, record } = invocation;
+  const unfinished = (awaited: string) => exportErrors('unfinished', { what: 'The workflow run', awaited });
+  if (record.ended === undefined) throw unfinished(record.id);
+  if (wanted.isOnCompletion && record.ended.state !== 'scheduled') {
+    throw exportErrors('run-stopped', { state: record.ended.state === 'failed' ? 'failed' : 'was cancelled' });
+  }
+  const own = new Set(getAllInvocationJobs(invocation));
+  const open = view.openJobs().filter(({ id, cancelled }) => own.has(id) && !cancelled);
+  const active = open.findLast(({ id }) => jobs.local(id)?.state !== 'paused');
+  if (active) throw unfinished(active.id);
+  // Intermediate datasets are about to be deleted.
+  if (open.length === 0 && record.tidy && hasPendingCompletionActions(record)) throw unfinished(record.id);
+}
