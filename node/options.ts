@@ -78,6 +78,16 @@ export const NODE_OPTIONS = {
     false,
     "Whether this institution's users sign up and sign in only through openid.providers. Their passwords are refused; API keys still work.",
   ),
+  'accounts.authConf': defineLiveOption(
+    z.string().min(1).nullable(),
+    null,
+    "Path of a Galaxy auth_conf.xml, with which this institution's users sign in through LDAP or Active Directory.\n`galaxy-node config validate` checks it. null: Galaxy passwords only.",
+  ),
+  'accounts.recheckSeconds': defineLiveOption(
+    z.number().int().min(1).max(86_400),
+    300,
+    'How often the users of the directories in accounts.authConf are checked. Those who have left lose their sessions and API keys.',
+  ),
   'accounts.emailDomains': defineLiveOption(
     z.array(emailDomainSchema).min(1).max(1000).nullable(),
     null,

@@ -8,7 +8,7 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { runCommandAndExit } from '../cli/run.js';
 
-const LEVELS = ['note', 'waits', 'error'] as const;
+const LEVELS = ['note', 'warning', 'waits', 'error'] as const;
 
 export function addConfigValidateCommand(config: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(config.command('validate'))
@@ -20,7 +20,7 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
       runCommandAndExit(async () => {
         const reports = await checkConfigFiles(optionsOf(flags).options, systemClock);
         const problems = reports.flatMap((report) => report.problems);
-        const valid = problems.every(({ level }) => level === 'note');
+        const valid = problems.every(({ level }) => level === 'note' || level === 'warning');
         const counted = reports.flatMap(({ subject, entries }) => (entries === undefined ? [] : [[subject, entries]]));
         const entries = counted.length > 0 && { entries: Object.fromEntries(counted) };
         printResult(flags, { valid, problems, ...entries }, () => formatReports(reports, valid));
@@ -47,9 +47,10 @@ function countProblems({ problems }: ConfigFileReport): number[] {
 }
 
 function summariseReport(report: ConfigFileReport): string {
-  const [notes = 0, waits = 0, errors = 0] = countProblems(report);
+  const [notes = 0, warnings = 0, waits = 0, errors = 0] = countProblems(report);
   const { subject, entries } = report;
   const counts = [pluralise(notes, 'note'), pluralise(errors + waits, 'error')];
+  if (warnings > 0) counts.splice(1, 0, pluralise(warnings, 'warning'));
   if (entries !== undefined) counts.unshift(`${entries} in effect`);
   return `${subject.charAt(0).toUpperCase()}${subject.slice(1)}: ${counts.join(', ')}.`;
 }
@@ -57,7 +58,7 @@ function summariseReport(report: ConfigFileReport): string {
 function summariseRouting(report: ConfigFileReport | undefined): string {
   if (report === undefined)
     return 'The options are valid. No job routing is configured, so all jobs run on this machine.';
-  const [, waits = 0, errors = 0] = countProblems(report);
+  const [, , waits = 0, errors = 0] = countProblems(report);
   return errors + waits === 0
     ? 'The options and the job routing files are valid.'
     : `${pluralise(errors, 'error')}, and ${pluralise(waits, 'rule')} that this node cannot apply. Affected jobs will wait.`;

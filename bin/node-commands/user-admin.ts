@@ -74,6 +74,35 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
       run(flags, 'user-verify', { login }, ({ email }) => [`The address ${sanitiseForDisplay(email)} is confirmed.`]),
     );
 
+  addCommonFlags(user.command('vouch'))
+    .description(
+      "Connect an existing account to the institution's login, for the person who has its e-mail address there.",
+    )
+    .argument('<email>', LOGIN)
+    .option('--off', 'make it an ordinary account again, which can get a Galaxy password')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user vouch ada@example.org\n')
+    .action((login: string, flags: CommonCliFlags & { off?: boolean }) =>
+      run(flags, 'user-vouch', { login, off: flags.off ?? false }, ({ email }) => [
+        flags.off
+          ? `${sanitiseForDisplay(email)} is an ordinary account. \`galaxy-node user link\` lets its user choose a password.`
+          : `${sanitiseForDisplay(email)} now signs in with the institution's login. Its sessions, API keys and linked identities were revoked.`,
+      ]),
+    );
+
+  addCommonFlags(user.command('recheck'))
+    .description('Compare the users with the LDAP directory now. Those who have left lose their sessions and API keys.')
+    .option('--force', 'do so even if many users have disappeared at once')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user recheck\n')
+    .action((flags: CommonCliFlags & { force?: boolean }) =>
+      runCommandAndExit(async () => {
+        const report = (await send(flags, 'user-recheck', {
+          force: flags.force ?? false,
+        })) as CommandResult<'user-recheck'>;
+        printResult(flags, report, () => recheckText(report));
+        return report.problems.length === 0 ? 0 : 1;
+      }, flags),
+    );
+
   addCommonFlags(user.command('disable'))
     .description('Disable a user: sign-ins and API keys stop working immediately. All data is kept.')
     .argument('<email>', LOGIN)
@@ -164,4 +193,14 @@ function stateText({ state, admin }: UserStorageSummary): string {
 
 function quotaText(bytes: number | null): string {
   return bytes === null ? 'unlimited' : formatGalaxySize(bytes);
+}
+
+function recheckText({ checked, revoked, spared, problems }: CommandResult<'user-recheck'>): string[] {
+  return [
+    `Checked ${pluralise(checked, 'user')}.`,
+    ...revoked.map((email) => `Revoked: ${sanitiseForDisplay(email)}`),
+    ...spared.map((email) => `Missing: ${sanitiseForDisplay(email)}`),
+    ...problems,
+    ...(spared.length > 0 ? ['If they have really left, run this command with --force.'] : []),
+  ];
 }

@@ -66,6 +66,7 @@ export const peerRecordSchema = z.object({
     .object({ boot: z.number(), bootNonce: z.string(), storeId: z.string(), mark: z.number().optional() })
     .optional(),
   publicUrl: z.string().nullable(),
+  signInUrl: z.string().optional(),
   addresses: z.array(z.string()),
   version: z.string(),
   /** The oldest peer version that the node supports. */

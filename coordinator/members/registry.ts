@@ -214,7 +214,12 @@ export class MemberNodeRegistry {
   heard(
     peerId: string,
     load: PeerLoad,
-    more: { publicUrl: string | null; logPartners: readonly string[]; mark?: number | undefined },
+    more: {
+      publicUrl: string | null;
+      signInUrl?: string | undefined;
+      logPartners: readonly string[];
+      mark?: number | undefined;
+    },
   ): void {
     const entry = this.requireEntry(peerId);
     if (entry.load !== undefined && load.sequence <= entry.load.sequence) return;
@@ -225,6 +230,10 @@ export class MemberNodeRegistry {
     if (more.publicUrl !== entry.record.publicUrl) {
       entry.record = { ...entry.record, publicUrl: more.publicUrl };
       entry.url = createInitialPublicUrlCheck(more.publicUrl);
+      this.writer.persist(entry.record);
+    }
+    if (more.signInUrl !== entry.record.signInUrl) {
+      entry.record = { ...entry.record, signInUrl: more.signInUrl };
       this.writer.persist(entry.record);
     }
     const { last } = entry.record;

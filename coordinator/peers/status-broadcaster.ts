@@ -71,6 +71,7 @@ export function toPeerStatus(peer: CoordinatorPeerView): PeerStatus {
     ...(peer.awayUntil === undefined ? {} : { awayUntil: Math.round(peer.awayUntil) }),
     addresses: record.addresses.slice(0, 32),
     publicUrl: peer.url.verified ? record.publicUrl : null,
+    ...(record.signInUrl ? { signInUrl: record.signInUrl } : {}),
     ...(record.readsGuests ? { readsGuests: true } : {}),
     ...(record.last ? { version: record.version } : {}),
     capacityBytes: record.capacityBytes,

@@ -68,6 +68,8 @@ import { UserRoleAndGroupService } from './roles.js';
 import { ToolCredentials } from './tool-credentials/tool-credentials.js';
 import { DiskQuotaChecker } from './usage.js';
 import { UserLookup } from './user-lookup.js';
+import { type PasswordAttempt, PasswordRules, type SignInSite } from './vouching/password-rules.js';
+import { VouchedUsers } from './vouching/vouched-users.js';
 
 /** Programs written against 0.2.0 omit the guards, so each is checked for at run time. */
 export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | 'isOwnUser'> {
@@ -88,6 +90,8 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
   /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */
   visitors?: Pick<AnonymousUsersDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   userHomes?: RemoteUserAdministrationDeps['userHomes'];
+  /** Lists one node of each institution in the network that signs its users in by a directory or proxy. */
+  signInSites?: () => SignInSite[];
   isErased: (account: string) => boolean;
   /** Whether the node or its network has imported a Galaxy server. */
   hasImports?: () => boolean;
@@ -132,7 +136,9 @@ export class Accounts implements LifecycleService {
   readonly remote: RemoteUserAdministration;
   readonly administration: UserAdministration;
   readonly people: UserLookup;
-  private readonly logins: LoginVerifier;
+  readonly vouched: VouchedUsers;
+  readonly passwordRules: PasswordRules;
+  readonly logins: LoginVerifier;
   private readonly passwordChanges: PasswordChanges;
   private unsubscribe: (() => void) | undefined;
 
@@ -170,6 +176,8 @@ export class Accounts implements LifecycleService {
     this.remote = new RemoteUserAdministration(deps);
     this.administration = new UserAdministration({ ...deps, accounts: this });
     this.people = new UserLookup({ ...deps, accounts: this });
+    this.vouched = new VouchedUsers({ ...deps, accounts: this });
+    this.passwordRules = new PasswordRules({ ...deps, accounts: this, logins: this.logins });
     this.identities = new LinkedIdentities(deps);
     this.keys = new AccountApiKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
     const { logins, admission, identities, keys } = this;
@@ -192,7 +200,7 @@ export class Accounts implements LifecycleService {
 
   /**
    * Creates an account and signs it in. `visitor` is an anonymous account to convert, retaining its data. `source` says
-   * who supplied the e-mail address.
+   * who supplied the e-mail address. `id` is the account's id, if the caller has chosen it.
    * @throws admission policy errors, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`,
    * `accounts/busy`, `directory/away`
    */
@@ -200,6 +208,7 @@ export class Accounts implements LifecycleService {
     request: { email: string; username: string; password: string; confirm?: string | null },
     visitor?: string,
     source: EmailAddressSource = 'admin',
+    id = visitor,
   ): Promise<SignInResult> {
     const email = checkEmail(request.email);
     this.admission.require({ action: 'sign-up', email, source });
@@ -209,7 +218,7 @@ export class Accounts implements LifecycleService {
     if (await this.byLogin(email)) throw accountErrors('email-exists', { email });
     if (await this.byLogin(username)) throw accountErrors('username-exists');
     const passwordHash = await this.logins.hash(password);
-    const account = visitor ?? this.deps.ids.next();
+    const account = id ?? this.deps.ids.next();
     const claimed = await this.deps.directory
       .claim({ account, email, username, passwordHash })
       .catch((error: unknown) => Promise.reject(toDuplicateNameError(error, email)));
@@ -223,12 +232,18 @@ export class Accounts implements LifecycleService {
    * @throws `accounts/provider-only`, `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/deleted`,
    * `accounts/busy`, `directory/away`
    */
-  async signIn(attempt: { login: string; password: string; from: string }): Promise<SignInResult> {
+  async signIn(attempt: PasswordAttempt): Promise<SignInResult> {
     const { audit } = this.deps;
     try {
-      const signedIn = await this.checkSignIn(attempt);
-      await audit?.record({ type: 'sign-in', actor: signedIn.account, via: 'password' });
-      return signedIn;
+      const { login, password, from } = attempt;
+      const checkLocally = async () => {
+        const signedIn = await this.checkSignIn(login, password);
+        await audit?.record({ type: 'sign-in', actor: signedIn.account, via: 'password' });
+        return signedIn;
+      };
+      return await this.logins.withThrottle(login, from, () =>
+        this.passwordRules.isInUse ? this.passwordRules.signIn(attempt, checkLocally) : checkLocally(),
+      );
     } catch (error) {
       // Throttled attempts are not audited, because they are free to send and could flood the log.
       if (audit && isDomainError(error) && ['unauthenticated', 'forbidden'].includes(error.kind)) {
@@ -239,15 +254,15 @@ export class Accounts implements LifecycleService {
     }
   }
 
-  private async checkSignIn(attempt: Parameters<LoginVerifier['check']>[0]): Promise<SignInResult> {
-    const { account: found, handOff } = await this.logins.check(attempt);
+  private async checkSignIn(login: string, password: string): Promise<SignInResult> {
+    const { account: found, handOff } = await this.logins.verify(login, password);
     const here = this.isHome(found.account);
     if (here) {
       this.admission.require({ action: 'use-password' }, found.account);
       await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
       // A new hash ends the network's sessions, including the hand-off that the directory has just issued.
-      if (await this.passwordChanges.replaceWrappedHash(found, attempt.password)) return this.checkSignIn(attempt);
+      if (await this.passwordChanges.replaceWrappedHash(found, password)) return this.checkSignIn(login, password);
     }
     // Administrators with another home node also get a session on this node, so its password rules apply.
     if (!here && this.isAdmin(found.account)) this.admission.require({ action: 'use-password' }, found.account);
@@ -321,7 +336,8 @@ export class Accounts implements LifecycleService {
    * Changes the password and revokes all existing sessions.
    * @throws `accounts/invalid`, `accounts/wrong-password`
    */
-  changePassword(account: string, change: PasswordChangeRequest): Promise<void> {
+  async changePassword(account: string, change: PasswordChangeRequest): Promise<void> {
+    await this.passwordRules.require(account, change.current === undefined ? 'set' : 'change');
     return this.passwordChanges.change(account, change);
   }
 
@@ -473,7 +489,7 @@ export class Accounts implements LifecycleService {
   }
 
   /** Completes a sign-in that was authenticated without a password. This node must be the account's home. */
-  async signedIn(account: string, via?: 'provider' | 'password-link'): Promise<SignInResult> {
+  async signedIn(account: string, via?: 'provider' | 'password-link' | 'institution'): Promise<SignInResult> {
     await this.mustBeHere(account);
     if (via !== undefined) await this.deps.audit?.record({ type: 'sign-in', actor: account, via });
     return { account, home: this.deps.signer.peerId, here: true, ...(await this.handOff(account)) };
@@ -502,7 +518,8 @@ export class Accounts implements LifecycleService {
     return known ? this.deps.accountLog.view(account) : undefined;
   }
 
-  private async ensureCreated(known: UserDirectoryAccount, source: EmailAddressSource): Promise<void> {
+  /** Writes the first entries of an account that the directory has registered, unless they exist. */
+  async ensureCreated(known: UserDirectoryAccount, source: EmailAddressSource): Promise<void> {
     const { account, email, username, passwordHash } = known;
     const view = await this.deps.accountLog.view(account);
     const isDone = (record: AccountRecord | undefined) => record !== undefined && !isAnonymousAccount(record);

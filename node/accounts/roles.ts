@@ -19,7 +19,7 @@ export type Role = RoleGroupOrQuota<'role'>;
 export type UserGroup = RoleGroupOrQuota<'group'>;
 
 /** Maximum number of roles, of groups and of quotas, all of which are held in memory. */
-const ENTRIES_MAX = 10_000;
+export const ROLES_MAX = 10_000;
 
 export class UserRoleAndGroupService {
   private readonly rights: RoleGroupQuotaStore;
@@ -170,7 +170,7 @@ export class UserRoleAndGroupService {
     const direct = rights.role.find('users', account).map(({ id }) => id);
     const byGroups = listUserGroups(rights, account).flatMap(({ roles }) => roles);
     const found = new Set([...direct, ...byGroups].filter((id) => rights.role.get(id)?.deleted === false));
-    if (cache.size >= ENTRIES_MAX) cache.clear();
+    if (cache.size >= ROLES_MAX) cache.clear();
     this.roleCache.set(rights, cache.set(account, found));
     return found;
   }
@@ -193,7 +193,7 @@ export function assertRoleGroupQuotaNameAvailable(
   name: string,
   except?: string,
 ): void {
-  if (except === undefined && known.size >= ENTRIES_MAX) throw accountErrors('too-many', { kind, max: ENTRIES_MAX });
+  if (except === undefined && known.size >= ROLES_MAX) throw accountErrors('too-many', { kind, max: ROLES_MAX });
   for (const one of known.find?.('name', name) ?? known.values()) {
     if (one.name !== name || one.id === except) continue;
     throw kind === 'quota' ? accountErrors('quota-exists', { name }) : accountErrors('name-taken', { kind, name });

@@ -67,6 +67,7 @@ import { notificationRoutes } from './users/notifications.js';
 import { openIdRoutes } from './users/openid.js';
 import { quotaRoutes } from './users/quotas.js';
 import { roleRoutes } from './users/roles.js';
+import { signInSiteRoutes } from './users/sign-in-site.js';
 import { toolCredentialRoutes } from './users/tool-credentials.js';
 import { userFormRoutes } from './users/user-forms.js';
 import { userApiKeyRoutes } from './users/user-keys.js';
@@ -147,6 +148,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   adminFormRoutes,
   impersonationRoutes,
   openIdRoutes,
+  signInSiteRoutes,
   invocationRoutes,
   invocationArchiveRoutes,
   invocationLinkRoutes,

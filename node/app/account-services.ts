@@ -1,8 +1,10 @@
 /** Builds the services that notify users and sign them in. Called by services.ts. */
 
+import { httpBaseUrlSchema } from '../../protocol/calls/shapes.js';
 import { EmailVerification } from '../accounts/admission/email-verification.js';
 import { assertOptionsAllowSignIn } from '../accounts/admission/policy.js';
 import { PasswordResetLinks } from '../accounts/auth/password-links.js';
+import { LdapService } from '../accounts/ldap/ldap.js';
 import { createMailTransport } from '../accounts/mail/from-options.js';
 import { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { BroadcastNotifications } from '../accounts/notifications/broadcasts.js';
@@ -60,5 +62,31 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
     openId,
     elsewhere: () => neighbours.now.accountCalls,
   });
-  return { mail, notices, passwords, verification, notifications, broadcasts, landings, identities, openId, entrance };
+  const namesOf = async (account: string) =>
+    (await log.view(account, { inPassing: true })).get('account', account) ?? neighbours.directory.byId(account);
+  const ldap = lifecycle.add('LDAP', new LdapService({ accounts, namesOf, clock, log: logger }, options));
+  core.live.prepare(['accounts.authConf', 'accounts.recheckSeconds'], (next) =>
+    ldap.prepare(next['accounts.authConf']),
+  );
+  return {
+    ldap,
+    mail,
+    notices,
+    passwords,
+    verification,
+    notifications,
+    broadcasts,
+    landings,
+    identities,
+    openId,
+    entrance,
+  };
+}
+
+/** Returns the address at which this node signs its institution's users in, if it does. */
+export function getSignInUrl({ accounts, options }: Pick<NodeCore, 'accounts' | 'options'>): string | undefined {
+  if (!accounts.vouched.isOffered) return undefined;
+  return (
+    httpBaseUrlSchema.safeParse(options.publicUrl).data ?? httpBaseUrlSchema.safeParse(`http://${options.listen}`).data
+  );
 }

@@ -25,10 +25,25 @@ const checkJobRouting: ConfigFileCheck = async (options, clock) => {
   return isEmpty && problems.length === 0 ? undefined : { subject: JOB_ROUTING_SUBJECT, problems };
 };
 
+const checkAuthConf: ConfigFileCheck = async (options) => {
+  const file = options['accounts.authConf'];
+  if (file === null) return undefined;
+  const { readAuthConf } = await import('../accounts/ldap/auth-conf.js');
+  const { authenticators, problems } = await readAuthConf(file);
+  if (!options.allowRegistration && authenticators.some(({ directory }) => directory?.registration.isAutomatic)) {
+    const message =
+      'It has no effect while allowRegistration is false. To stop only the sign-up form, use allow-register.';
+    problems.push({ level: 'warning', file, entity: 'auto-register', message });
+  }
+  const entries = authenticators.filter(({ kind, directory }) => kind === 'local' || directory).length;
+  return { subject: 'authenticators', entries, problems };
+};
+
 export const JOB_ROUTING_SUBJECT = 'job routing';
 
 const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
   // In the order of the report.
+  checkAuthConf,
   checkJobRouting,
 ];
 

@@ -430,6 +430,7 @@ function createAccounts(
         },
         trust: sessionTrust,
         userHomes: () => neighbours.now.userHomes,
+        signInSites: () => neighbours.now.listSignInSites?.() ?? [],
         audit,
         isOwnUser,
         hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),

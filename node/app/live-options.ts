@@ -50,7 +50,7 @@ export function registerOptionChangeHandlers(
     return () => parts.mail.use(carrier);
   });
   live.prepare(['openid.providers'], async (next) => () => parts.openId.use(next['openid.providers']));
-  live.prepare(['openid.providers', 'accounts.providerOnly'], async (next) => {
+  live.prepare(['openid.providers', 'accounts.providerOnly', 'accounts.authConf'], async (next) => {
     assertOptionsAllowSignIn(next);
     return () => {};
   });

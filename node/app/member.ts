@@ -15,6 +15,7 @@ import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { canServeImports, FIRST_VERSION_THAT_SERVES_IMPORTS } from '../../protocol/wire/versions.js';
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { UserDirectory } from '../accounts/directory.js';
+import type { SignInSite } from '../accounts/vouching/password-rules.js';
 import type { TemporaryNodeShutdown } from '../network/away/absence.js';
 import type { ToolAndDataBundleService } from '../network/bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from '../network/deletion/deletion-policy.js';
@@ -27,6 +28,7 @@ import type { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { toWaitingChanges } from '../network/homes/stranded-changes.js';
 import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.js';
 import { DataLibraryAccountLogLocator } from '../network/institutions/library-links.js';
+import { selectSignInSites } from '../network/institutions/sign-in-sites.js';
 import type { HomeNodePreference, JoinedNetworkClient, NodeNetworkMetrics } from '../network/network-client.js';
 import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
 import { describeOtherNode } from '../network/node-names.js';
@@ -42,6 +44,7 @@ import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { BlobFetchCountsByLookupMethod } from '../peers/replication-channels.js';
 import { findStandbyFileSource } from '../peers/standby-files.js';
+import { getSignInUrl } from './account-services.js';
 import type { ProxyAndFallbackRoutingServices } from './member-failover.js';
 import { createNodePeerNetwork, type JoinedNodeServicesDeps } from './member-peers.js';
 import { MemberNodeServices } from './member-services.js';
@@ -210,6 +213,14 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       ...(isReady ? [] : [{ name: 'the coordinator', version }]),
       ...peers.listOlderThan(FIRST_VERSION_THAT_SERVES_IMPORTS),
     ];
+  }
+
+  listSignInSites(): SignInSite[] {
+    const { peers, members } = this.network;
+    const { core } = this.deps;
+    const state = core.gate.frozen ? 'draining' : 'serving';
+    const own = { peerId: core.key.peerId, state, routable: true, signInUrl: getSignInUrl(core) } as const;
+    return selectSignInSites([...peers.statuses(), own], (peer) => members.get(peer) && members.institutionOf(peer));
   }
 
   async findImportLogs(): Promise<string[]> {

@@ -16,6 +16,7 @@ import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { ReplicationLedger } from '../network/replication/ledger.js';
 import { ReplicationDurabilityTracker } from '../network/replication/replication.js';
 import { WriteReplicationWaiter } from '../network/replication/second-holder.js';
+import { getSignInUrl } from './account-services.js';
 import type { NodeCore } from './core.js';
 import type { AccountErasureServices } from './erasure.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
@@ -150,7 +151,8 @@ export async function startMemberNetworkClient(
   await member.start();
 }
 
-function currentLoad({ core: { options, blobs }, domain: { jobs, volunteers }, replication, drain }: NodeServices) {
+function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }: NodeServices) {
+  const { options, blobs } = core;
   const helping = volunteers.summary();
   const { queued, running, slots } = jobs.counts();
   const { atRisk, localOnly } = replication.shownStatus();
@@ -167,6 +169,7 @@ function currentLoad({ core: { options, blobs }, domain: { jobs, volunteers }, r
     localOnlyBytes: localOnly?.bytes,
     volunteers: helping.connected > 0 ? helping : undefined,
     publicUrl: options.publicUrl,
+    signInUrl: getSignInUrl(core),
   };
 }
 

@@ -7,6 +7,9 @@ import { z } from 'zod';
 import { formatGalaxySize, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
+import { accountErrors } from '../accounts/errors.js';
+import type { LdapService } from '../accounts/ldap/ldap.js';
+import { ANY_LDAP_SOURCE, type LdapCheckReport } from '../accounts/ldap/recheck.js';
 import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
 import { listUserStorageSummaries, summarizeUserStorage, type UserStorageSummary } from '../accounts/user-summary.js';
@@ -17,6 +20,8 @@ export interface UserAdminCommandDeps {
   accounts: Accounts;
   /** The history service, available only while the node is running. */
   histories?: PurgeUserDeps['histories'];
+  /** Available only while the node is running. */
+  ldap?: Pick<LdapService, 'check'> | undefined;
   /** True for a stopped member, which cannot know whether its accounts have moved to other nodes. */
   mayHaveMoved?: boolean;
 }
@@ -36,6 +41,9 @@ export interface UserAdminCommands {
   'user-show': Command<CliUserDetails>;
   'user-revoke': Command<UserStorageSummary & { keys: number; networkSessionsEnded: boolean }>;
   'user-verify': Command<UserStorageSummary>;
+  'user-vouch': Command<UserStorageSummary>;
+  /** Lists accounts by their addresses. */
+  'user-recheck': Command<LdapCheckReport>;
   'user-disable': Command<UserStorageSummary>;
   'user-delete': Command<UserStorageSummary>;
   'user-quota': Command<UserStorageSummary>;
@@ -51,6 +59,7 @@ const DEFAULT_QUOTA = 'Default for users';
 export function createUserAdminHandlers({
   accounts,
   histories,
+  ldap,
   mayHaveMoved = false,
 }: UserAdminCommandDeps): UserAdminCommands {
   const summary = async (account: string) =>
@@ -101,6 +110,28 @@ export function createUserAdminHandlers({
       const account = await writable(args);
       await runAdminActionOnUser({ accounts }, account, { type: 'verify' });
       return summary(account);
+    },
+    async 'user-vouch'(args) {
+      const request = parseControlCommandArguments(z.object({ login, off: z.boolean() }), args);
+      const account = await writable(request);
+      if (!(await accounts.vouched.isOwn(account))) throw accountErrors('other-institution');
+      const user = await summary(account);
+      if (request.off) await accounts.vouched.release(account);
+      else {
+        // Whoever registered the address, or had the account before, must not keep a way into it.
+        await runAdminActionOnUser({ accounts }, account, { type: 'revoke-access', identities: true });
+        await accounts.vouched.expect(account, user.email, ANY_LDAP_SOURCE, 'expected');
+      }
+      return user;
+    },
+    async 'user-recheck'(args) {
+      const { force } = parseControlCommandArguments(z.object({ force: z.boolean() }), args);
+      if (ldap === undefined) throw nodeCliCommandErrors('needs-running', { reason: 'it asks the directory' });
+      const report = await ldap.check(force);
+      const records = await accounts.administration.recordsOf([...report.revoked, ...report.spared]);
+      const addresses = new Map(records.map(({ id, email }) => [id, email]));
+      const named = (ids: string[]) => ids.map((id) => addresses.get(id) ?? id);
+      return { ...report, revoked: named(report.revoked), spared: named(report.spared) };
     },
     async 'user-disable'(args) {
       const request = parseControlCommandArguments(z.object({ login, disabled: z.boolean() }), args);

@@ -18,9 +18,10 @@ export interface ConfigFileProblem extends ConfigFilePlace {
   message: string;
   /**
    * `error`: invalid. `waits`: a routing rule that is valid in Galaxy but unsupported, so that its jobs wait. `note`:
-   * the entry or key has no effect, and the rest works. Only notes leave a configuration valid.
+   * the entry or key has no effect, and the rest works. `warning`: it works, but less safely or for fewer users than
+   * its author may expect. Only notes and warnings leave a configuration valid.
    */
-  level: 'error' | 'waits' | 'note';
+  level: 'error' | 'waits' | 'warning' | 'note';
 }
 
 export function formatConfigPlace({ file, line, entity }: ConfigFilePlace): string {
@@ -61,6 +62,7 @@ export function logConfigProblems(log: Pick<Logger, 'warn' | 'info'>, problems: 
   for (const problem of sorted.slice(0, PROBLEMS_LOGGED_MAX)) {
     const data = { problem: formatConfigProblem(problem) };
     if (problem.level === 'note') log.info(data, 'an entry of a configuration file has no effect');
+    else if (problem.level === 'warning') log.warn(data, 'an entry of a configuration file needs attention');
     else log.warn(data, 'an entry of a configuration file cannot be applied');
   }
   const more = sorted.length - PROBLEMS_LOGGED_MAX;

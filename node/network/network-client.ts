@@ -19,6 +19,7 @@ import { DelegatingUserDirectory } from '../accounts/current-directory.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import { accountErrors } from '../accounts/errors.js';
 import type { HomeNodeOpenIdSignInClient } from '../accounts/openid/sign-in.js';
+import type { SignInSite } from '../accounts/vouching/password-rules.js';
 import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { LibraryDatasetCopyRestrictor } from '../data/sharing/copy-restrictions.js';
 import type { OtherNodeSharedItemAccess } from '../data/sharing/owners.js';
@@ -111,6 +112,8 @@ export interface NetworkAccountsClient {
   readonly otherHomes: OtherNodeSharedItemAccess;
   /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
   readonly userHomes?: RemoteUserAdministrationClient;
+  /** Lists one node of each institution that signs its users in. Absent on a standalone node. */
+  listSignInSites?(): SignInSite[];
   readonly libraryLinks?: Pick<DataLibraryAccountLogLocator, 'of'>;
   /** Returns the logs that record an imported Galaxy server at those peers that respond. Absent on a standalone node. */
   findImportLogs?(): Promise<string[]>;

@@ -35,6 +35,18 @@ import { NodeListScanThrottle } from './paced.js';
 const FILE_BYTES_MAX = 16 * 2 ** 20;
 const peerFile = z.object({ peers: z.array(peerStatusSchema).max(TRACKED_PEERS_MAX) });
 
+/** The fields of a status whose change is worth saving. */
+const STABLE_FIELDS = [
+  'peerId',
+  'state',
+  'addresses',
+  'publicUrl',
+  'signInUrl',
+  'capacityBytes',
+  'readsGuests',
+  'version',
+] as const;
+
 /** The members' own failure detection results, which apply only while the coordinator is unreachable (`counts`). */
 export interface GossipLivenessView {
   get: FailureDetectionService['get'];
@@ -310,17 +322,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   }
 
   private serializeStableFields(): string {
-    return JSON.stringify(
-      [...this.known.values()].map(({ peerId, state, addresses, publicUrl, capacityBytes, readsGuests, version }) => [
-        peerId,
-        state,
-        addresses,
-        publicUrl,
-        capacityBytes,
-        readsGuests,
-        version,
-      ]),
-    );
+    return JSON.stringify([...this.known.values()].map((peer) => STABLE_FIELDS.map((field) => peer[field])));
   }
 
   private listDialable() {

@@ -40,6 +40,8 @@ export interface LocalNodeHealthCheckFacts {
   isolationProblem?: JobIsolationProblem | undefined;
   /** Why queued e-mail could not be sent. */
   mailProblem?: string | undefined;
+  /** What the last check of the LDAP directory's users could not do. */
+  ldapProblems?: readonly string[] | undefined;
   /** Whether `replication.hours` is set. */
   hasHours: boolean;
   /** Age of the oldest file that has no copy on another holder. */
@@ -78,6 +80,8 @@ export function findNodeHealthIssues(
     note('notice', 'The job lock is on, so no jobs start.', "Turn off the job lock in Galaxy's admin pages.");
   if (inputs.isolationProblem)
     note('notice', formatIsolationWarning(inputs.isolationProblem), inputs.isolationProblem.remedy);
+  for (const what of inputs.ldapProblems ?? [])
+    note('problem', what, 'Check the directory and accounts.authConf, then run `galaxy-node user recheck`.');
   if (inputs.mailProblem)
     note(
       'notice',

@@ -15,7 +15,7 @@ export interface WebClientPageOptions {
   scripts?: readonly string[];
   hasInteractiveTools?: boolean | undefined;
   /** Network settings for follow.js. Undefined on a standalone node, which does not load that script. */
-  network?: { url: string; account: string | null } | undefined;
+  network?: { url: string; account: string | null; signInSites?: unknown } | undefined;
 }
 
 export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
@@ -26,6 +26,7 @@ export const SIGN_IN_RELOAD_SCRIPT_PATH = '/static/galaxy-node/signed-in.js';
 export const API_KEYS_SCRIPT_PATH = '/static/galaxy-node/api-keys.js';
 export const LIST_ROWS_SCRIPT_PATH = '/static/galaxy-node/lists.js';
 export const SHARED_RUNS_SCRIPT_PATH = '/static/galaxy-node/shared-runs.js';
+export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
 
 /**
@@ -77,6 +78,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
     API_KEYS_SCRIPT_PATH,
     LIST_ROWS_SCRIPT_PATH,
     SHARED_RUNS_SCRIPT_PATH,
+    ...(page.network?.signInSites ? [SIGN_IN_SITES_SCRIPT_PATH] : []),
   ];
   const paths = [...(network === undefined ? [] : [HOME_NODE_REDIRECT_SCRIPT_PATH]), ...own, ...scripts];
   const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');

@@ -28,6 +28,7 @@ import { toolRequestRecordKind } from './kinds/tool-request.js';
 import { handedOverUploadKind } from './kinds/upload.js';
 import { userDefinedToolRecordKind } from './kinds/user-tool.js';
 import { visualizationRecordKind, visualizationRevisionRecordKind } from './kinds/visualization.js';
+import { vouchedUserKind } from './kinds/vouched-user.js';
 import { workflowKind, workflowVersionKind } from './kinds/workflow.js';
 
 export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
@@ -65,6 +66,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   institutionRole: institutionRoleRecordKind,
   group: userGroupRecordKind,
   quota: quotaRecordKind,
+  vouchedUser: vouchedUserKind,
   importedServer: importedServerKind,
   importedAlias: importedAliasKind,
   importedAliasTable: importedAliasTableKind,

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { timestampSchema } from '../account/kind.js';
 import { defineCall } from '../wire/rpc.js';
-import { entityId } from './shapes.js';
+import { entityId, peerId, signedTokenSchema } from './shapes.js';
 
 const text = z.string().max(2048);
 const notification = z.object({
@@ -33,6 +33,8 @@ const userAction = z.discriminatedUnion('type', [
   z.object({ type: z.literal('notify'), notification }),
   /** Sets whether volunteers may see the user's data. Since 0.4.0. */
   z.object({ type: z.literal('volunteers'), allowed: z.boolean() }),
+  /** Signs in a user whom the institution's directory or proxy has authenticated. Since 0.4.0. */
+  z.object({ type: z.literal('sign-in') }),
 ]);
 export type AdminActionOnUser = z.output<typeof userAction>;
 
@@ -51,6 +53,7 @@ export const adminActionResultSchemas = {
   'sign-out': nothing,
   notify: z.object({ sent: z.boolean() }),
   volunteers: nothing,
+  'sign-in': z.object({ home: peerId, handOff: signedTokenSchema.optional() }),
 };
 export type AdminActionResult<A extends AdminActionOnUser> = z.output<(typeof adminActionResultSchemas)[A['type']]>;
 

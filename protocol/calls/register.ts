@@ -120,6 +120,8 @@ export const HEARTBEAT_FAILING_TASKS_MAX = 5;
 export const nodeToCoordinatorHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
   publicUrl: httpBaseUrlSchema.nullable(),
+  /** The node's own address, if it signs its institution's users in by a directory or proxy. Since 0.4.0. */
+  signInUrl: httpBaseUrlSchema.optional(),
   /** Peers that follow this node's journal. */
   logPartners: z.array(peerId).max(8),
   /**
@@ -213,6 +215,8 @@ export const peerStatusSchema = z.object({
   awayUntil: unixMillisSchema.optional(),
   addresses: multiaddrs,
   publicUrl: z.string().max(512).nullable(),
+  /** Where the peer signs its institution's users in, if it does. It is not verified, and may be on a private network. */
+  signInUrl: httpBaseUrlSchema.optional(),
   /** Whether the peer accepts log segments written by temporary homes. */
   readsGuests: z.boolean().optional(),
   /** The version that the peer last registered with. Coordinators before 0.3.0 omit it. */

@@ -146,6 +146,7 @@ export class UserAdministration {
   async erase(account: string): Promise<void> {
     const { accounts } = this.deps;
     await accounts.admins.revoke(account);
+    await accounts.vouched.release(account);
     await accounts.roles.removeUser(account);
     await accounts.quotas.removeUser(account);
     await accounts.visitors.signedUp(account);

@@ -144,6 +144,11 @@ async function runLocally(
       if (action.session === undefined) await accounts.signOutEverywhere(account);
       else await accounts.signOut({ account, id: action.session });
       return {};
+    case 'sign-in': {
+      if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
+      const { here: _, account: __, ...signedIn } = await accounts.signedIn(account);
+      return signedIn;
+    }
     case 'volunteers':
       await accounts.setPreferences(account, buildVolunteerChoice(action.allowed));
       return {};

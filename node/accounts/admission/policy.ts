@@ -75,8 +75,9 @@ export function hasSignUpOrSignInRestrictions(rules: SignUpAndSignInRules): bool
  * @throws `accounts/no-provider`
  */
 export function assertOptionsAllowSignIn(
-  options: SignUpAndSignInRules & { 'openid.providers': readonly unknown[] },
+  options: SignUpAndSignInRules & { 'openid.providers': readonly unknown[]; 'accounts.authConf'?: string | null },
 ): void {
+  if (options['accounts.authConf']) return;
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
 }
 

@@ -26,6 +26,7 @@ import { type PasswordHasher, type PasswordHashingOptions, PasswordHashingServic
 const CONCURRENT_MAX = 16;
 const WAITING_MAX = 1024;
 const WAIT_MS = 60_000;
+const WRONG_GUESS = /^(accounts|vouching)\/(wrong-login|wrong-password|other-place)$/;
 
 export interface LoginVerifierDeps {
   directory: Pick<UserDirectory, 'signIn'>;
@@ -93,7 +94,19 @@ export class LoginVerifier {
     });
   }
 
-  private withThrottle<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
+  /** Takes as long as the check of a password, so that timing does not reveal whether a login exists. */
+  async verifyNobody(): Promise<void> {
+    await this.passwords.verifyNobody('not the typed password');
+  }
+
+  /** Whether the password is that of an account whose home is this node. Sends it nowhere, and does not throttle. */
+  async matchesHeld(account: string, password: string): Promise<boolean> {
+    const record = (await this.deps.accountLog.view(account)).get('account', account);
+    return record !== undefined && this.passwords.verify(record.passwordHash, password);
+  }
+
+  /** Runs the check of a password under the limits on attempts. Calls must not be nested. */
+  withThrottle<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
     return this.guesses.run(this.attempts.allowances(login, from), async () => {
       try {
         const found = await check();
@@ -101,14 +114,14 @@ export class LoginVerifier {
         return found;
       } catch (error) {
         // Count only wrong passwords as failures, not a busy or unreachable directory.
-        const isWrong = isDomainError(error, 'accounts/wrong-login') || isDomainError(error, 'accounts/wrong-password');
-        if (isWrong) this.attempts.failed(login, from);
+        if (isDomainError(error) && WRONG_GUESS.test(error.code)) this.attempts.failed(login, from);
         throw error;
       }
     });
   }
 
-  private async verify(login: string, password: string): Promise<VerifiedSignIn> {
+  /** Like `check`, for a caller that is already inside `withThrottle`. */
+  async verify(login: string, password: string): Promise<VerifiedSignIn> {
     try {
       return await this.deps.directory.signIn(login, password, this.passwords);
     } catch (error) {

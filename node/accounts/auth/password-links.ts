@@ -43,7 +43,7 @@ export interface HomeNodePasswordResetClient {
 
 export interface PasswordResetLinksDeps {
   accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
-    Partial<Pick<Accounts, 'admission' | 'keys'>>;
+    Partial<Pick<Accounts, 'admission' | 'keys' | 'passwordRules'>>;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   leases: AccountLogWriteLeaseSource;
   signer: Signer;
@@ -66,6 +66,7 @@ export class PasswordResetLinks {
     const { leases, signer, clock, url } = this.deps;
     const { passwordHash, deleted } = await this.deps.accounts.record(account);
     if (deleted) throw accountErrors('deleted');
+    await this.deps.accounts.passwordRules?.require(account, 'set');
     const lease = leases.current(account);
     const token = signToken(signer, KIND, {
       account,
@@ -92,6 +93,12 @@ export class PasswordResetLinks {
     const { accounts, mail, clock } = this.deps;
     const { email, username, deleted } = await accounts.record(account);
     if (deleted || accounts.admission?.allowsPassword(account) === false) return;
+    try {
+      await accounts.passwordRules?.require(account, 'mail');
+    } catch (error) {
+      if (isDomainError(error) && error.kind === 'forbidden') return;
+      throw error;
+    }
     const { url } = await this.issue(account, MAIL_LINK_LIFETIME_MS);
     await mail.send({
       // A fixed id queues at most one reset e-mail per account, which limits flooding by repeated requests.

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import { getViewerLinkAccount } from '../../../protocol/wire/viewer-links.js';
 import { accountOfApiKey, getApiKeyHashFromLogin, getApiKeyLogin } from '../../accounts/auth/api-keys.js';
+import { isRelayedRequest } from '../http/administration.js';
 import { getRequestApiKey, isMasterKey, SESSION_COOKIE } from '../http/auth.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
 import { parseBasicAuth } from '../users/user-keys.js';
@@ -83,4 +84,17 @@ export async function isNetworkWideUrlUnreachable(
   context: Pick<ApiRouteDepsAndOptions, 'server'>,
 ): Promise<boolean> {
   return !isAddressedToNetworkWideHost(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
+}
+
+/** Whether the request may be passed on to the account's home. It may not if it could contain an institution's password. */
+export async function mayForwardPassword(
+  request: FastifyRequest,
+  context: ApiRouteDepsAndOptions,
+  user: AccountIdOrLogin,
+): Promise<boolean> {
+  if (!('login' in user) || ![BASIC_AUTH_PATH, '/user/login'].includes(request.routeOptions.url ?? '')) return true;
+  const routes = context.server.detour?.()?.routes;
+  return context.accounts.passwordRules.mayForward(user.login, isRelayedRequest(request), async () =>
+    routes?.searchOwner(user, request.clientAddress),
+  );
 }

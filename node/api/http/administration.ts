@@ -54,6 +54,11 @@ export function markForHomeRouting(request: FastifyRequest): void {
   meantForHome.add(request);
 }
 
+/** Whether the request came through a peer or the network's shared host name, where no institution's password belongs. */
+export function isRelayedRequest(request: FastifyRequest): boolean {
+  return !isDirectClientRequest(request) || meantForHome.has(request);
+}
+
 /** Whether the request administers this node. Used only for routing, so trusting `Referer` grants no rights. */
 export function isAdministrationRequest(request: FastifyRequest): boolean {
   if (!isDirectClientRequest(request) || meantForHome.has(request)) return false;

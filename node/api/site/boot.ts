@@ -1,7 +1,9 @@
 /** Builds the bootstrap data for Galaxy's web client: the user, the configuration and the CSRF token. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { SignInSite } from '../../accounts/vouching/password-rules.js';
 import { describeOtherNode } from '../../network/node-names.js';
+import { isRelayedRequest } from '../http/administration.js';
 import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
@@ -19,6 +21,8 @@ export interface ClientBootstrapData {
     account: string | null;
     entrances?: string[] | undefined;
     notice?: string | undefined;
+    /** The institutions whose users sign in at another address, for sign-in-sites.js. */
+    signInSites?: SignInSite[] | undefined;
     /** The user is at this node only to administer it. */
     adminOnly?: true | undefined;
   };
@@ -40,6 +44,7 @@ export function createClientBootstrap(
       account: via === 'session' ? (account ?? null) : null,
       adminOnly: request.caller.isAway,
       entrances: detour?.entrances(),
+      signInSites: listOtherSites(request, deps),
       notice:
         home &&
         `${describeOtherNode(home, deps.identity.name, 'The')} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,
@@ -62,4 +67,10 @@ export function createClientBootstrap(
       },
     };
   };
+}
+
+function listOtherSites(request: FastifyRequest, { accounts, identity }: Pick<ApiDeps, 'accounts' | 'identity'>) {
+  const isSite = accounts.vouched.isOffered && !isRelayedRequest(request);
+  const sites = accounts.passwordRules.sites().filter(({ institution }) => !isSite || institution !== identity.name);
+  return sites.length === 0 ? undefined : sites;
 }

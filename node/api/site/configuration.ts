@@ -125,7 +125,8 @@ export function buildClientConfiguration(
     allow_user_dataset_purge: true,
     allow_user_impersonation: options.allowUserImpersonation,
     // In a network, users of other institutions may be sent to this sign-in page and need its password form.
-    disable_local_accounts: options['accounts.providerOnly'] && deps.server?.networkUrl?.() === undefined,
+    disable_local_accounts:
+      options['accounts.providerOnly'] && !options['accounts.authConf'] && deps.server?.networkUrl?.() === undefined,
     user_activation_on: needsEmailVerification(options, 'user'),
     enable_account_interface: true,
     enable_oidc: options['openid.providers'].length > 0,

@@ -6,9 +6,10 @@
  */
 
 import { z } from 'zod';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { type DomainError, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { hashSignInTicketNonce, type SignInTicket } from '../../../protocol/trust/ticket.js';
+import type { Accounts } from '../../accounts/accounts.js';
 import type { SignInTicketRedeemer } from '../../accounts/auth/tickets.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { type AccountServedHereGate, waitForAccountArrival } from '../../network/homes/home-gate.js';
@@ -99,8 +100,9 @@ export function ticketSignInRoutes({
             }),
           );
       }
-      if (byPassword && !accounts.admission.allowsPassword(account)) {
-        const { code, message, mend } = accountErrors('provider-only');
+      const rejection = byPassword ? await findPasswordRejection(accounts, account) : undefined;
+      if (rejection !== undefined) {
+        const { code, message, mend } = rejection;
         await audit?.record({ type: 'sign-in-failed', owner: account, via: 'network', details: { reason: code } });
         const link = { url: `${network}/network/signed-out?to=/`, text: 'Go to the sign-in page' };
         const page = renderInterstitialPage({ title: 'You are not signed in', text: [message, mend], link });
@@ -113,4 +115,16 @@ export function ticketSignInRoutes({
       return reply.redirect(to, 303);
     });
   };
+}
+
+/** Returns why the account may not use a password, which the node that accepted it may not have known. */
+async function findPasswordRejection(accounts: Accounts, account: string): Promise<DomainError | undefined> {
+  if (!accounts.admission.allowsPassword(account)) return accountErrors('provider-only');
+  try {
+    await accounts.passwordRules?.require(account, 'use');
+    return undefined;
+  } catch (error) {
+    if (isDomainError(error) && error.kind === 'forbidden') return error;
+    throw error;
+  }
 }

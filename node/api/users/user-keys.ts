@@ -6,7 +6,7 @@ import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/admi
 import { hashApiKey } from '../../accounts/auth/api-keys.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
-import { isDirectClientRequest } from '../http/administration.js';
+import { isDirectClientRequest, isRelayedRequest } from '../http/administration.js';
 import { getRequestApiKey, recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -83,8 +83,11 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
 
   app.get('/api/authenticate/baseauth', async (request) => {
     const { login, password } = parseBasicAuth(request);
-    const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
-    if (!here && !(accounts.isAdmin(account) && isDirectClientRequest(request))) throw accountErrors('elsewhere');
+    const isRelayed = isRelayedRequest(request);
+    const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress, isRelayed });
+    // A vouched user's request is never passed on to the home, so this node fetches the key.
+    const isServed = accounts.isAdmin(account) || accounts.vouched.get(account)?.state === 'active';
+    if (!here && !(isServed && isDirectClientRequest(request))) throw accountErrors('elsewhere');
     const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);

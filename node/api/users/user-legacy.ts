@@ -9,7 +9,7 @@ import { runAdminActionOnUser } from '../../accounts/administration/user-actions
 import { SignInThrottle } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
-import { isAdminPage, isDirectClientRequest } from '../http/administration.js';
+import { isAdminPage, isDirectClientRequest, isRelayedRequest } from '../http/administration.js';
 import {
   clearSessionCookie,
   completeSignIn,
@@ -89,10 +89,12 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     return handOffTarget.plain ? handOffTarget.url : (to ?? null);
   };
 
+  const originOf = (request: FastifyRequest) => ({ from: request.clientAddress, isRelayed: isRelayedRequest(request) });
+
   app.post('/user/login', SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
     const form = parseRequestInput(loginForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
-    const signedIn = await accounts.signIn({ login: form.login, password: form.password, from: request.clientAddress });
+    const signedIn = await accounts.signIn({ login: form.login, password: form.password, ...originOf(request) });
     const redirect = await getRedirect(request, reply, signedIn, form.redirect);
     await completeSignIn(request, reply, signedIn, context);
     return { message: 'Success.', redirect };
@@ -104,6 +106,12 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
     // Check registration here too, because an embedding program may have created `accounts` without admission rules.
     if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
+    const vouched = byAdmin ? undefined : await accounts.passwordRules.chain?.signUp({ ...form, ...originOf(request) });
+    if (vouched !== undefined) {
+      const redirect = await getRedirect(request, reply, vouched, form.redirect);
+      await completeSignIn(request, reply, vouched, context);
+      return { message: 'Success.', redirect };
+    }
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await accounts.signUp(form, visitor, byAdmin ? 'admin' : 'user');

@@ -20,6 +20,7 @@ import { buildEmailUnprovenDraft, buildEmailUnverifiedDraft } from '../../accoun
 import type { PasswordHashingService } from '../../accounts/auth/passwords.js';
 import { getNextSessionCutoff } from '../../accounts/auth/revocations.js';
 import type { UserDirectory } from '../../accounts/directory.js';
+import { ANY_LDAP_SOURCE } from '../../accounts/ldap/recheck.js';
 import { type PurgeUserDeps, purgeUser } from '../../accounts/purge-user.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { reconcileDrafts } from '../reconcile.js';
@@ -141,7 +142,7 @@ export class GalaxyAccountImporter {
     // the old server's credentials administer this node.
     const isLockedOut = isMerged && (isDeleted || isInactive || this.deps.accounts.isAdmin(account));
     const credentials = isLockedOut ? { key: undefined, identities: [] } : { key, identities };
-    const digest = hash('sha256', JSON.stringify([state, user.username, credentials, role]));
+    const digest = hash('sha256', JSON.stringify([state, user.username, credentials, role, user.ldap]));
     if (digest === before.digest && !planned.isRenamed) return;
     if (this.deps.isInNetwork) await this.pace.take(DIRECTORY_CALLS_PER_ACCOUNT, signal);
     const drafts = isMerged ? [] : await this.writeOwnAccount(user, planned);
@@ -151,10 +152,18 @@ export class GalaxyAccountImporter {
     if (user.username !== '' && (isMerged || user.username !== planned.username))
       drafts.push(buildImportedAliasDraft(server, 'username', user.username, account));
     await this.append(account, drafts, user.row, state);
+    if (!isMerged && user.ldap !== undefined) await this.expectDirectoryUser(account, user.email, user.ldap);
     const problems = await importCredentials(this.deps, server, account, credentials);
     for (const rule of problems) report(createFinding(rule, 'galaxy_user', user.row));
     if (problems.length === 0)
       await this.deps.store.commit([buildImportedUserStateOp(server, user.row, { ...state, digest })]);
+  }
+
+  /** Lets the directory's user claim the account, unless that has happened or an administrator has decided otherwise. */
+  private async expectDirectoryUser(account: string, email: string, state: 'expected' | 'optional'): Promise<void> {
+    const { vouched } = this.deps.accounts;
+    const before = vouched.get(account)?.state ?? state;
+    if (before === 'expected' || before === 'optional') await vouched.expect(account, email, ANY_LDAP_SOURCE, state);
   }
 
   /** Writes the names and password to the directory, and returns the entries that bring the log up to date. */

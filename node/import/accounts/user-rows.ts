@@ -32,6 +32,8 @@ export interface GalaxyUser {
    * draws a new salt for each password, and for an unsalted hash only the row's times are left.
    */
   passwordStamp: string;
+  /** Whether the old server asked a directory for the user's password, and whether the user had another way in. */
+  ldap: 'expected' | 'optional' | undefined;
   key: { key: string; createdAt: number } | undefined;
   identities: OpenIdIdentity[];
   /** What will not arrive if the user is imported. */
@@ -43,7 +45,7 @@ export async function* readGalaxyUsers({
   settings,
   signal,
 }: Pick<GalaxyImportContext, 'database' | 'settings' | 'signal'>): AsyncIterable<GalaxyUser[]> {
-  const acceptsPassword = await readPasswordSignInRule(settings);
+  const signInOf = await readPasswordSignInRule(settings);
   const needsActivation = isSettingOn(settings, 'user_activation_on');
   const admins = new Set(
     String(settings.value('admin_users') ?? '')
@@ -60,7 +62,8 @@ export async function* readGalaxyUsers({
       const findings: ImportFinding[] = [];
       const report = (rule: Parameters<typeof createFinding>[0]) =>
         findings.push(createFinding(rule, 'galaxy_user', row.id));
-      const isLocal = row.external !== true && acceptsPassword(email);
+      const ways = signInOf({ email, username: String(row.username ?? '') });
+      const [isLocal, isLdap] = [row.external !== true && ways.isLocal, row.external !== true && ways.isLdap];
       const password = isLocal ? splitGalaxyPasswordHash(String(row.password ?? '')) : undefined;
       if (password === undefined) report(isLocal ? 'password-unreadable' : 'password-external');
       const times = password?.isSalted === false ? [row.last_password_change, row.update_time] : [];
@@ -74,13 +77,16 @@ export async function* readGalaxyUsers({
           if (identity === undefined) findings.push(createFinding('identity-unproven', table, token.id));
           return identity === undefined ? [] : [{ ...identity, email: email.slice(0, 255) }];
         });
+      const identities = [...readIdentities(OIDC_TABLE, oidc(row.id)), ...readIdentities(CUSTOS_TABLE, custos(row.id))];
+      const hasOtherWay = isLocal || oidc(row.id).length + custos(row.id).length > 0;
       return {
         ...{ row: row.id, email, username: String(row.username ?? ''), createdAt: getTime(row.create_time) },
         ...{ isDeleted: row.deleted === true, isPurged: row.purged === true, isInactive, password, findings },
         isUnproven: !needsActivation && row.external !== true,
         passwordStamp: [password?.recipe ?? 'none', ...times].join(' '),
         key: selectValidKey(keys(row.id), findings),
-        identities: [...readIdentities(OIDC_TABLE, oidc(row.id)), ...readIdentities(CUSTOS_TABLE, custos(row.id))],
+        identities,
+        ldap: isLdap ? (hasOtherWay ? 'optional' : 'expected') : undefined,
       };
     });
   }

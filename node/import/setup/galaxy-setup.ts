@@ -7,6 +7,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { formatToolPanelLayout, TOOL_PANEL_LAYOUT_FILE } from '../../toolbox/wrapper/tool-folder.js';
 import type { ImportFinding } from '../context.js';
+import { planAuthConf } from './auth-conf.js';
 import {
   ABSENT,
   decideSetupChange,
@@ -121,6 +122,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   const rules = await planJobRules(context);
   await planContainers(context, rules?.environments ?? []);
   const hasWelcomePage = await planWelcomePage(context);
+  await planAuthConf(context);
   planBrand(context);
 
   const inState = (state: string) => [...changes.values()].filter((one) => decideSetupChange(one, record) === state);

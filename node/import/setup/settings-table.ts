@@ -107,6 +107,7 @@ const IMPORTED = words(`
 /** The settings that a part of the import turns into an option, if they name anything. */
 const CONSUMED: [string, Set<string>][] = [
   ['brand', words('brand')],
+  ['accounts.authConf', words('auth_config_file')],
   ['jobs.conf', words('job_config job_config_file')],
   [
     'tools.condaReadOnly',

@@ -24,6 +24,7 @@ export const SETUP_IMPORT_RULES = {
   'jobs-wait':
     'This node cannot follow a part of the job configuration. The affected jobs wait until you correct the copy that jobs.conf names.',
   'job-setting-ignored': 'A setting of the job configuration has no effect on this node.',
+  'sign-in-setting': 'An entry of auth_conf.xml has no effect on this node, or needs attention.',
   'welcome-changed':
     'The welcome page runs no scripts, sends no forms and embeds no other sites. A page on another server is not imported.',
 } as const;

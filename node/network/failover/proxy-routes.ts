@@ -154,6 +154,12 @@ export class AccountProxyTargetSelector {
     throw proxyPermissionErrors('moving');
   }
 
+  /** While the coordinator is down, asks the members for the account, unless this node serves it. */
+  async searchOwner(target: AccountIdOrLogin, client: string): Promise<BlobOwnerAccount | undefined> {
+    const { guide } = this.deps;
+    return guide.isNeeded ? (await guide.destinationOf(target, client))?.owner : undefined;
+  }
+
   /** Whether the account's requests may be relayed through the coordinator. Those of a local-only account must not. */
   mayRelay(target: AccountIdOrLogin): boolean {
     const { rules, self, coordinator } = this.deps;

@@ -95,7 +95,7 @@ export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
         if (!isDomainError(cause)) throw cause;
         const { code } = cause;
         // Version 0.3.0 knows the call, but not these actions.
-        const isNewAction = action.type === 'revoke-key' || action.type === 'volunteers';
+        const isNewAction = ['revoke-key', 'volunteers', 'sign-in'].includes(action.type);
         const isUnknown = code === 'wire/unknown-method' || (code === 'wire/malformed' && isNewAction);
         if (isUnknown) throw accountErrors('older-home', { home: nameOf(home) }, { cause });
         // An interrupted call may have taken effect, so it is not retried.

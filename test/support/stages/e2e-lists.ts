@@ -72,6 +72,7 @@ export const NETWORK_E2E_FILES = [
   'https',
   'import-galaxy',
   'institution',
+  'ldap',
   'lent-job',
   'namespaces',
   'nearest',

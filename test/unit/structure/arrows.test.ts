@@ -150,6 +150,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['pino', ['protocol/runtime/logging/logger.ts']],
   ['prom-client', ['protocol/ops/monitor/metrics.ts']],
   ['@duckdb/*', ['protocol/ops/usage/engine-']],
+  ['ldapts', ['node/accounts/ldap/connection.ts']],
   ['pg', ['node/import/source/postgres.ts']],
   ['libsql', ['node/import/source/sqlite.ts']],
   ['tar-stream', ['node/formats/archives/tar.ts']],

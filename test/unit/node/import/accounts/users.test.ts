@@ -81,9 +81,10 @@ describe('passwords', () => {
     ['<type>ldap</type><options><continue-on-failure>True</continue-on-failure></options>', true],
     [`<type>ldap</type><filter>not '{email}'.endswith('.org')</filter>`, true],
     [`<type>ldap</type><filter>len('{username}') == 3</filter>`, false],
-  ])('behind the authenticator %s are accepted: %s', (first, expected) => {
+  ])('behind the authenticator %s are accepted: %s', async (first, expected) => {
     const xml = `<auth><authenticator>${first}</authenticator><authenticator><type>localdb</type></authenticator></auth>`;
-    expect(createPasswordSignInRule(parseXml(xml, 'auth_conf.xml'))('ada@example.org')).toBe(expected);
+    const rule = await createPasswordSignInRule(parseXml(xml, 'auth_conf.xml'));
+    expect(rule({ email: 'ada@example.org', username: 'ada' }).isLocal).toBe(expected);
   });
 });
 

@@ -1,0 +1,164 @@
+/**
+ * This folder signs users in through LDAP and Active Directory, as Galaxy's auth_conf.xml describes.
+ *
+ * This file reads that file. An authenticator that cannot be followed signs nobody in, and still keeps out the users
+ * whom it might have kept out.
+ */
+import { readFile, stat } from 'node:fs/promises';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { type ConfigFilePlace, type ConfigFileProblem, ConfigProblemCollector } from '../../formats/config-problems.js';
+import {
+  childElement,
+  childElements,
+  elementText,
+  parseXml,
+  parseXmlBoolean,
+  type XmlElement,
+} from '../../toolbox/wrapper/wrapper-xml.js';
+import type { LoginNames } from '../vouching/password-rules.js';
+import { type AuthFilter, parseAuthFilter } from './auth-filter.js';
+import { type LdapSettings, readLdapSettings } from './directory-settings.js';
+import { ldapErrors } from './errors.js';
+
+export interface Authenticator {
+  /** `rejects` stands for every type or filter that this node cannot follow. */
+  kind: 'local' | 'ldap' | 'rejects';
+  appliesTo: AuthFilter;
+  /** Whether the next authenticator is asked if this one does not accept the user. */
+  passesOn: boolean;
+  allowsRegistration: boolean | 'challenge';
+  allowsPasswordChange: boolean;
+  /** Undefined if the options of an `ldap` authenticator have an error. */
+  directory?: LdapSettings | undefined;
+}
+
+export interface AuthConf {
+  authenticators: Authenticator[];
+  problems: ConfigFileProblem[];
+}
+
+/** The elements under `<options>`. Those that are never read are reported as having no effect. */
+export class AuthenticatorOptions {
+  private readonly texts = new Map<string, string>();
+  private readonly unread = new Set<string>();
+
+  constructor(
+    element: XmlElement | undefined,
+    readonly report: (level: ConfigFileProblem['level'], message: string) => void,
+  ) {
+    for (const option of childElements(element)) {
+      this.texts.set(option.name, elementText(option));
+      this.unread.add(option.name);
+    }
+  }
+
+  /** Returns the text with its surrounding space, which a password may have. */
+  raw(name: string): string | undefined {
+    this.unread.delete(name);
+    return this.texts.get(name) || undefined;
+  }
+
+  text(name: string): string | undefined {
+    return this.raw(name)?.trim() || undefined;
+  }
+
+  flag(name: string): boolean {
+    return parseXmlBoolean(this.text(name), false);
+  }
+
+  listUnread(): string[] {
+    return [...this.unread];
+  }
+}
+
+const LDAP_TYPES = ['ldap', 'ldap3', 'activedirectory'];
+const FILE_BYTES_MAX = 2 ** 20;
+
+/** @throws `ldap/bad-conf` */
+export async function readAuthConf(file: string): Promise<AuthConf> {
+  try {
+    const stats = await stat(file);
+    if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw new Error('it is not a regular file of at most 1 MB');
+    const root = parseXml(await readFile(file), file);
+    if (root.name !== 'auth') throw new Error('its root element is not <auth>');
+    return parseAuthConf(root, file);
+  } catch (cause) {
+    throw ldapErrors('bad-conf', { file, reason: getErrorMessage(cause).replace(/\.$/, '') }, { cause });
+  }
+}
+
+export function parseAuthConf(root: XmlElement, file: string): AuthConf {
+  const problems = new ConfigProblemCollector();
+  const authenticators = childElements(root).map((element, index) => {
+    const type = elementText(childElement(element, 'type')).trim();
+    const place = { file, line: element.line, entity: `authenticator ${index + 1} (${type || 'no type'})` };
+    return readAuthenticator(element, type, place, problems);
+  });
+  if (authenticators.length === 0)
+    problems.add(
+      'note',
+      { file, entity: '<auth>' },
+      'It has no authenticator, so no user of this institution can use a password.',
+    );
+  return { authenticators, problems: problems.list() };
+}
+
+function readAuthenticator(
+  element: XmlElement,
+  type: string,
+  place: ConfigFilePlace,
+  problems: ConfigProblemCollector,
+): Authenticator {
+  const options = new AuthenticatorOptions(childElement(element, 'options'), (level, message) => {
+    problems.add(level, place, message);
+  });
+  const source = elementText(childElement(element, 'filter')).trim();
+  // In Galaxy, an empty <filter> evaluates to None.
+  const filter = childElement(element, 'filter') ? parseAuthFilter(source || 'False') : () => true;
+  const [isLocal, isLdap] = [type === 'localdb', LDAP_TYPES.includes(type)];
+  const registration = options.text('allow-register') ?? 'true';
+  const common: Authenticator = {
+    kind: isLocal ? 'local' : 'rejects',
+    appliesTo: filter ?? (() => !isLocal),
+    passesOn: isLocal || (isLdap && readPassesOn(options)),
+    allowsRegistration: registration.toLowerCase() === 'challenge' ? 'challenge' : parseXmlBoolean(registration, true),
+    allowsPasswordChange: options.flag('allow-password-change'),
+  };
+  if (filter === undefined) {
+    const effect = common.passesOn ? '' : ', and later authenticators are never asked';
+    const known = 'endswith, startswith, ==, !=, in, not, and, or';
+    options.report(
+      'warning',
+      `Its filter is not understood, so it signs nobody in${effect}. A filter may compare {email} and {username} with ${known}.`,
+    );
+    return common;
+  }
+  if (!isLocal && !isLdap) {
+    if (type !== 'alwaysreject')
+      options.report(
+        'warning',
+        'This type is not supported. It signs nobody in, and rejects every user whom its filter selects.',
+      );
+    return common;
+  }
+  const directory = isLdap ? readLdapSettings(options, type) : undefined;
+  if (isLdap && common.allowsPasswordChange)
+    options.report('note', 'allow-password-change has no effect: users change their password in the directory.');
+  const strays = childElements(element).filter(({ name }) => !['type', 'filter', 'options'].includes(name));
+  problems.addIgnoredKeys(place, [...strays.map(({ name }) => name), ...options.listUnread()]);
+  return isLdap ? { ...common, kind: 'ldap', directory } : common;
+}
+
+function readPassesOn(options: AuthenticatorOptions): boolean {
+  const text = options.raw('continue-on-failure') ?? 'False';
+  if (text !== 'False' && !parseXmlBoolean(text, false))
+    options.report('note', 'As in Galaxy, continue-on-failure is on unless it is exactly "False".');
+  return text !== 'False';
+}
+
+/** Lists the authenticators that a user with these names can reach, in order. */
+export function selectAuthenticators(authenticators: readonly Authenticator[], names: LoginNames): Authenticator[] {
+  const applying = authenticators.filter(({ appliesTo }) => appliesTo(names));
+  const last = applying.findIndex(({ passesOn }) => !passesOn);
+  return last < 0 ? applying : applying.slice(0, last + 1);
+}

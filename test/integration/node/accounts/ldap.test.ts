@@ -1,0 +1,234 @@
+/** Sign-in through a real OpenLDAP server, at a node in this process. */
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { LdapService } from '../../../../node/accounts/ldap/ldap.js';
+import type { NodeCore } from '../../../../node/app/core.js';
+import { createUserAdminHandlers } from '../../../../node/commands/user-admin.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { openAccountHarness } from '../../../fixtures/node/import/account-harness.js';
+import {
+  getLdapGroupDn,
+  LDAP_PEOPLE,
+  type LdapServer,
+  LOCAL_AUTHENTICATOR,
+  startLdapServer,
+  writeAuthConf,
+} from '../../../support/ldap-server.js';
+import { scratchFolder } from '../../../support/processes.js';
+import { programPath } from '../../../support/programs.js';
+
+const PASSWORD = 'directory pässword';
+const WRONG = 'accounts/wrong-login';
+const ID = expect.stringMatching(/^[0-9a-f]{16}$/);
+const GROUPS = { 'auto-create-roles': 'True', 'auto-register-roles': '{memberOf}' };
+
+let scratch: ReturnType<typeof scratchFolder>;
+let server: LdapServer;
+
+async function openNode(options: Record<string, string | null> = {}, given?: NodeCore) {
+  const core = given ?? (await openTestApi()).core;
+  const { accounts } = core;
+  const ldap = new LdapService(
+    { accounts, namesOf: (account) => accounts.record(account), clock: systemClock, log: silentLogger },
+    { 'accounts.authConf': null, 'accounts.recheckSeconds': 3600 },
+  );
+  onTestFinished(() => ldap.stop());
+  const use = async (...authenticators: string[]) =>
+    (await ldap.prepare(writeAuthConf(join(scratch.path, 'auth_conf.xml'), ...authenticators)))();
+  await use(server.authenticator(options), LOCAL_AUTHENTICATOR);
+  const attempt = (login: string, password = PASSWORD) => accounts.signIn({ login, password, from: '192.0.2.1' });
+  /** Returns the account, or the error's code. */
+  const signIn = (login: string, password?: string) =>
+    attempt(login, password).then(
+      ({ account }) => account,
+      (error: { code: string }) => error.code,
+    );
+  /** Signs in, and returns a function that tells whether that session and a new key still work. */
+  const enter = async (login: string) => {
+    const { account } = await attempt(login);
+    const [{ token }, key] = [await accounts.openSession(account), await accounts.keys.create(account)];
+    return async () => [await accounts.sessionOf(token), await accounts.keys.accountOf(key)].map(Boolean);
+  };
+  return { core, accounts, ldap, use, attempt, signIn, enter, commands: createUserAdminHandlers({ accounts, ldap }) };
+}
+
+describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 'true')('an LDAP directory', () => {
+  beforeEach(async () => {
+    scratch = scratchFolder();
+    server = await startLdapServer(scratch.path);
+    await server.addUser('ada', PASSWORD);
+  });
+
+  afterEach(async () => {
+    await Promise.all([server.stop(), closeTestApis()]);
+    scratch.remove();
+  });
+
+  it('creates an account once, under verified TLS, and never passes its password on', async () => {
+    const { core, accounts, use, attempt, signIn } = await openNode();
+    const passedOn = vi.spyOn(core.neighbours.directory, 'signIn');
+    const ada = await signIn('ada');
+    expect(await accounts.record(ada)).toMatchObject({ email: 'ada@example.org', username: 'ada' });
+    expect(await accounts.logins.matchesHeld(ada, PASSWORD)).toBe(false);
+    expect(await signIn('ADA@example.org')).toBe(ada);
+    for (const password of ['', '\0', 'wrong']) expect(await signIn('ada', password)).toBe(WRONG);
+    for (const login of ['a*', '*', 'x)(uid=ada', 'nobody']) expect(await signIn(login)).toBe(WRONG);
+    for (const address of [server.ldapsUrl, server.ldapUrl]) {
+      await use(server.authenticator({ server: `ldaps://127.0.0.1:1 ${address}` }, 'ldap3'));
+      expect(await signIn('ada')).toBe(ada);
+      await use(server.authenticator({ server: address, 'ldap-options': null }, 'ldap3'), LOCAL_AUTHENTICATOR);
+      await expect(attempt('ada')).rejects.toThrow(/certificate is not trusted/);
+    }
+    const relayed = accounts.signIn({ login: 'ada', password: PASSWORD, from: '192.0.2.1', isRelayed: true });
+    await expect(relayed).rejects.toMatchObject({ code: 'vouching/other-place' });
+    expect(passedOn).not.toHaveBeenCalled();
+  });
+
+  it('binds without a search, with the name escaped in the DN', async () => {
+    await server.addUser('lovelace, zoë', PASSWORD, { mail: 'zoe@example.org' });
+    const { accounts, use, signIn } = await openNode();
+    const zoe = await signIn('lovelace, zoë');
+    expect(await accounts.record(zoe)).toMatchObject({ username: 'lovelace-zo-' });
+    const bind = { 'bind-user': `uid={username},${LDAP_PEOPLE}`, 'auto-register-username': '{username}' };
+    await use(
+      server.authenticator({ ...bind, 'search-fields': null, 'auto-register-email': '{username}@example.org' }),
+    );
+    expect(await signIn('lovelace, zoë')).toBe(zoe);
+    expect([await signIn('ada', ''), await signIn('ada')]).toEqual([WRONG, ID]);
+  });
+
+  it('gives the cause when it is down, slow, ambiguous or refuses the node, and revokes nobody', async () => {
+    const { accounts, ldap, use, attempt, signIn, enter } = await openNode();
+    const access = await enter('ada');
+    const local = await accounts.signUp({ email: 'lo@example.org', username: 'lo', password: 'local password' });
+    const expectCause = async (cause: RegExp) => {
+      await expect(attempt('ada')).rejects.toThrow(cause);
+      expect(await ldap.check(true)).toMatchObject({ revoked: [], problems: [expect.stringMatching(cause)] });
+    };
+    await use(server.authenticator({ 'search-password': 'outdated' }));
+    await expectCause(/refuses this node's service account/);
+    await use(server.authenticator({ 'search-base': 'ou=gone,dc=example,dc=org' }));
+    await expectCause(/NoSuchObject/);
+    await server.addUser('other', PASSWORD, { cn: 'ada' });
+    await use(server.authenticator({ 'search-filter': '(cn={username})' }));
+    expect(await signIn('ada')).toBe('ldap/ambiguous');
+    server.freeze(true);
+    await use(server.authenticator({ 'ldap-options': 'OPT_NETWORK_TIMEOUT=0.1' }), LOCAL_AUTHENTICATOR);
+    await expectCause(/did not answer within 0.1 s/);
+    await server.stop();
+    await use(server.authenticator(), LOCAL_AUTHENTICATOR);
+    await expectCause(/ECONNREFUSED/);
+    expect(await signIn('lo', 'local password')).toBe(local.account);
+    expect(await access()).toEqual([true, true]);
+  });
+
+  it('does not open a local account or that of a former person, until the administrator says so', async () => {
+    const { accounts, signIn, commands } = await openNode();
+    const { account } = await accounts.signUp({ email: 'ada@example.org', username: 'al', password: 'local password' });
+    expect([await signIn('ada'), await signIn('al', 'local password')]).toEqual(['vouching/address-taken', account]);
+    await commands['user-vouch']({ login: 'al', off: false });
+    expect([await signIn('ada'), await signIn('al', 'local password')]).toEqual([account, WRONG]);
+    await expect(accounts.changePassword(account, { password: 'a way round' })).rejects.toThrow(/no Galaxy password/);
+    await server.removeUser('ada');
+    await server.addUser('ada', PASSWORD);
+    expect(await signIn('ada')).toBe('vouching/address-taken');
+    await server.changeUser('ada', { mail: 'another.ada@example.org' });
+    expect(await accounts.record(await signIn('ada'))).toMatchObject({ email: 'another.ada@example.org' });
+    await commands['user-vouch']({ login: 'al', off: true });
+    await accounts.changePassword(account, { password: 'her own again' });
+    expect(await signIn('al', 'her own again')).toBe(account);
+  });
+
+  it('follows the rules for registration, and limits attempts', async () => {
+    const { core, accounts, use, signIn } = await openNode();
+    core.options['accounts.emailDomains'] = ['uni.example'];
+    expect(await signIn('ada')).toBe('accounts/email-domain');
+    core.options['accounts.emailDomains'] = null;
+    const form = { email: 'ada@example.org', username: 'ada', from: '192.0.2.2' };
+    const signUp = (password: string) => accounts.passwordRules.chain?.signUp({ ...form, password });
+    await use(server.authenticator({ 'allow-register': 'False' }), LOCAL_AUTHENTICATOR);
+    await expect(signUp(PASSWORD)).rejects.toMatchObject({ code: 'ldap/no-sign-up' });
+    await use(server.authenticator({ 'auto-register': 'False', 'allow-register': 'Challenge' }));
+    expect(await signIn('ada')).toBe('vouching/no-account');
+    await expect(signUp('wrong')).rejects.toMatchObject({ code: WRONG });
+    expect((await signUp(PASSWORD))?.account).toBe(await signIn('ada'));
+    for (let n = 0; n < 10; n += 1) await signIn('ada', 'guess');
+    expect(await signIn('ada')).toBe('accounts/too-many-attempts');
+  });
+
+  it('maps groups to roles, and withdraws only what it granted', async () => {
+    const { accounts, ldap, use, signIn } = await openNode(GROUPS);
+    const [lab, staff] = [getLdapGroupDn('lab'), getLdapGroupDn('staff')];
+    await server.setGroup('lab', ['ada']);
+    const ada = await signIn('ada');
+    await accounts.roles.create({ name: staff, description: '', type: 'admin', users: [ada] });
+    await server.setGroup('staff', ['ada']);
+    await ldap.check();
+    expect(accounts.roles.namesOf(ada)).toEqual({ roles: [lab, staff], groups: [] });
+    for (const group of ['lab', 'staff']) await server.setGroup(group, []);
+    await ldap.check();
+    expect(accounts.roles.namesOf(ada).roles).toEqual([staff]);
+    await use(
+      server.authenticator({ ...GROUPS, 'auto-create-groups': 'True', 'auto-assign-roles-to-groups-only': 'True' }),
+    );
+    await server.setGroup('lab', ['ada']);
+    await signIn('ada');
+    expect(accounts.roles.namesOf(ada)).toEqual({ roles: [staff, lab], groups: [lab] });
+  });
+
+  it('revokes a user who is removed, disabled or out of the group, but not many at once', async () => {
+    const names = ['ada', 'bo', 'cy', 'di', 'ed', 'flo'];
+    for (const name of names.slice(1))
+      await server.addUser(name, PASSWORD, { objectGUID: [Buffer.from(`*(\0ÿ${name}`, 'latin1')] });
+    await server.setGroup('galaxy', names);
+    const { ldap, signIn, enter, commands } = await openNode({ 'search-memberof-filter': 'cn=galaxy,' });
+    const accesses = await Promise.all(names.map(enter));
+    const listActive = async () => {
+      const states = await Promise.all(accesses.map((access) => access()));
+      return names.filter((_, index) => states[index]?.includes(true));
+    };
+    const bo = await signIn('bo');
+    await server.removeUser('ada');
+    await server.changeUser('bo', { userAccountControl: '514' });
+    await server.setGroup('galaxy', ['bo', 'di', 'ed', 'flo']);
+    await server.changeUser('di', { mail: 'married@example.org' });
+    expect(await ldap.check()).toMatchObject({ checked: 6, problems: [] });
+    expect(await listActive()).toEqual(['di', 'ed', 'flo']);
+    expect([await signIn('bo'), await signIn('cy')]).toEqual(['ldap/not-admitted', 'ldap/not-admitted']);
+    await server.setGroup('galaxy', []);
+    expect((await commands['user-recheck']({ force: false })).spared).toContain('ed@example.org');
+    expect(await listActive()).toEqual(['di', 'ed', 'flo']);
+    await commands['user-recheck']({ force: true });
+    expect(await listActive()).toEqual([]);
+    await server.changeUser('bo', { userAccountControl: '512' });
+    await server.setGroup('galaxy', ['bo']);
+    expect(await signIn('bo')).toBe(bo);
+  });
+
+  it('gives imported users their accounts, and revokes the imported key of one who has left', async () => {
+    const { galaxy, api, run, accountOf, ownerOfKey } = await openAccountHarness();
+    const strict = { 'continue-on-failure': 'False' };
+    galaxy.writeFile('config/auth_conf.xml', `<auth>${server.authenticator(strict)}</auth>`);
+    for (const name of ['ada', 'gone', 'reused']) await galaxy.addUser(name);
+    await galaxy.insert('api_keys', { user_id: 2, key: 'a'.repeat(32) });
+    await server.addUser('reused', PASSWORD, { mail: 'newcomer@example.org' });
+    await run();
+    const { ldap, signIn } = await openNode(strict, api.core);
+    expect([await signIn('ada'), await signIn('reused')]).toEqual([accountOf(1), 'vouching/name-in-doubt']);
+    expect(await ownerOfKey('a'.repeat(32))).toBe(accountOf(2));
+    expect(await ldap.check()).toMatchObject({ revoked: [accountOf(2)], problems: [] });
+    expect(await ownerOfKey('a'.repeat(32))).toBeUndefined();
+  });
+
+  it('gives an erased user a new account', async () => {
+    const { core, accounts, signIn } = await openNode();
+    const before = await signIn('ada');
+    await accounts.administration.erase(before);
+    await core.localDirectory.erase(before);
+    expect(accounts.vouched.get(before)).toMatchObject({ state: 'released', subject: '', handle: '' });
+    expect(await signIn('ada')).toEqual(ID);
+    expect(await signIn('ada')).not.toBe(before);
+  });
+});
