@@ -181,6 +181,11 @@ export const NODE_OPTIONS = {
     [],
     'Local folders and S3-compatible buckets that signed-in users may browse and import files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}]. The key file holds the access key and its secret; omit it for a public bucket.\n`doc` (a description), `prefix` and `region` are optional. Files are copied unless the user chooses to link a file in a folder.\nWith `linked: true`, a folder\'s files are linked unless the user chooses a copy.\n`groups: [NAME]` restricts a source to administrators and the members of these groups.',
   ),
+  'uploads.fileSourceTemplates': defineLiveOption(
+    z.string().min(1).nullable(),
+    null,
+    'Path of a Galaxy file_source_templates.yml, from which users add their own WebDAV, SFTP, FTP, S3 and folder sources.\n`galaxy-node config validate` checks it. null: none.',
+  ),
   'storage.minFreeBytes': defineLiveOption(
     bytes,
     512 * 2 ** 20,

@@ -25,6 +25,8 @@ const EXCLUDED_KINDS: readonly AccountRecordKind[] = [
   'upload',
   'jobNotice',
   'toolCredential',
+  'fileSource',
+  'institutionKey',
   'secret',
 ];
 const COPIED_KINDS = (Object.keys(ACCOUNT_RECORD_KIND_DEFINITIONS) as AccountRecordKind[]).filter(

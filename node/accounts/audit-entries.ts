@@ -9,7 +9,7 @@ import type { AuditEvent } from './audit-log.js';
 const PERMISSION_FIELDS = ['published', 'importable', 'access', 'grants', 'newAccess', 'manage', 'modify', 'add'];
 /** Account fields whose changes are audited. Only the field names are recorded, never the values. */
 const ACCOUNT_FIELDS = ['email', 'username', 'passwordHash', 'deleted', 'sessionsNotBefore'];
-const CREDENTIAL_KINDS = ['key', 'identity', 'impersonation'];
+const CREDENTIAL_KINDS = ['key', 'identity', 'impersonation', 'file_source'];
 
 export function deriveAuditEvent({
   account,

@@ -55,6 +55,7 @@ import { landingRequestRoutes } from './uploads/landings.js';
 import { remoteUrlProxyRoutes } from './uploads/proxy.js';
 import { remoteFileRoutes } from './uploads/remote-files.js';
 import { uploadRoutes } from './uploads/uploads.js';
+import { userSourceRoutes } from './uploads/user-sources.js';
 import { spreadsheetTemplateRoutes } from './uploads/workbooks.js';
 import { adminFormRoutes } from './users/admin-forms.js';
 import { adminGridRoutes } from './users/admin-grids.js';
@@ -132,6 +133,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   uploadRoutes,
   materializeRoutes,
   remoteFileRoutes,
+  userSourceRoutes,
   toolRoutes,
   dataSourceToolRoutes,
   toolDependencyRoutes,

@@ -39,12 +39,21 @@ const checkAuthConf: ConfigFileCheck = async (options) => {
   return { subject: 'authenticators', entries, problems };
 };
 
+const checkSourceTemplates: ConfigFileCheck = async (options) => {
+  const file = options['uploads.fileSourceTemplates'];
+  if (file === null) return undefined;
+  const { readTemplateFile } = await import('../data/file-sources/own/template-file.js');
+  const { templates, problems } = await readTemplateFile(file, process.env);
+  return { subject: 'file source templates', entries: templates.length, problems };
+};
+
 export const JOB_ROUTING_SUBJECT = 'job routing';
 
 const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
   // In the order of the report.
   checkAuthConf,
   checkJobRouting,
+  checkSourceTemplates,
 ];
 
 /** Reads every configured file, and reports its problems. */

@@ -283,6 +283,10 @@ function listInStartOrder(
     ['blob replicator', services.blobReplicator],
     ["custody of institutions' logs", institutions.custody],
     ["follower of institutions' logs", institutions.follower],
+    [
+      "institution's keys",
+      domain.institutionKeys?.createSharer({ institution: record.name, members: services.network.members }),
+    ],
     ['prefetch', services.prefetch],
     ['inventories', services.inventories],
     ['log watermark', services.watermark],

@@ -37,6 +37,7 @@ import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
 import { createToolServices } from './tool-services.js';
 import { createNodeUsageStatisticsService } from './usage.js';
+import { createUserSourceServices } from './user-sources.js';
 import { createVolunteerServices } from './volunteer-services.js';
 
 export interface NodeFeatureServicesDeps {
@@ -110,6 +111,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...maintenance,
     ...historyServices,
     ...site,
+    ...(await createUserSourceServices(core)),
     audit: core.audit,
     fileSourceCatalog: core.fileSourceCatalog,
     imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),

@@ -7,6 +7,7 @@ import { accountKind, apiKeyKind, revokedSessionKind } from './kinds/account.js'
 import { collectionKind } from './kinds/collection.js';
 import { datasetRecordKind } from './kinds/dataset.js';
 import { exportRecordKind } from './kinds/export.js';
+import { institutionKeyKind, userSourceKind } from './kinds/file-source.js';
 import { customGenomeBuildRecordKind } from './kinds/genome-build.js';
 import { historyKind } from './kinds/history.js';
 import { openIdIdentityKind } from './kinds/identity.js';
@@ -45,6 +46,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   jobNotice: jobEmailRequestRecordKind,
   toolRequest: toolRequestRecordKind,
   toolCredential: toolCredentialRecordKind,
+  fileSource: userSourceKind,
   secret: sealedSecretKind,
   landing: landingRequestRecordKind,
   userTool: userDefinedToolRecordKind,
@@ -67,6 +69,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   group: userGroupRecordKind,
   quota: quotaRecordKind,
   vouchedUser: vouchedUserKind,
+  institutionKey: institutionKeyKind,
   importedServer: importedServerKind,
   importedAlias: importedAliasKind,
   importedAliasTable: importedAliasTableKind,

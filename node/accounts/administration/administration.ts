@@ -139,7 +139,12 @@ export class UserAdministration {
     if (!deleted) throw accountErrors('not-deleted', { email });
     await accounts.keys.revokeAll(account);
     await accounts.identities.unlink(account);
-    await accountLog.append(account, () => [createDraftEntry('account.purged', { id: account })]);
+    await accountLog.append(account, (view) => [
+      ...[...view.list('fileSource')].flatMap(({ id, purged }) =>
+        purged ? [] : createDraftEntry('file_source.purged', { id }),
+      ),
+      createDraftEntry('account.purged', { id: account }),
+    ]);
   }
 
   /** Removes an erased account from this node's administrators, roles, groups and quotas. */

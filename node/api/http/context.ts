@@ -29,6 +29,7 @@ import type { Datasets } from '../../data/datasets/datasets.js';
 import type { CustomGenomeBuilds } from '../../data/datasets/genome-builds.js';
 import type { ArchiveExports } from '../../data/exports/archive-exports.js';
 import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
+import type { UserSources } from '../../data/file-sources/own/user-sources.js';
 import type { Histories } from '../../data/histories/histories.js';
 import type { ImportedIdResolver } from '../../data/imported/id-resolver.js';
 import type { LandingRequests } from '../../data/landings/landings.js';
@@ -87,6 +88,7 @@ export interface ApiDeps {
   userCopies?: Pick<UserDataLocationDescriber, 'storage'> | undefined;
   collections: DatasetCollectionService;
   uploads: Uploads;
+  userSources?: UserSources | undefined;
   /** Read it through uploads/allowed-sources.ts, because programs written against earlier releases omit it. */
   fileSourceCatalog?: FileSourceCatalog | undefined;
   datatypes: Datatypes;

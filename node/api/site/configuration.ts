@@ -9,6 +9,7 @@ import type { FastifyInstance } from 'fastify';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
+import { listUserSources } from '../../data/file-sources/own/source-resolver.js';
 import { getLegacyToolVersions } from '../../toolbox/parameters/former.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -179,7 +180,9 @@ export function buildClientConfiguration(
     upload_from_form_button: 'always-off',
     user_library_import_dir_available: false,
     datatypes_disable_auto: false,
-    file_sources_configured: getFileSourceCatalog(deps).hasSourcesFor(caller.account),
+    file_sources_configured:
+      getFileSourceCatalog(deps).hasSourcesFor(caller.account) ||
+      listUserSources(caller.view).some(({ purged }) => !purged),
 
     enable_quotas: true,
     object_store_allows_id_selection: false,

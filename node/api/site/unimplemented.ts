@@ -9,8 +9,6 @@ export const EMPTY_LIST_ENDPOINTS: readonly string[] = [
   '/api/object_stores',
   '/api/object_store_templates',
   '/api/object_store_instances',
-  '/api/file_source_templates',
-  '/api/file_source_instances',
   '/api/cloud/authz',
   '/api/sanitize_allow',
 ];

@@ -26,6 +26,7 @@ import { planConda, planContainers } from './programs.js';
 import { planRepositories } from './repositories.js';
 import { describeSettings, type GalaxySettingOutcome, planBrand } from './settings-table.js';
 import type { GalaxySetupContext, GalaxySetupDeps, GalaxySetupSource } from './setup-context.js';
+import { planSourceTemplates } from './source-templates.js';
 import { type ConfiguredTool, readToolConfiguration } from './tool-conf.js';
 import { planWelcomePage } from './welcome.js';
 
@@ -121,6 +122,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   const condaEnvironments = await planConda(context);
   const rules = await planJobRules(context);
   await planContainers(context, rules?.environments ?? []);
+  await planSourceTemplates(context);
   const hasWelcomePage = await planWelcomePage(context);
   await planAuthConf(context);
   planBrand(context);

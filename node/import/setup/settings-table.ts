@@ -113,6 +113,7 @@ const CONSUMED: [string, Set<string>][] = [
     'tools.condaReadOnly',
     words('conda_prefix tool_dependency_dir dependency_resolvers dependency_resolvers_config_file'),
   ],
+  ['uploads.fileSourceTemplates', words('file_source_templates file_source_templates_config_file')],
   ['tools.container', words('container_resolvers container_resolvers_config_file')],
 ];
 /** Settings for the processes, caches and proxies of Galaxy itself. */

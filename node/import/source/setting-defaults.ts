@@ -38,6 +38,7 @@ export const GALAXY_PATH_SETTINGS: Readonly<Record<string, Readonly<Record<strin
     dependency_resolvers_config_file: ['dependency_resolvers_conf.xml'],
     email_domain_allowlist_file: [],
     email_domain_blocklist_file: [],
+    file_source_templates_config_file: ['file_source_templates.yml'],
     file_sources_config_file: ['file_sources_conf.yml'],
     job_config_file: ['job_conf.yml', 'job_conf.xml'],
     job_metrics_config_file: ['job_metrics_conf.xml'],

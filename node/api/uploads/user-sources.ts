@@ -1,0 +1,194 @@
+/**
+ * Routes for the file sources that users add themselves: /api/file_source_templates and /api/file_source_instances.
+ * Only their owner has access, and no route returns a secret.
+ */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { UserSourceDetails, UserSourceRecord } from '../../../protocol/account/kinds/file-source.js';
+import { USER_SOURCE_SCHEME } from '../../data/file-sources/file-sources.js';
+import { userSourceErrors } from '../../data/file-sources/own/errors.js';
+import { listUserSources } from '../../data/file-sources/own/source-resolver.js';
+import {
+  requireUserSource,
+  type TemplateForm,
+  type UserSourceChange,
+  type UserSourceFault,
+  type UserSources,
+} from '../../data/file-sources/own/user-sources.js';
+import { requireSignedInUser } from '../http/auth.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
+import { parseRequestInput } from '../http/validation.js';
+
+type Schemas = components['schemas'];
+
+const PATH = '/api/file_source_instances';
+
+const fieldName = z.string().max(200);
+const name = z.string().trim().min(1).max(200);
+const description = z.string().max(1000).nullish();
+/** Galaxy's form sends null for a field that was left empty. */
+const variables = z
+  .record(fieldName, z.union([z.string(), z.boolean(), z.number()]).nullable())
+  .transform((given) =>
+    Object.fromEntries(Object.entries(given).flatMap(([key, value]) => (value === null ? [] : [[key, value]]))),
+  );
+const secret = z
+  .string()
+  .nullable()
+  .transform((value) => value ?? '');
+const secrets = z.record(fieldName, secret);
+const version = z.number().int().nonnegative();
+
+const createBody = z
+  .object({
+    name,
+    description,
+    template_id: fieldName,
+    template_version: version,
+    variables,
+    secrets,
+    uuid: z.null('is only for OAuth2 templates, which this server does not offer').optional(),
+  })
+  .transform(({ template_id, template_version, ...given }) => ({
+    ...given,
+    description: given.description ?? null,
+    templateId: template_id,
+    templateVersion: template_version,
+  }));
+/** Galaxy's three kinds of change, which are a new secret, an upgrade and an update, have no conflicting fields. */
+const changeBody = z
+  .object({
+    secret_name: fieldName.optional(),
+    secret_value: secret.optional(),
+    template_version: version.optional(),
+    variables: variables.nullish(),
+    secrets: secrets.optional(),
+    name: name.nullish(),
+    description,
+    hidden: z.boolean().nullish(),
+    active: z.boolean().nullish(),
+  })
+  .refine((body) => (body.secret_name === undefined) === (body.secret_value === undefined), {
+    message: 'secret_name and secret_value must be given together',
+  });
+
+export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) => {
+  /** Programs written against earlier releases pass no service, and so have no templates. */
+  const service = (): UserSources => {
+    if (deps.userSources === undefined) throw userSourceErrors('unknown-template', { id: '', version: 0 });
+    return deps.userSources;
+  };
+  /** The two lists are empty for a caller without an account, as in earlier releases. */
+  const findOwner = (request: FastifyRequest) =>
+    deps.userSources && request.caller.view && request.caller.via !== 'visitor'
+      ? requireSignedInUser(request)
+      : undefined;
+  const serialize = (account: string, record: UserSourceRecord): Schemas['UserFileSourceModel'] => {
+    const { form, variables } = service().describe(account, record);
+    return {
+      uuid: record.uuid,
+      uri_root: USER_SOURCE_SCHEME + record.uuid,
+      name: record.name,
+      description: record.description,
+      // The client's list looks only at `hidden`.
+      hidden: record.hidden || record.purged,
+      active: record.active && !record.purged,
+      purged: record.purged,
+      type: record.type,
+      template_id: form.id,
+      template_version: record.templateVersion,
+      variables,
+      secrets: record.secretNames,
+    };
+  };
+
+  app.get('/api/file_source_templates', async (request) => {
+    const owner = findOwner(request);
+    return owner ? service().listForms(owner).map(serializeForm) : [];
+  });
+
+  app.get(PATH, async (request) => {
+    const owner = findOwner(request);
+    return owner ? listUserSources(owner.view).map((record) => serialize(owner.account, record)) : [];
+  });
+
+  app.post(PATH, async (request) => {
+    const owner = requireSignedInUser(request);
+    return serialize(owner.account, await service().create(owner, parseRequestInput(createBody, request.body)));
+  });
+
+  app.post(`${PATH}/test`, async (request) => {
+    const owner = requireSignedInUser(request);
+    return serializeStatus(await service().testNew(owner, parseRequestInput(createBody, request.body)));
+  });
+
+  app.get(`${PATH}/:uuid`, async (request) => {
+    const { account, view } = requireSignedInUser(request);
+    return serialize(account, requireUserSource(view, uuidParam(request)));
+  });
+
+  app.put(`${PATH}/:uuid`, async (request) => {
+    const owner = requireSignedInUser(request);
+    const body = parseRequestInput(changeBody, request.body);
+    return serialize(owner.account, await service().update(owner, uuidParam(request), toChange(body), toDetails(body)));
+  });
+
+  app.delete(`${PATH}/:uuid`, async (request, reply) => {
+    await service().purge(requireSignedInUser(request), uuidParam(request));
+    return reply.code(204).send();
+  });
+
+  app.get(`${PATH}/:uuid/test`, async (request) =>
+    serializeStatus(await service().testChange(requireSignedInUser(request), uuidParam(request), {})),
+  );
+
+  app.post(`${PATH}/:uuid/test`, async (request) => {
+    const owner = requireSignedInUser(request);
+    const change = toChange(parseRequestInput(changeBody, request.body));
+    return serializeStatus(await service().testChange(owner, uuidParam(request), change));
+  });
+};
+
+function uuidParam(request: FastifyRequest): string {
+  return parseRequestInput(z.object({ uuid: z.string().max(100) }), request.params).uuid.toLowerCase();
+}
+
+function toChange(body: z.output<typeof changeBody>): UserSourceChange {
+  const single = body.secret_name !== undefined && { [body.secret_name]: body.secret_value ?? '' };
+  return {
+    templateVersion: body.template_version,
+    variables: body.variables ?? undefined,
+    secrets: { ...body.secrets, ...single },
+  };
+}
+
+function toDetails({ name, description, hidden, active }: z.output<typeof changeBody>): Partial<UserSourceDetails> {
+  return {
+    ...(name != null && { name }),
+    ...(description != null && { description }),
+    ...(hidden != null && { hidden }),
+    ...(active != null && { active, hidden: !active }),
+  };
+}
+
+function serializeForm({ name, description, secrets, ...form }: TemplateForm) {
+  return {
+    ...form,
+    name: name ?? form.id,
+    description: description ?? null,
+    secrets: secrets.map(({ default: fallback, ...field }) =>
+      fallback == null ? field : { ...field, optional: true },
+    ),
+  };
+}
+
+function serializeStatus(fault: UserSourceFault | undefined): Schemas['PluginStatus'] {
+  const report = (stage: UserSourceFault['stage'], message: string): Schemas['PluginAspectStatus'] =>
+    fault?.stage === stage ? { state: 'not_ok', message: fault.message } : { state: 'ok', message };
+  return {
+    template_definition: report('template', 'The template is available.'),
+    template_settings: fault?.stage === 'template' ? null : report('settings', 'The settings are valid.'),
+    connection: fault && fault.stage !== 'connection' ? null : report('connection', 'The files can be listed.'),
+  };
+}

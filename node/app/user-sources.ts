@@ -1,0 +1,44 @@
+/** Builds the service for users' own file sources, and keeps its templates current. Called by services.ts. */
+import { InstitutionKeys } from '../accounts/institution/institution-keys.js';
+import { UserSources } from '../data/file-sources/own/user-sources.js';
+import { checkFileSource, forgetHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
+import { logConfigProblems } from '../formats/config-problems.js';
+import type { NodeOptions } from '../options.js';
+import type { NodeCore } from './core.js';
+
+/** Returns undefined if no file is configured. */
+async function loadSourceTemplates(options: NodeOptions) {
+  const file = options['uploads.fileSourceTemplates'];
+  if (file === null) return undefined;
+  const { readTemplateFile } = await import('../data/file-sources/own/template-file.js');
+  return readTemplateFile(file, process.env);
+}
+
+export async function createUserSourceServices(core: NodeCore) {
+  const { options, live, key, institutions, keyRing, ids, isOwnUser } = core;
+  const { clock, random, logger } = core.runtime;
+  const institutionKeys = new InstitutionKeys({ key, institutions, random, clock, logger });
+  const userSources = new UserSources({
+    accountLog: core.log,
+    institutionKeys,
+    keyRing,
+    isOwnUser,
+    ownFolders: () => [core.folder.path, options['storage.sharedFolder'] ?? []].flat(),
+    checkSource: (source) => checkFileSource(getFileSourceDeps({ clock, options }), source),
+    forgetHostKeys: (id) => forgetHostKeys(getFileSourceDeps({ clock, options }), id),
+    ids,
+    clock,
+    random,
+  });
+  const prepare = async (next: NodeOptions) => {
+    const loaded = await loadSourceTemplates(next);
+    return () => {
+      logConfigProblems(logger, loaded?.problems ?? []);
+      userSources.resolver.templates = loaded?.templates ?? [];
+    };
+  };
+  (await prepare(options))();
+  live.prepare(['uploads.fileSourceTemplates'], prepare);
+  core.fileSourceCatalog.useProvider(userSources.resolver);
+  return { userSources, institutionKeys };
+}

@@ -1,0 +1,313 @@
+/** Creates, changes, tests and purges the file sources that users add themselves. They are in the account log. */
+import { isDeepStrictEqual } from 'node:util';
+import { createDraftEntry } from '../../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type {
+  UserSourceDetails,
+  UserSourceRecord,
+  UserSourceSettings,
+} from '../../../../protocol/account/kinds/file-source.js';
+import type { AccountView } from '../../../../protocol/account/records.js';
+import type { AccountLog } from '../../../../protocol/log/account-log.js';
+import { describeError, isDomainError } from '../../../../protocol/runtime/errors.js';
+import { REDACTED } from '../../../../protocol/runtime/logging/redaction.js';
+import { type Random, randomHex } from '../../../../protocol/runtime/random.js';
+import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
+import type { FileSource } from '../file-sources.js';
+import { invalidSettingsError, userSourceErrors } from './errors.js';
+import {
+  getSftpAddress,
+  listUserSources,
+  UserSourceResolver,
+  type UserSourceResolverDeps,
+  type UserSourceState,
+} from './source-resolver.js';
+import type { FileSourceTemplate, TemplateDefinition } from './template.js';
+import {
+  FOLLOW_VARIABLE,
+  mergeSecrets,
+  mergeVariables,
+  requireSecrets,
+  type TemplateVariables,
+} from './template-fields.js';
+
+export interface UserSourcesDeps extends UserSourceResolverDeps {
+  accountLog: Pick<AccountLog, 'view' | 'append'>;
+  checkSource(source: FileSource): Promise<{ hostKey?: string }>;
+  forgetHostKeys(sourceId: string): Promise<unknown>;
+  ids: { next(): string };
+  random: Random;
+}
+
+export interface UserSourceOwner {
+  account: string;
+  view: AccountView;
+  /** Set if an administrator acts as the owner. */
+  actingAdmin?: object;
+}
+
+/** What a request changes. Whatever it omits stays. */
+export interface UserSourceChange {
+  templateVersion?: number | undefined;
+  variables?: TemplateVariables | undefined;
+  secrets?: Record<string, string> | undefined;
+}
+export type NewUserSource = UserSourceChange & { templateId: string; templateVersion: number };
+
+/** The first stage of a test that failed, with its cause. */
+export type UserSourceFault = { stage: 'template' | 'settings' | 'connection'; message: string };
+
+/** A template as Galaxy's form shows it. */
+export type TemplateForm = Omit<TemplateDefinition, 'configuration'> & Pick<FileSourceTemplate, 'type'>;
+
+const SOURCES_PER_ACCOUNT_MAX = 200;
+/** Shorter secrets are not searched for in messages, where they would match ordinary words. */
+const REDACTED_CHARS_MIN = 4;
+
+export class UserSources {
+  readonly resolver: UserSourceResolver;
+  private readonly mutex = new KeyedMutex();
+
+  constructor(private readonly deps: UserSourcesDeps) {
+    this.resolver = new UserSourceResolver(deps);
+  }
+
+  /** Lists the forms for new sources, and those that Galaxy's pages need to edit sources that came with the account. */
+  listForms({ account, view }: UserSourceOwner): TemplateForm[] {
+    const offered = this.resolver.templatesFor(account).map((template) => this.toForm(template));
+    const used = listUserSources(view).flatMap((record) => (record.purged ? [] : this.describe(account, record).form));
+    const forms = new Map<string, TemplateForm>();
+    for (const form of [...offered, ...used]) {
+      const key = `${form.version} ${form.id}`;
+      if (!forms.has(key)) forms.set(key, form);
+    }
+    return [...forms.values()];
+  }
+
+  /** Returns a source's form at this node, and its variables including the consent. */
+  describe(account: string, record: UserSourceRecord): { form: TemplateForm; variables: TemplateVariables } {
+    const { templateId, templateVersion: version, type } = record;
+    // The form of a template that is not this node's must not be taken for that of a namesake.
+    const hasNamesake = this.resolver.templatesFor(account).some(({ definition }) => definition.id === templateId);
+    const id = hasNamesake && !this.deps.isOwnUser(account) ? `${templateId}-${record.id}` : templateId;
+    try {
+      const { template, follows } = this.resolver.open(account, record);
+      const form = this.toForm(template);
+      const consent = this.canFollow(template) && { [FOLLOW_VARIABLE.name]: follows };
+      const isOffered = this.resolver.templates.includes(template);
+      const isSame = isDeepStrictEqual(
+        this.resolver.findTemplate(account, templateId, version)?.portable,
+        template.portable,
+      );
+      return {
+        form: isOffered || isSame ? form : { ...form, id, hidden: true },
+        variables: { ...record.variables, ...consent },
+      };
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      const texts = { name: `${record.name} (unavailable)`, description: describeError(error) };
+      return {
+        form: { ...texts, id, version, type, hidden: true, variables: [], secrets: [] },
+        variables: record.variables,
+      };
+    }
+  }
+
+  /** @throws `user-sources/` + `unknown-template`, `invalid`, `consent-needed` or `many` */
+  create(owner: UserSourceOwner, given: NewUserSource & Pick<UserSourceDetails, 'name' | 'description'>) {
+    const { name, description } = given;
+    const names = { uuid: createUuid(this.deps.random), name, description, hidden: false };
+    return this.write(owner, names.uuid, async (view) => {
+      if (listUserSources(view).filter(({ purged }) => !purged).length >= SOURCES_PER_ACCOUNT_MAX)
+        throw userSourceErrors('many', { max: SOURCES_PER_ACCOUNT_MAX });
+      const state = this.planNew(owner.account, given);
+      requireSecrets(state.template.definition.secrets, state.secrets);
+      const settings = await this.seal(view, names, state);
+      return [
+        createDraftEntry('file_source.created', { id: this.deps.ids.next(), ...names, active: true, ...settings }),
+      ];
+    });
+  }
+
+  /** @throws the errors of `create` and `UserSourceResolver.open`, `user-sources/unknown`, `user-sources/impersonated` */
+  update(owner: UserSourceOwner, uuid: string, change: UserSourceChange, details: Partial<UserSourceDetails> = {}) {
+    return this.write(owner, uuid, async (view) => {
+      const record = requireUserSource(view, uuid);
+      if (record.purged) throw userSourceErrors('purged');
+      const { id } = record;
+      const drafts =
+        Object.keys(details).length > 0 ? [createDraftEntry('file_source.updated', { id, ...details })] : [];
+      const changed = this.findChanges(owner, record, change);
+      if (changed.length === 0) return drafts;
+      const { type, templateId, templateVersion, variables, secretNames, sealed } = record;
+      // Withdrawing the consent needs no key, so it works at any node.
+      const isWithdrawal = changed.length === 1 && change.variables?.[FOLLOW_VARIABLE.name] === false;
+      const settings =
+        isWithdrawal && changed[0] === FOLLOW_VARIABLE.name && !this.deps.isOwnUser(owner.account)
+          ? { type, templateId, templateVersion, variables, secretNames, sealed, carried: null }
+          : await this.seal(view, record, this.planChange(owner.account, record, change));
+      return [...drafts, createDraftEntry('file_source.configured', { id, ...settings })];
+    });
+  }
+
+  /** @throws `user-sources/unknown` */
+  async purge(owner: UserSourceOwner, uuid: string): Promise<void> {
+    await this.write(owner, uuid, async (view) => {
+      const { id, purged } = requireUserSource(view, uuid);
+      return purged ? [] : [createDraftEntry('file_source.purged', { id })];
+    });
+    await this.deps.forgetHostKeys(uuid);
+  }
+
+  /** Connects with the settings of a source that has not been saved. */
+  async testNew({ account, view }: UserSourceOwner, given: NewUserSource & { name: string }) {
+    const names = { uuid: createUuid(this.deps.random), name: given.name, description: null, hidden: false };
+    try {
+      return await this.test(view, names, () => this.planNew(account, given));
+    } finally {
+      await this.deps.forgetHostKeys(names.uuid);
+    }
+  }
+
+  /**
+   * Connects with a source's settings as they would be after a change.
+   * @throws `user-sources/unknown`, `user-sources/impersonated`
+   */
+  testChange(owner: UserSourceOwner, uuid: string, change: UserSourceChange) {
+    const record = requireUserSource(owner.view, uuid);
+    const isChanged = this.findChanges(owner, record, change).length > 0;
+    return this.test(owner.view, record, () =>
+      isChanged ? this.planChange(owner.account, record, change) : this.resolver.open(owner.account, record),
+    );
+  }
+
+  private async test(
+    view: AccountView,
+    names: Parameters<UserSourceResolver['resolve']>[1],
+    plan: () => UserSourceState,
+  ): Promise<UserSourceFault | undefined> {
+    let stage: UserSourceFault['stage'] = 'settings';
+    let secrets: string[] = [];
+    try {
+      const state = plan();
+      secrets = Object.values(state.secrets).filter(({ length }) => length >= REDACTED_CHARS_MIN);
+      const source = await this.resolver.resolve(view, names, state);
+      stage = 'connection';
+      await this.deps.checkSource(source);
+      return undefined;
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      // A server may quote what it was sent.
+      const message = secrets.reduce((text, secret) => text.replaceAll(secret, REDACTED), describeError(error));
+      return { stage: error.code === 'user-sources/unknown-template' ? 'template' : stage, message };
+    }
+  }
+
+  /** Names what a request really changes, because Galaxy's form sends all variables with each new name. */
+  private findChanges(owner: UserSourceOwner, record: UserSourceRecord, change: UserSourceChange): string[] {
+    const current = this.describe(owner.account, record).variables;
+    const changed = [
+      ...(change.templateVersion === undefined ? [] : ['the template']),
+      ...Object.keys(change.secrets ?? {}).map((name) => `the secret ${name}`),
+      ...Object.entries(change.variables ?? {}).flatMap(([name, value]) => (current[name] === value ? [] : name)),
+    ];
+    if (changed.length > 0 && owner.actingAdmin) throw userSourceErrors('impersonated');
+    return changed;
+  }
+
+  private planNew(account: string, given: NewUserSource): UserSourceState {
+    const template = this.requireTemplate(account, given.templateId, given.templateVersion);
+    return this.merge({ template, variables: {}, secrets: {}, follows: false }, given);
+  }
+
+  private planChange(account: string, record: UserSourceRecord, change: UserSourceChange): UserSourceState {
+    const state = this.resolver.open(account, record);
+    const { templateVersion: version } = change;
+    const template = version === undefined ? state.template : this.requireTemplate(account, record.templateId, version);
+    return this.merge({ ...state, template }, change);
+  }
+
+  private merge(state: UserSourceState, change: UserSourceChange): UserSourceState {
+    const { variables, secrets } = state.template.definition;
+    const { [FOLLOW_VARIABLE.name]: follows = state.follows, ...given } = change.variables ?? {};
+    if (typeof follows !== 'boolean') throw invalidSettingsError(`"${FOLLOW_VARIABLE.label}" must be true or false`);
+    if (follows && !this.canFollow(state.template))
+      throw invalidSettingsError(
+        `sources of this template cannot follow an account, so turn "${FOLLOW_VARIABLE.label}" off`,
+      );
+    return {
+      ...state,
+      follows,
+      variables: mergeVariables(variables, given, state.variables),
+      secrets: mergeSecrets(secrets, change.secrets ?? {}, state.secrets),
+    };
+  }
+
+  /** Checks the settings, and encrypts the secrets. A secret may still be missing, because they are entered singly. */
+  private async seal(
+    view: AccountView,
+    names: Parameters<UserSourceResolver['build']>[1],
+    state: UserSourceState,
+  ): Promise<UserSourceSettings> {
+    const { template, variables, secrets, follows } = state;
+    const hostKey = await this.learnHostKey(this.resolver.build(view, names, state), state);
+    const place = { templateId: template.definition.id, templateVersion: template.definition.version, variables };
+    const content = { secrets, follows, hostKey, template: template.portable };
+    const copies = await this.resolver.vault.seal(view.account, { ...place, uuid: names.uuid }, content);
+    return {
+      ...place,
+      ...copies,
+      type: template.type,
+      secretNames: template.definition.secrets.map(({ name }) => name),
+    };
+  }
+
+  /** If the server cannot be reached now, each node remembers the key that it sees first. */
+  private async learnHostKey(source: FileSource, { hostKey }: UserSourceState): Promise<UserSourceState['hostKey']> {
+    const address = getSftpAddress(source);
+    if (address === undefined) return undefined;
+    if (address === hostKey?.address) return hostKey;
+    const key = (await this.deps.checkSource(source).catch(() => undefined))?.hostKey;
+    return key === undefined ? undefined : { address, key };
+  }
+
+  private write(
+    { account }: UserSourceOwner,
+    uuid: string,
+    plan: (view: AccountView) => Promise<DraftLogEntry[]>,
+  ): Promise<UserSourceRecord> {
+    const { accountLog } = this.deps;
+    return this.mutex.take(account, async () => {
+      const drafts = await plan(await accountLog.view(account));
+      return requireUserSource((await accountLog.append(account, () => drafts)).view, uuid);
+    });
+  }
+
+  private requireTemplate(account: string, id: string, version: number): FileSourceTemplate {
+    const template = this.resolver.findTemplate(account, id, version);
+    if (template === undefined) throw userSourceErrors('unknown-template', { id, version });
+    return template;
+  }
+
+  private canFollow({ portable }: FileSourceTemplate): boolean {
+    return portable !== undefined && this.deps.keyRing.hasNetworkKey;
+  }
+
+  private toForm(template: FileSourceTemplate): TemplateForm {
+    const { configuration: _, variables, ...texts } = template.definition;
+    const consent = this.canFollow(template) ? [FOLLOW_VARIABLE] : [];
+    return { ...texts, type: template.type, variables: [...variables, ...consent] };
+  }
+}
+
+/** @throws `user-sources/unknown` */
+export function requireUserSource(view: AccountView, uuid: string): UserSourceRecord {
+  const record = listUserSources(view).find((one) => one.uuid === uuid);
+  if (record === undefined) throw userSourceErrors('unknown', { uuid });
+  return record;
+}
+
+/** Galaxy's schema requires version 4. */
+function createUuid(random: Random): string {
+  return randomHex(random, 15).replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-');
+}
