@@ -19,6 +19,7 @@ import { type Endpoint, findRoutesForEndpoint, listGalaxyEndpoints } from '../su
 import { createGalaxyRequestGenerator } from '../support/galaxy-requests.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { describeRoutes } from '../support/releases/interface.js';
+import { writeFolderTemplate } from '../support/source-templates.js';
 import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 
 /** Path prefixes whose parameters identify nothing that belongs to a user. */
@@ -48,7 +49,7 @@ const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', `uploads.fileSourceTemplates=${writeFolderTemplate(scratch.path)}`],
 });
 const forms = createGalaxyRequestGenerator();
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
@@ -133,7 +134,9 @@ async function createUncommonObjects(): Promise<void> {
     service_credential: { name: 'service1', version: 'v1', group },
   });
   const [service] = await ada.get<[Created]>('/api/users/current/credentials');
+  const source = { name: 'source of ada', template_id: 'folder', template_version: 0, variables: {}, secrets: {} };
   const things = {
+    file_source_instances: (await post<{ uuid: string }>('file_source_instances', source)).uuid,
     credentials: service.id,
     [`${service.id}/groups`]: credentials.id,
     'libraries/datasets': inLibrary.id,

@@ -25,6 +25,7 @@ import { HANG_MS } from '../../support/deadlines.js';
 import { startOpenIdProvider } from '../../support/openid-provider.js';
 import { scratchFolder } from '../../support/processes.js';
 import { openSmtpServer } from '../../support/smtp-server.js';
+import { writeFolderTemplate } from '../../support/source-templates.js';
 import { eventually } from '../../support/stand-alone.js';
 import { FakeToolShed } from '../../support/tool-shed.js';
 
@@ -221,6 +222,10 @@ it('applies changes to the brand, registries, file sources, tours and tools', as
   await expect(set('uploads.fileSources', [{ id: 'all', label: 'All', folder: scratch.path }])).rejects.toThrow();
   await set('uploads.fileSources', [{ id: 'runs', label: 'Runs', folder }]);
   expect(await ada.api('/api/remote_files/plugins')).toMatchObject([{ id: 'runs' }]);
+  await expect(set('uploads.fileSourceTemplates', write('broken.yml', '- [')))
+    .rejects.toThrow(/cannot be read/);
+  await set('uploads.fileSourceTemplates', writeFolderTemplate(scratch.path));
+  expect(await ada.api('/api/file_source_templates')).toMatchObject([{ id: 'folder' }]);
   write('shared/ours.yaml', 'name: Ours\nsteps: [{title: Hello}]');
   await set('tours.folder', folder);
   expect(await statusOf('/api/tours/ours')).toBe(200);

@@ -9,7 +9,7 @@ const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they only read the text that the caller sends':
     /^POST \/api\/(tools\/fetch\/workbook|sample_sheet_workbook|unprivileged_tools|workflows\/get_tool_predictions)/,
   'they create an item from the caller’s own input':
-    /^(POST \/api\/((tool|data|file)_landings|upload\/resumable_upload|workflows\/upload|histories\/from_store(_async)?)|PUT \/workflow\/create)$/,
+    /^(POST \/api\/((tool|data|file)_landings|file_source_instances(\/test)?|upload\/resumable_upload|workflows\/upload|histories\/from_store(_async)?)|PUT \/workflow\/create)$/,
   'they act on the caller’s own account':
     / \/(api\/(node\/preferred|notifications\/preferences|users\/(current\/)?recalculate_disk_usage)|history\/resume_paused_jobs)$/,
   'they serve files of the product': / \/static\//,
@@ -51,6 +51,7 @@ const PATH_VALUES: [before: RegExp, value: string][] = [
   [/\/short_term_storage\/$/, '@download'],
   [/\/(tool|workflow)_landings\/$/, '@landing'],
   [/\/unprivileged_tools\/$/, '$userTool'],
+  [/\/file_source_instances\/$/, '$ownSource'],
   [/\/resumable_upload\/$/, '$upload'],
   [/\/notifications\/(broadcast\/)?$/, '$notification'],
   [/\/api_keys\/$/, '$apiKey'],

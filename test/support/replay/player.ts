@@ -3,6 +3,7 @@
  * member.
  */
 
+import { writeFolderTemplate } from '../source-templates.js';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -149,6 +150,7 @@ export class RequestReplayer {
     mkdirSync(files, { recursive: true });
     writeFileSync(join(files, 'a.txt'), 'text\n');
     const settings = {
+      'uploads.fileSourceTemplates': writeFolderTemplate(this.options.folder, files),
       'tools.userTools': 'everyone',
       'uploads.privateHosts': JSON.stringify([HOST]),
       'uploads.fileSources': JSON.stringify([{ id: 'files', label: 'Files', folder: files }]),

@@ -12,6 +12,7 @@ import {
   renderTemplateText,
   type TemplatePart,
   type TemplateScope,
+  type TemplateValue,
   toBoolean,
 } from './template-text.js';
 
@@ -111,7 +112,7 @@ export class FileSourceTemplate {
 
   private scopeOf({ variables, secrets, user }: TemplateInputs): TemplateScope {
     const scopes = { variables, secrets, user, environment: Object.fromEntries(this.environment) };
-    const values = new Map(
+    const values = new Map<string, TemplateValue>(
       Object.entries(scopes).flatMap(([scope, given]) =>
         Object.entries(given).map(([name, value]) => [`${scope}.${name}`, value] as const),
       ),

@@ -41,6 +41,13 @@ const files = fc.array(
   { maxLength: 2 },
 );
 
+const sourceDetails = { name, description: fc.option(name), hidden: fc.boolean(), active: fc.boolean() };
+const sourceSettings = {
+  type: fc.constantFrom('webdav' as const, 'posix' as const),
+  ...{ templateId: name, templateVersion: time, secretNames: tags, sealed: fc.option(name), carried: fc.option(name) },
+  variables: fc.dictionary(name, name, { maxKeys: 2, noNullPrototype: true }),
+};
+
 const memberChanges = optional(fc.dictionary(id(9), fc.constantFrom(0, 1, null), { noNullPrototype: true }));
 const savedRight = {
   id: id(10),
@@ -370,6 +377,11 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   }),
   'tool_credential.selected': fc.record({ id: id(13), selectedAt: fc.option(time) }),
   'tool_credential.deleted': fc.record({ id: id(13) }),
+  'file_source.created': fc.record({ id: id(13), uuid: fc.uuid({ version: 4 }), ...sourceDetails, ...sourceSettings }),
+  'file_source.updated': fc.record({ id: id(13), ...sourceDetails }, { requiredKeys: ['id'] }),
+  'file_source.configured': fc.record({ id: id(13), ...sourceSettings }),
+  'file_source.purged': fc.record({ id: id(13) }),
+  'institution_key.shared': fc.record({ id: id(13), node: name, sealed: name }),
   'genome_build.deleted': fc.record({ id: id(13) }),
   'visualization.revised': fc.record({
     id: id(13),
