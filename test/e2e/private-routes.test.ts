@@ -49,7 +49,12 @@ const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', `uploads.fileSourceTemplates=${writeFolderTemplate(scratch.path)}`],
+  nodeArguments: [
+    '--set',
+    CHEAP_HASHING_SETTING,
+    '--set',
+    `uploads.fileSourceTemplates=${writeFolderTemplate(scratch.path)}`,
+  ],
 });
 const forms = createGalaxyRequestGenerator();
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;

@@ -222,8 +222,7 @@ it('applies changes to the brand, registries, file sources, tours and tools', as
   await expect(set('uploads.fileSources', [{ id: 'all', label: 'All', folder: scratch.path }])).rejects.toThrow();
   await set('uploads.fileSources', [{ id: 'runs', label: 'Runs', folder }]);
   expect(await ada.api('/api/remote_files/plugins')).toMatchObject([{ id: 'runs' }]);
-  await expect(set('uploads.fileSourceTemplates', write('broken.yml', '- [')))
-    .rejects.toThrow(/cannot be read/);
+  await expect(set('uploads.fileSourceTemplates', write('broken.yml', '- ['))).rejects.toThrow(/cannot be read/);
   await set('uploads.fileSourceTemplates', writeFolderTemplate(scratch.path));
   expect(await ada.api('/api/file_source_templates')).toMatchObject([{ id: 'folder' }]);
   write('shared/ours.yaml', 'name: Ours\nsteps: [{title: Hello}]');

@@ -31,7 +31,13 @@ async function connect({ world, web }: SimScenarioDriver, account: string, first
   return {
     send,
     add: (variables: object, template_id = 'webdav') =>
-      send('POST', PATH, { name: 'Cloud', template_id, template_version: 0, variables, secrets: { password: 'first' } }),
+      send('POST', PATH, {
+        name: 'Cloud',
+        template_id,
+        template_version: 0,
+        variables,
+        secrets: { password: 'first' },
+      }),
     async moveTo(node: NodeMachine) {
       await world.until(world.coordinator.running.rehome({ login: 'ada' }, node.key.peerId));
       await world.pass(60_000, () => node.parts.homes.status(account).at === 'here');
@@ -42,7 +48,9 @@ async function connect({ world, web }: SimScenarioDriver, account: string, first
       return sources.find(({ id }) => id === uuid);
     },
     record: async (uuid: string | undefined) =>
-      [...(await world.until(at.ask(({ log }) => log.view(account)))).list('fileSource')].find((one) => one.uuid === uuid),
+      [...(await world.until(at.ask(({ log }) => log.view(account)))).list('fileSource')].find(
+        (one) => one.uuid === uuid,
+      ),
   };
 }
 
@@ -79,7 +87,9 @@ it('another institution can use only the sources that follow, until the consent 
       // A node that hosts the account can write any entry into its log.
       const tamper = async ({ uuid }: Record<string, string>, change: Partial<UserSourceSettings>) => {
         const payload = JSON.parse(JSON.stringify({ ...(await ada.record(uuid)), ...change }));
-        await scene.world.until(freiburg.ask(({ log }) => log.append(account, () => [{ type: 'file_source.configured', payload }])));
+        await scene.world.until(
+          freiburg.ask(({ log }) => log.append(account, () => [{ type: 'file_source.configured', payload }])),
+        );
       };
       await tamper(forged, { carried: 'anything' });
       await tamper(redirected, { variables: { url: '', root: 'elsewhere', login: '', writable: false } });
@@ -92,7 +102,9 @@ it('another institution can use only the sources that follow, until the consent 
       expect(await ada.record(forged.uuid)).toMatchObject({ carried: null });
 
       for (const purge of [false, true]) {
-        await scene.world.until(uppsala.ask(({ accounts }) => (purge ? accounts.purge(account) : accounts.setDeleted(account, true))));
+        await scene.world.until(
+          uppsala.ask(({ accounts }) => (purge ? accounts.purge(account) : accounts.setDeleted(account, true))),
+        );
       }
       expect(await ada.record(edited.uuid)).toMatchObject({ purged: true, sealed: null, carried: null });
       scene.forget(user);

@@ -3,7 +3,6 @@
  * member.
  */
 
-import { writeFolderTemplate } from '../source-templates.js';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -14,6 +13,7 @@ import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-comma
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgramToExit, spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
+import { writeFolderTemplate } from '../source-templates.js';
 import { buildNodeStartArguments, eventually, getTestPassword } from '../stand-alone.js';
 import { type DownloadSite, startDownloadSite } from './download-site.js';
 import type { ReplayStep } from './steps.js';

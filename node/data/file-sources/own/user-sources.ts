@@ -105,10 +105,11 @@ export class UserSources {
       };
     } catch (error) {
       if (!isDomainError(error)) throw error;
+      const consent = this.deps.keyRing.hasNetworkKey && { [FOLLOW_VARIABLE.name]: record.carried !== null };
       const texts = { name: `${record.name} (unavailable)`, description: describeError(error) };
       return {
         form: { ...texts, id, version, type, hidden: true, variables: [], secrets: [] },
-        variables: record.variables,
+        variables: { ...record.variables, ...consent },
       };
     }
   }

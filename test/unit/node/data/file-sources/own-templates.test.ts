@@ -16,7 +16,8 @@ const scratch = scratchFolder();
 afterAll(() => scratch.remove());
 
 const USER = { id: '00000000000000a1', username: 'ada', email: 'ada@example.org' };
-const read = (...templates: object[]) => readTemplateFile(writeTemplates(scratch.path, ...templates), { KEY: 'of the administrator' });
+const read = (...templates: object[]) =>
+  readTemplateFile(writeTemplates(scratch.path, ...templates), { KEY: 'of the administrator' });
 /** A template with the text variable `x`, the secret `s` and the administrator's value `key`. */
 const withSettings = (configuration: object) => ({
   id: 'one',
@@ -35,7 +36,11 @@ async function load(written: object) {
 async function build(written: object, given: TemplateVariables, secrets: Record<string, string> = {}) {
   const template = await load(written);
   const variables = mergeVariables(template.definition.variables, given);
-  return buildFileSource(template.type, template.render({ variables, secrets, user: USER }), { id: 'a', label: 'A', doc: '' });
+  return buildFileSource(template.type, template.render({ variables, secrets, user: USER }), {
+    id: 'a',
+    label: 'A',
+    doc: '',
+  });
 }
 
 it.each([
@@ -88,13 +93,20 @@ describe('a template file', () => {
   it.each([
     [{ type: 'webdav', url: 'https://lab/{{ variables.x }}', password: '{{ secrets.s }}' }, false, true],
     [{ type: 'webdav', url: 'https://lab{{ variables.x }}' }, true, true],
-    [{ type: 'webdav', url: 'https://lab', root: '{{ variables.x }}', password: '{{ environment.key }}' }, false, false],
+    [
+      { type: 'webdav', url: 'https://lab', root: '{{ variables.x }}', password: '{{ environment.key }}' },
+      false,
+      false,
+    ],
     [{ type: 's3fs', bucket: '{{ variables.x }}', key: 'a', secret: 'fixed' }, false, false],
     [{ type: 'posix', root: '/data/{{ variables.x }}' }, false, false],
-  ])("knows of %j whether the host is the user's, and whether it may leave the node", async (settings, isHers, mayLeave) => {
-    const { hasUserHost, portable } = await load(withSettings(settings));
-    expect([hasUserHost, portable !== undefined]).toEqual([isHers, mayLeave]);
-  });
+  ])(
+    "knows of %j whether the host is the user's, and whether it may leave the node",
+    async (settings, isHers, mayLeave) => {
+      const { hasUserHost, portable } = await load(withSettings(settings));
+      expect([hasUserHost, portable !== undefined]).toEqual([isHers, mayLeave]);
+    },
+  );
 });
 
 describe("a user's values", () => {
@@ -135,7 +147,10 @@ describe("a user's values", () => {
   });
 
   it("pass the template's validators", async () => {
-    const validators = [{ type: 'regex', expression: '[a-z]+$', message: 'Use letters.' }, { type: 'length', max: 3 }];
+    const validators = [
+      { type: 'regex', expression: '[a-z]+$', message: 'Use letters.' },
+      { type: 'length', max: 3 },
+    ];
     const root = '/data/@= user.username | ensure_path_component =@/@= variables.x =@';
     const configuration = { type: 'posix', root, template_start: '@=', template_end: '=@' };
     const written = { id: 'one', variables: [{ name: 'x', type: 'path_component', validators }], configuration };

@@ -1,0 +1,232 @@
+/** Users' own file sources on one node, against real servers. The tests build on each other. */
+import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect } from 'vitest';
+import { getLoopbackAddress } from '../../bin/demo/loopback.js';
+import { runProgramToExit } from '../../bin/demo/processes.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import {
+  FILE_SERVER_LOGIN,
+  type FileServer,
+  startFtpServer,
+  startOpenSshServer,
+  startWebDavServer,
+} from '../support/file-servers/file-servers.js';
+import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
+import { itWithPrograms } from '../support/programs.js';
+import { WEBDAV_TEMPLATE, writeTemplates } from '../support/source-templates.js';
+import { buildNodeStartArguments } from '../support/stand-alone.js';
+import { UpgradeTestUser } from '../support/upgrade/user.js';
+
+const PATH = '/api/file_source_instances';
+const MASTER_KEY = 'the-master-key-of-this-test';
+const { user: login, password } = FILE_SERVER_LOGIN;
+const it = itWithPrograms('rclone');
+const scratch = scratchFolder('galaxy-own-sources-');
+const inScratch = (...names: string[]) => join(scratch.path, ...names);
+const folder = inScratch('node');
+const servers: FileServer[] = [];
+const responses: string[] = [];
+let node: ReturnType<typeof spawnProgram>;
+let url: string;
+let ada: UpgradeTestUser;
+let cloud: Reply;
+
+type Reply = { uuid: string; uri_root: string; id: string; err_msg: string; status: number };
+
+const ADDRESS = { host: { type: 'string' }, port: { type: 'integer' }, user: { type: 'string' } };
+const FROM_ADDRESS = { host: '{{ variables.host }}', port: '{{ variables.port }}', user: '{{ variables.user }}' };
+const TEMPLATES = [
+  WEBDAV_TEMPLATE,
+  {
+    ...WEBDAV_TEMPLATE,
+    version: 1,
+    variables: { ...WEBDAV_TEMPLATE.variables, folder: { type: 'path_component' } },
+    configuration: { ...WEBDAV_TEMPLATE.configuration, root: '{{ variables.root }}/{{ variables.folder }}' },
+  },
+  {
+    id: 'ftp',
+    variables: ADDRESS,
+    secrets: { password: {} },
+    configuration: { type: 'ftp', ...FROM_ADDRESS, passwd: '{{ secrets.password }}' },
+  },
+  {
+    id: 'ssh',
+    variables: ADDRESS,
+    secrets: { key: {} },
+    configuration: { type: 'ssh', ...FROM_ADDRESS, pkey: '{{ secrets.key }}' },
+  },
+  {
+    id: 'project',
+    variables: { name: { type: 'string' } },
+    configuration: { type: 'posix', root: `${inScratch('projects')}/{{ user.username }}/{{ variables.name }}` },
+  },
+  { id: 'box', configuration: { type: 'dropbox' } },
+];
+
+async function startNode(): Promise<void> {
+  const more = ['--log-level', 'debug', '--set', `masterApiKey=${MASTER_KEY}`];
+  node = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: getLoopbackAddress(1, 31), more }), {
+    logFile: inScratch('node.log'),
+  });
+  url = (await node.ready).url;
+}
+
+async function send(method: string, path: string, body?: object, headers: object = { 'x-api-key': ada.key }) {
+  const response = await fetch(url + path, {
+    method,
+    headers: { ...headers, ...(body && { 'content-type': 'application/json' }) },
+    ...(body && { body: JSON.stringify(body) }),
+  });
+  const text = await response.text();
+  responses.push(text);
+  return Object.assign(JSON.parse(text || '{}'), response.ok ? {} : { status: response.status }) as Reply;
+}
+
+const setOption = (name: string, value: unknown) => sendControlCommand(folder, 'config-set', { name, value });
+const describeNew = (template_id: string, variables: object, secrets: object = {}) => ({
+  ...{ name: template_id, template_id, template_version: 0, variables, secrets },
+});
+const list = ({ uri_root }: Reply, headers?: object) =>
+  send('GET', `/api/remote_files?target=${uri_root}`, undefined, headers);
+const failed = (reason: RegExp) => ({ state: 'not_ok', message: expect.stringMatching(reason) });
+const failure = (reason: RegExp) => ({ err_msg: expect.stringMatching(reason) });
+
+function putFile(...names: string[]): void {
+  mkdirSync(inScratch(...names.slice(0, -1)), { recursive: true });
+  writeFileSync(inScratch(...names), 'text\n');
+}
+
+beforeAll(async () => {
+  await startNode();
+  await setOption('uploads.fileSourceTemplates', writeTemplates(scratch.path, ...TEMPLATES));
+  ada = await UpgradeTestUser.signUp('ada', url);
+  putFile('files', 'runs', 'reads.txt');
+});
+
+afterAll(async () => {
+  await Promise.all([killAllPrograms(), ...servers.map((server) => server.stop())]);
+  scratch.remove();
+});
+
+it('`config validate` names the template that is not offered', async () => {
+  const { code, stdout, stderr } = await runProgramToExit('galaxy-node', ['config', 'validate', '--data', folder]);
+  expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/template "box".*dropbox/)]);
+  const offered = (await send('GET', '/api/file_source_templates')) as unknown as Reply[];
+  expect(offered.map(({ id }) => id)).toEqual(['webdav', 'webdav', 'ftp', 'ssh', 'project']);
+  expect(JSON.stringify(offered)).not.toMatch(/configuration|follow_account/);
+});
+
+it('a test names a private host, a rejected password and a server that is down', async () => {
+  const server = await startWebDavServer(inScratch('files'));
+  const test = (secret: string) =>
+    send('POST', `${PATH}/test`, describeNew('webdav', { url: server.connection.url, login }, { password: secret }));
+  servers.push(server);
+  expect(await test(password)).toMatchObject({ connection: failed(/uploads.privateHosts/) });
+  await setOption('uploads.privateHosts', ['127.0.0.1']);
+  expect(await test('a wrong password')).toMatchObject({ connection: failed(/password|credentials/) });
+  expect(await test(password)).toMatchObject({ connection: { state: 'ok' } });
+  await server.stop();
+  expect(await test(password)).toMatchObject({ connection: failed(/reach|refused|respond/) });
+  expect(await send('POST', `${PATH}/test`, describeNew('box', {}))).toMatchObject({
+    template_definition: failed(/box/),
+  });
+  expect(await send('GET', PATH)).toEqual([]);
+});
+
+it('a source gets a new secret, is upgraded, and survives a crash', async () => {
+  const server = await startWebDavServer(inScratch('files'));
+  servers.push(server);
+  cloud = await send(
+    'POST',
+    PATH,
+    describeNew('webdav', { url: server.connection.url, login }, { password: 'the old one' }),
+  );
+  expect(cloud).toMatchObject({ uri_root: `gxuserfiles://${cloud.uuid}`, secrets: ['password'], type: 'webdav' });
+  const put = (body: object) => send('PUT', `${PATH}/${cloud.uuid}`, body);
+  expect(await list(cloud)).toMatchObject(failure(/password|credentials/));
+  await put({ secret_name: 'password', secret_value: password });
+  expect(await list(cloud)).toMatchObject([{ name: 'runs' }]);
+  expect(await put({ name: 'Renamed', template_version: 1, variables: {}, secrets: {} })).toMatchObject(
+    failure(/required/),
+  );
+  expect(await put({ template_version: 1, variables: { folder: 'runs' }, secrets: {} })).toMatchObject({
+    name: 'webdav',
+    template_version: 1,
+  });
+  await node.killGroup();
+  await startNode();
+  expect(await list(cloud)).toMatchObject([{ uri: `${cloud.uri_root}/reads.txt` }]);
+});
+
+it('another user cannot use it, and an administrator cannot redirect its secret', async () => {
+  const bob = { 'x-api-key': (await UpgradeTestUser.signUp('bob', url)).key };
+  expect(await list(cloud, bob)).toMatchObject({ status: 404 });
+  const acting = { 'x-api-key': MASTER_KEY, 'run-as': (await send('GET', '/api/users/current')).id };
+  expect(await send('GET', `${PATH}/${cloud.uuid}`, undefined, acting)).toMatchObject({ uuid: cloud.uuid });
+  for (const [method, suffix] of [
+    ['PUT', ''],
+    ['POST', '/test'],
+  ] as const) {
+    const change = { variables: { url: 'http://127.0.0.1:1' } };
+    expect(await send(method, `${PATH}/${cloud.uuid}${suffix}`, change, acting)).toMatchObject({ status: 403 });
+  }
+});
+
+itWithPrograms(
+  'rclone',
+  'sshd',
+  'pyftpdlib',
+)('FTP and SFTP work, and a changed host key is refused at any node', async () => {
+  const [ftp, ssh] = [
+    await startFtpServer(inScratch('files')),
+    await startOpenSshServer(inScratch('files'), inScratch('keys')),
+  ];
+  servers.push(ftp, ssh);
+  const toAddress = ({ connection: { host, port, user } }: typeof ftp | typeof ssh) => ({ host, port, user });
+  const byFtp = await send('POST', PATH, describeNew('ftp', toAddress(ftp), { password }));
+  const key = ssh.connection.privateKey?.replaceAll('\n', ' ');
+  const bySsh = await send('POST', PATH, describeNew('ssh', toAddress(ssh), { key }));
+  for (const source of [byFtp, bySsh]) expect(await list(source)).toMatchObject([{ name: 'runs' }]);
+  await ssh.stop();
+  for (const name of readdirSync(inScratch('keys'))) if (name.startsWith('host-')) rmSync(inScratch('keys', name));
+  // A new home has not remembered any key.
+  rmSync(join(folder, 'file-sources', 'host-keys'), { recursive: true, force: true });
+  servers.push(await startOpenSshServer(inScratch('files'), inScratch('keys'), { port: ssh.port }));
+  expect(await list(bySsh)).toMatchObject(failure(/host key/));
+});
+
+it('a folder stays inside what the template has fixed', async () => {
+  putFile('projects', 'ada', 'one', 'own.txt');
+  putFile('projects', 'bob', 'private.txt');
+  symlinkSync(inScratch('projects', 'bob'), inScratch('projects', 'ada', 'link'));
+  const add = (name: string) => send('POST', PATH, describeNew('project', { name }));
+  expect(await list(await add('one'))).toMatchObject([{ name: 'own.txt' }]);
+  expect(await add('../bob')).toMatchObject({ status: 400 });
+  expect(await list(await add('link'))).toMatchObject(failure(/outside what the template offers/));
+});
+
+it('a hidden source leaves the dialogs, and an inactive or purged one stops working', async () => {
+  const path = `${PATH}/${cloud.uuid}`;
+  const offered = async () => JSON.stringify(await send('GET', '/api/remote_files/plugins'));
+  expect(await offered()).toContain(cloud.uri_root);
+  await send('PUT', path, { hidden: true });
+  expect(await offered()).not.toContain(cloud.uri_root);
+  expect(await list(cloud)).toHaveLength(1);
+  await send('PUT', path, { active: false });
+  expect(await list(cloud)).toMatchObject(failure(/deactivated/));
+  await send('DELETE', path);
+  expect(await send('GET', path)).toMatchObject({ purged: true, active: false, secrets: [] });
+  expect(await send('PUT', path, { active: true })).toMatchObject(failure(/purged/));
+  expect(await list(cloud)).toMatchObject({ status: 404 });
+});
+
+it('no response, log line or file of the node has the password', async () => {
+  await node.stop();
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const paths = [inScratch('node.log'), ...files.map(({ parentPath, name }) => join(parentPath, name))];
+  const fragment = 'p@ss w0rd';
+  expect(password).toContain(fragment);
+  expect(paths.filter((path) => readFileSync(path).includes(fragment))).toEqual([]);
+  expect(responses.join()).not.toContain(fragment);
+});
