@@ -83,7 +83,7 @@ async function send(method: string, path: string, body?: object, headers: object
   return Object.assign(JSON.parse(text || '{}'), response.ok ? {} : { status: response.status }) as Reply;
 }
 
-const setOption = (name: string, value: unknown) => sendControlCommand(folder, 'config-set', { name, value });
+const setOption = (name: string, value: unknown) => sendControlCommand(folder, 'option', { name, value, how: 'write' });
 const describeNew = (template_id: string, variables: object, secrets: object = {}) => ({
   ...{ name: template_id, template_id, template_version: 0, variables, secrets },
 });
