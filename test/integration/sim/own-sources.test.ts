@@ -1,6 +1,6 @@
 /** The secrets of users' own file sources stay within their institution, unless the user lets them follow the account. */
 import { afterAll, expect, it } from 'vitest';
-import type { UserSourceSettings } from '../../../protocol/account/kinds/file-source.js';
+import type { UserSourceRecord, UserSourceSettings } from '../../../protocol/account/kinds/file-source.js';
 import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimHttpServers } from '../../sim/web.js';
@@ -86,7 +86,10 @@ it('another institution can use only the sources that follow, until the consent 
       expect(await ada.source(following.uuid)).toMatchObject(unavailable('stay within your institution'));
       // A node that hosts the account can write any entry into its log.
       const tamper = async ({ uuid }: Record<string, string>, change: Partial<UserSourceSettings>) => {
-        const payload = JSON.parse(JSON.stringify({ ...(await ada.record(uuid)), ...change }));
+        const { id, type, templateId, templateVersion, variables, secretNames, sealed, carried } = (await ada.record(
+          uuid,
+        )) as UserSourceRecord;
+        const payload = { id, type, templateId, templateVersion, variables, secretNames, sealed, carried, ...change };
         await scene.world.until(
           freiburg.ask(({ log }) => log.append(account, () => [{ type: 'file_source.configured', payload }])),
         );

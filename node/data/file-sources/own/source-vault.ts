@@ -4,6 +4,8 @@
  */
 import { z } from 'zod';
 import type { UserSourceSettings } from '../../../../protocol/account/kinds/file-source.js';
+import { parseUserJson } from '../../../../protocol/runtime/input/json.js';
+import { validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
 import type { ApiKeyEncryptionKeys } from '../../../accounts/auth/key-ring.js';
 import type { InstitutionKeys } from '../../../accounts/institution/institution-keys.js';
 import { userSourceErrors } from './errors.js';
@@ -71,10 +73,8 @@ export class UserSourceVault {
   }
 }
 
+/** Any member can write the network's copy, so it is untrusted input. */
 function parseContent(text: string | undefined): UserSourceContent | undefined {
-  try {
-    return contentSchema.parse(JSON.parse(text ?? ''));
-  } catch {
-    return undefined;
-  }
+  if (text === undefined) return undefined;
+  return validateWithSchema(contentSchema, parseUserJson(text, "A file source's settings")).data;
 }

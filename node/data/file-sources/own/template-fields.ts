@@ -76,7 +76,9 @@ export function mergeVariables(
   const entries = fields.flatMap((field) => {
     const isUnset = field.optional && !known.has(field.name) && field.default == null;
     if (isUnset) return [];
-    const value = known.get(field.name) ?? field.default ?? EMPTY_VALUES[field.type];
+    const found = known.get(field.name) ?? field.default ?? EMPTY_VALUES[field.type];
+    // Galaxy's form for an upgrade sends a number as it was typed.
+    const value = field.type === 'integer' && /^-?\d+$/.test(String(found)) ? Number(found) : found;
     if (value === undefined) throw invalidSettingsError(`${quoteLabel(field)} is required`);
     if (!field.optional || value !== '') checkVariable(field, value);
     return [[field.name, value] as const];

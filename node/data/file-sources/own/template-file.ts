@@ -4,6 +4,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../../protocol/runtime/errors.js';
+import { validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
 import {
   type ConfigFilePlace,
   type ConfigFileProblem,
@@ -140,10 +141,9 @@ function toNamedList(fields: unknown): unknown {
 }
 
 function parseSection<S extends z.ZodType>(schema: S, value: unknown, section?: string): z.output<S> {
-  const parsed = schema.safeParse(value);
-  if (parsed.success) return parsed.data;
-  const path = [section ?? [], parsed.error.issues[0]?.path.map(String) ?? []].flat().join('.');
-  throw badTemplateError(`${path} is missing or not valid`);
+  const { data, problem } = validateWithSchema(schema, value);
+  if (problem === undefined) return data;
+  throw badTemplateError(`${[section ?? [], problem.path].flat().join('.')} is missing or not valid`);
 }
 
 function listDroppedKeys(written: unknown, kept: unknown, prefix = ''): string[] {
