@@ -14,9 +14,11 @@ import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { WEBDAV_TEMPLATE, writeTemplates } from '../support/source-templates.js';
 import { CHEAP_HASHING_SETTING } from '../support/stand-alone.js';
-import { readZip } from '../support/zip.js';
+import { readZipTexts } from '../support/zip.js';
 
 const DIRECTORY_PASSWORD = 'her password in the directory';
+/** The part of her WebDAV password that JSON would not escape. */
+const SECRET = FILE_SERVER_LOGIN.password.slice(0, 9);
 const GENES = 'nu1\t191\nA\t711\nW\t2633\n';
 const WORKFLOW = {
   class: 'GalaxyWorkflow',
@@ -70,7 +72,7 @@ async function addSource(url: string): Promise<void> {
   await page.goto(`${url}/user`);
   await page.click('#manage-file-sources');
   await page.click('#create-button-my-repositories');
-  await page.getByText(WEBDAV_TEMPLATE.name, { exact: true }).first().click();
+  await page.click('[data-source-option-card-id=webdav] a[href$="/new"]');
   const texts = {
     _meta_name: 'My cloud',
     url: webDav.connection.url,
@@ -121,13 +123,11 @@ async function exportRun(url: string, invocation: string, name: string): Promise
   await page.locator('.invocation-export-wizard input[type=text]').fill(name);
   const response = await browser.answerTo(/write_store$/, 'POST', next);
   expect([response.status(), new URL(response.url()).origin]).toEqual([200, url]);
-  await page
-    .locator('.alert-success, .text-success', { hasText: /export/i })
-    .first()
-    .waitFor();
+  await page.getByText('Export to remote source is complete!').waitFor();
   await browser.screenshot(name);
-  const files = [...readZip(readFileSync(join(cloud, 'results', `${name}.rocrate.zip`)))];
-  expect(files.map(([, content]) => content.toString())).toEqual(expect.arrayContaining([GENES, 'nu1\t191\nA\t711\n']));
+  const files = await readZipTexts(readFileSync(join(cloud, 'results', `${name}.rocrate.zip`)));
+  expect(Object.values(files)).toEqual(expect.arrayContaining([GENES, 'nu1\t191\nA\t711\n']));
+  expect(Object.values(files).join()).not.toContain(SECRET);
 }
 
 itWithPrograms(
@@ -171,5 +171,5 @@ itWithPrograms(
   await network.stop(PROCESS_HANG_MS);
   const files = readdirSync(scratch.path, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   const paths = files.map(({ parentPath, name }) => join(parentPath, name));
-  expect(paths.filter((path) => readFileSync(path).includes(FILE_SERVER_LOGIN.password.slice(0, 9)))).toEqual([]);
+  expect(paths.filter((path) => readFileSync(path).includes(SECRET))).toEqual([]);
 });

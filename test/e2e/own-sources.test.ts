@@ -65,9 +65,10 @@ const TEMPLATES = [
 ];
 
 async function startNode(): Promise<void> {
-  const more = ['--log-level', 'debug', '--set', `masterApiKey=${MASTER_KEY}`];
+  const more = ['--log-level', 'debug'];
   node = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: getLoopbackAddress(1, 31), more }), {
     logFile: inScratch('node.log'),
+    environment: { GALAXY_NODE_MASTER_API_KEY: MASTER_KEY },
   });
   url = (await node.ready).url;
 }

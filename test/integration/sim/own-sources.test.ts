@@ -144,7 +144,7 @@ it('the secrets of a standalone node reach each later node of its institution, t
       await world.pass(10_000);
       await scene.until('everything is safe', () => second.isAllSafe);
       scene.lose(second);
-      await world.pass(10 * 60_000);
+      await world.pass(2 * 60_000);
       await ada.moveTo(third);
       expect(await ada.source(uuid)).toMatchObject(withPassword('first', true));
     },
