@@ -174,11 +174,7 @@ it('another user cannot use it, and an administrator cannot redirect its secret'
   }
 });
 
-itWithPrograms(
-  'rclone',
-  'sshd',
-  'pyftpdlib',
-)('FTP and SFTP work, and a changed host key is refused at any node', async () => {
+itWithPrograms('rclone', 'ssh-keygen')('FTP and SFTP work, and a changed host key is refused at any node', async () => {
   const [ftp, ssh] = [
     await startFtpServer(inScratch('files')),
     await startOpenSshServer(inScratch('files'), inScratch('keys')),

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { fileSourceErrors } from '../../remote/errors.js';
-import type { RemoteFileSource } from './file-sources.js';
+import { type RemoteFileSource, USER_SOURCE_SCHEME } from './file-sources.js';
 import { type FileSourceDeps, getStateSubfolder } from './source-access.js';
 import { CONNECT_MS, connectByRoute, findSourceRoute, toConnectionError } from './source-connection.js';
 import { probeHostKey } from './ssh-probe.js';
@@ -75,8 +75,9 @@ export function getKeyFingerprint(key: string): string {
 }
 
 export function hostKeyChangedError({ source, uri, hostKey }: SshServer, expected: string): Error {
-  const remedy =
-    hostKey || source.hasUserHost
+  const remedy = source.uriRoot?.startsWith(USER_SOURCE_SCHEME)
+    ? 'add the source again'
+    : hostKey || source.hasUserHost
       ? 'update the host key in the settings of the file source'
       : `the administrator can run \`galaxy-node file-source forget-key ${source.id}\``;
   return fileSourceErrors('host-key-changed', { uri, expected, remedy });

@@ -40,7 +40,7 @@ export interface RenderedSettings {
 type SourceIdentity = Pick<FileSource, 'id' | 'label' | 'doc' | 'uriRoot' | 'hasUserHost' | 'isHidden'>;
 
 const SETTING_CHARS_MAX = 2000;
-const AMAZON_ENDPOINT = 'https://s3.amazonaws.com';
+const AMAZON_HOST = 's3.amazonaws.com';
 const HOST_PATTERN = /^(?:\w[\w.-]{0,252}|\[?[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*\]?)$/i;
 const PEM_PATTERN = /^(-----BEGIN [A-Z ]*PRIVATE KEY-----)(.*)(-----END [A-Z ]*PRIVATE KEY-----)$/s;
 
@@ -53,7 +53,12 @@ export function buildFileSource(
   const { texts, flags } = settings;
   for (const [name, text] of Object.entries(texts)) checkSetting(name, SETTING_ROLES[type][name], text);
   const common = { ...identity, pluginType: type, writable: flags.has('writable'), isPersonal: true };
-  const remote = (connection: RemoteConnection, root = '') => ({ ...common, connection, root });
+  // In Galaxy a path starts at the server's root, but for rclone at the login folder.
+  const remote = (connection: RemoteConnection, path = '') => ({
+    ...common,
+    connection,
+    root: path.replace(/^(?=[^/])/, '/'),
+  });
   const account = (user = '', password = '') => ({ ...(user && { user }), ...(password && { password }) });
   switch (type) {
     case 'posix':
@@ -120,9 +125,12 @@ function toBucket({ texts, flags }: RenderedSettings) {
   if (!/^\w[\w.:-]{0,254}$/.test(name)) throw invalidSettingsError("the bucket's name is missing or not valid");
   const { key: id = '', secret = '' } = flags.has('anon') ? {} : texts;
   if ((id === '') !== (secret === '')) throw invalidSettingsError('an access key and its secret are both needed');
-  const bucket = toServerUrl(texts.endpoint_url || AMAZON_ENDPOINT, name);
+  // Amazon finds the region of a bucket only if its name is in the host, which its certificate allows without dots.
+  const isInHost = !texts.endpoint_url && /^[a-z0-9-]+$/.test(name);
+  const bucket = isInHost ? `https://${name}.${AMAZON_HOST}` : toServerUrl(texts.endpoint_url || AMAZON_HOST, name);
   return {
     bucket,
+    ...(isInHost && { hasUserHost: true }),
     prefix: folders.map((folder) => `${folder}/`).join(''),
     region: /^https:\/\/s3[.-]([a-z0-9-]+)\.amazonaws\.com\//.exec(bucket)?.[1] ?? 'us-east-1',
     keyFile: null,
