@@ -16,6 +16,7 @@ import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addAuditLogCommand } from './audit.js';
 import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
+import { addCourseCommands } from './course-commands.js';
 import { addToolDataTableCommands } from './data-commands.js';
 import { addFileSourceCommands } from './file-source-commands.js';
 import { addImportCommands } from './import-commands.js';
@@ -73,6 +74,7 @@ Example:
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
   addImportCommands(program, readNodeOptions);
   addUserCommands(program, readNodeOptions);
+  addCourseCommands(program, readNodeOptions);
   addAuditLogCommand(program, readNodeOptions);
   addConfigCommands(program);
   addToolCommands(program, readNodeOptions);

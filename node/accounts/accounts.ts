@@ -57,6 +57,7 @@ import {
   type TrustedSessionTokenIssuers,
 } from './auth/session.js';
 import { ViewerLinks } from './auth/viewer-links.js';
+import { CourseRoles } from './courses/course-roles.js';
 import { retryOnCoordinatorFailover, type UserDirectory, type UserDirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
@@ -129,6 +130,7 @@ export class Accounts implements LifecycleService {
   readonly identities: LinkedIdentities;
   readonly rights: RoleGroupQuotaStore;
   readonly roles: UserRoleAndGroupService;
+  readonly courseRoles: CourseRoles;
   readonly quotas: Quotas;
   readonly usage: DiskQuotaChecker;
   readonly visitors: AnonymousUsers;
@@ -156,6 +158,7 @@ export class Accounts implements LifecycleService {
     this.admission = new SignUpAndSignInGuard(deps, options.rules);
     this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(store);
     this.roles = new UserRoleAndGroupService({ ...deps, rights: this.rights });
+    this.courseRoles = new CourseRoles({ ...deps, roles: this.roles });
     this.quotas = new Quotas({ ...deps, rights: this.rights, roles: this.roles });
     this.usage = new DiskQuotaChecker({ ...deps, quotas: this.quotas });
     this.visitors = new AnonymousUsers({
@@ -468,8 +471,14 @@ export class Accounts implements LifecycleService {
     return this.administration.list(filter);
   }
 
-  membershipsOf(account: string): { roles: string[]; groups: string[]; isAdmin: boolean } {
-    return { ...this.roles.namesOf(account), isAdmin: this.isAdmin(account) };
+  /** Returns the names of a user's roles and groups. Most courses give their role only for the use `routing`. */
+  membershipsOf(
+    account: string,
+    use: 'routing' | 'access' = 'access',
+  ): { roles: string[]; groups: string[]; isAdmin: boolean } {
+    const { roles, groups } = this.roles.namesOf(account);
+    const byCourses = this.courseRoles.of(account, use).map(({ name }) => name);
+    return { roles: [...new Set([...roles, ...byCourses])], groups, isAdmin: this.isAdmin(account) };
   }
 
   isAdmin(account: string): boolean {

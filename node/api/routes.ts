@@ -1,5 +1,7 @@
 /** Lists the API's route modules. Each resource has its own file, which must be added here. */
 
+import { courseRoutes } from './courses/courses.js';
+import { coursePageRoutes } from './courses/page-routes.js';
 import { collectionRoutes } from './datasets/collections.js';
 import { datasetConversionRoutes } from './datasets/converted.js';
 import { datasetEditRoutes } from './datasets/dataset-edit.js';
@@ -102,6 +104,8 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   roleRoutes,
   permissionFormRoutes,
   quotaRoutes,
+  courseRoutes,
+  coursePageRoutes,
   versionRoutes,
   configurationRoutes,
   datatypeRoutes,

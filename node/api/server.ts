@@ -35,6 +35,7 @@ import {
 import { getTunnelPeer, isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { accountHomeErrors } from '../network/homes/home-errors.js';
+import { installCourseReturn } from './courses/page-routes.js';
 import { installDirectDownloads } from './entrance/direct-transfers.js';
 import { installInteractiveToolOriginGuard } from './entrance/tool-origin.js';
 import { installAuditLogHooks } from './http/audit.js';
@@ -217,6 +218,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (resource !== undefined) served.add(resource);
   });
   installImportedHostMarking(app, deps);
+  installCourseReturn(app, deps);
   installSignInHandOff(app, context);
   installHomeNodeProxying(app, context);
   installJsonStreaming(app, log);

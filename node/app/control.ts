@@ -4,6 +4,7 @@ import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleControlCommands } from '../commands/bundles.js';
+import { createCourseCommandHandlers } from '../commands/courses.js';
 import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
 import { createPoolCommandHandlers } from '../commands/pool.js';
@@ -88,6 +89,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       url: () => options.publicUrl ?? deps.url(),
       clock,
     }),
+    ...createCourseCommandHandlers(domain),
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
     drain: async (args, ...rest) => {

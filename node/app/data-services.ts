@@ -93,6 +93,7 @@ export function createShareableItemDeps(core: NodeCore) {
       rolesOf: (account, owner) => ({
         has: (role) =>
           accounts.roles.has(account, role, owner) ||
+          accounts.courseRoles.grants(account, role, owner) ||
           (owner !== undefined && core.importedServers.isUserOf(role, account, owner)),
       }),
       isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),

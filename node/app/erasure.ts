@@ -93,6 +93,7 @@ async function eraseLocalState(
   await core.guests.forget(account);
   await core.localDirectory.erase(account);
   await accounts.administration.erase(account);
+  await domain.courses?.erase(account);
   domain.scheduler.release(account);
   await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
     await raceWithAbortSignal(domain.archiveExports.release(account), limit);

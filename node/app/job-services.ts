@@ -80,7 +80,7 @@ export async function createJobManager(
         secrets: core.secrets,
         executor: pool,
         ...rules,
-        belongsTo: (account) => accounts.membershipsOf(account),
+        belongsTo: (account, use) => accounts.membershipsOf(account, use),
         fileSourceCatalog: core.fileSourceCatalog,
         nodeName: () => membership.record?.name ?? options.name,
         home: {

@@ -13,6 +13,8 @@ import { InstitutionLogFollower } from '../network/institutions/follower.js';
 import { InstitutionNodeIndex } from '../network/institutions/node-index.js';
 import { RemoteUserAdminClient, type RemoteUserAdminClientDeps } from '../network/institutions/user-homes.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import { findHolder, isHolderReachable } from '../network/replication/holders.js';
+import { CourseRpcEndpoint } from '../peers/course-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { JoinedNodeServicesDeps } from './member-peers.js';
 
@@ -115,4 +117,32 @@ export function createRemoteUserAdmin(
     clock: core.runtime.clock,
   });
   return { userHomes, administer };
+}
+
+/** Builds the calls with which users join another institution's course, and trainers follow users of other nodes. */
+export function createCourseCalls(
+  { core, domain, secondHolder }: JoinedNodeServicesDeps,
+  { host, members, peers, directory }: NodePeerNetwork,
+  homeOf: (account: string) => Promise<string | undefined>,
+) {
+  const institutionNodes = new InstitutionNodeIndex(members);
+  const isWriter = (peer: string) =>
+    peer !== core.key.peerId && members.get(peer) !== undefined && peers.status(peer)?.state !== 'drained';
+  const isReachable = (peer: string) => {
+    const holder = findHolder(peers, peer);
+    return holder !== undefined && isHolderReachable(holder);
+  };
+  return new CourseRpcEndpoint({
+    ...{ host, directory, homeOf, secondHolder },
+    enrolments: domain.enrolments,
+    tally: domain.courseTally,
+    writersOf: (log) =>
+      institutionNodes
+        .nodesOf(log)
+        .filter(isWriter)
+        .sort((a, b) => Number(isReachable(b)) - Number(isReachable(a))),
+    nameOf: (peer) => peers.nameOf(peer),
+    clock: core.runtime.clock,
+    log: core.runtime.logger,
+  });
 }

@@ -32,7 +32,7 @@ import { createToolAndDataBundleServices } from './member-bundles.js';
 import { createNodeDrainProcedure } from './member-drain.js';
 import { createProxyAndFallbackRouting } from './member-failover.js';
 import { createAccountMover, createToolReportingServices } from './member-fit.js';
-import { createRemoteUserAdmin } from './member-institutions.js';
+import { createCourseCalls, createRemoteUserAdmin } from './member-institutions.js';
 import { createJobLendingServices } from './member-lending.js';
 import { createLostNodeAccountLogForwarder } from './member-orphans.js';
 import {
@@ -158,6 +158,7 @@ function createRemoteServices(
     homeOf,
     isHome: (account) => core.accounts.isHome(account),
   });
+  const courseCalls = createCourseCalls(deps, network, homeOf);
   const remoteJobs = new RemoteJobMonitor({
     jobs: jobs.across,
     ask: (peer, asked, signal) => jobCalls.ask(peer, asked, signal),
@@ -171,7 +172,7 @@ function createRemoteServices(
     clock,
     logger,
   });
-  return { waitingIds, detour, homeOf, sharedReads, jobCalls, administration, accountCalls, remoteJobs };
+  return { waitingIds, detour, homeOf, sharedReads, jobCalls, administration, accountCalls, courseCalls, remoteJobs };
 }
 
 function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) {
@@ -257,6 +258,7 @@ function listInStartOrder(
   return [
     ['job calls', { start: () => services.jobCalls.serve([createLogCopyHandler(homes, record.coordinator)]) }],
     ['account calls', { start: () => services.accountCalls.serve() }],
+    ['course calls', { start: () => services.courseCalls.serve() }],
     ['waiting', services.waiting],
     ['homes', homes],
     ['homecoming', services.homecoming],
@@ -310,6 +312,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly absence: Services['absence'];
   readonly jobCalls: Services['jobCalls'];
   readonly accountCalls: Services['accountCalls'];
+  readonly courseCalls: Services['courseCalls'];
   readonly administration: Services['administration'];
   readonly inventories: Services['inventories'];
   readonly placement: Services['placement'];
@@ -339,6 +342,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.absence = services.absence;
     this.jobCalls = services.jobCalls;
     this.accountCalls = services.accountCalls;
+    this.courseCalls = services.courseCalls;
     this.administration = services.administration;
     this.inventories = services.inventories;
     this.placement = services.placement;

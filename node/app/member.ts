@@ -40,6 +40,7 @@ import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.j
 import type { AccountLogReplicator } from '../network/replication/log-replicator.js';
 import type { ReplicationStatus } from '../network/replication/replication.js';
 import type { AccountRpcEndpoint } from '../peers/account-calls.js';
+import type { CourseRpcEndpoint } from '../peers/course-calls.js';
 import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { BlobFetchCountsByLookupMethod } from '../peers/replication-channels.js';
@@ -125,6 +126,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   get peerSockets(): Pick<P2pHost, 'acceptWebSocket'> {
     return this.network.host;
+  }
+
+  get courseCalls(): CourseRpcEndpoint {
+    return this.services.courseCalls;
   }
 
   get waitingIds(): UnreachableNodeItemDetector {

@@ -22,6 +22,7 @@ import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createSignInAndNotifyServices } from './account-services.js';
 import type { NodeCore } from './core.js';
+import { createCourseServices } from './course-services.js';
 import {
   createBlobMaintenance,
   createHistoryServices,
@@ -112,6 +113,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...historyServices,
     ...site,
     ...(await createUserSourceServices(core)),
+    ...createCourseServices(core, { jobs, toolbox, siteUrl }),
     audit: core.audit,
     fileSourceCatalog: core.fileSourceCatalog,
     imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),

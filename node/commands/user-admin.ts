@@ -95,6 +95,7 @@ export function createUserAdminHandlers({
         jobs: await countAccountJobs(view),
         workflows: [...view.list('workflow')].filter(({ deleted }) => !deleted).length,
         ...accounts.roles.namesOf(account),
+        roles: accounts.membershipsOf(account, 'routing').roles,
       };
     },
     async 'user-revoke'(args) {

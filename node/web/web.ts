@@ -100,6 +100,8 @@ const VERSIONED = {
   '/static/galaxy-node/admin.js': 'node/admin.js',
   '/static/galaxy-node/parts.js': 'node/parts.js',
   '/static/galaxy-node/node.css': 'node/node.css',
+  '/static/galaxy-node/course.js': 'node/course.js',
+  '/static/galaxy-node/course.css': 'node/course.css',
 };
 /** Matches files that webpack names by their content hash. */
 const NAMED_BY_CONTENT = /(^|\/)[0-9a-f]{20}\.\w+$/;

@@ -5,6 +5,7 @@ import { deepCopyJson } from './json.js';
 import type { AccountLogRecordBase, AccountRecordKindDefinition } from './kind.js';
 import { accountKind, apiKeyKind, revokedSessionKind } from './kinds/account.js';
 import { collectionKind } from './kinds/collection.js';
+import { courseRecordKind, enrolmentRecordKind } from './kinds/course.js';
 import { datasetRecordKind } from './kinds/dataset.js';
 import { exportRecordKind } from './kinds/export.js';
 import { institutionKeyKind, userSourceKind } from './kinds/file-source.js';
@@ -70,6 +71,8 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   quota: quotaRecordKind,
   vouchedUser: vouchedUserKind,
   institutionKey: institutionKeyKind,
+  course: courseRecordKind,
+  enrolment: enrolmentRecordKind,
   importedServer: importedServerKind,
   importedAlias: importedAliasKind,
   importedAliasTable: importedAliasTableKind,

@@ -15,6 +15,7 @@ export const LIBP2P_PROTOCOLS = {
   httpLane: '/galaxy/http-lane/1',
   handover: '/galaxy/handover/1',
   account: '/galaxy/account/1',
+  course: '/galaxy/course/1',
   catalog: '/galaxy/catalog/1',
   sharing: '/galaxy/sharing/1',
   deletion: '/galaxy/deletion/1',
@@ -120,6 +121,13 @@ export const LIBP2P_PROTOCOL_LIMITS: Record<ProtocolName, Libp2pProtocolLimits> 
     outboundStreamsMax: 8,
     deadlineMs: 15_000,
     callsPerMinuteMax: 600,
+  },
+  course: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 16,
+    outboundStreamsMax: 8,
+    deadlineMs: 15_000,
+    callsPerMinuteMax: 6_000,
   },
   catalog: {
     messageBytesMax: 1 * MiB,

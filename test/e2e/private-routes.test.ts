@@ -140,9 +140,13 @@ async function createUncommonObjects(): Promise<void> {
   });
   const [service] = await ada.get<[Created]>('/api/users/current/credentials');
   const source = { name: 'source of ada', template_id: 'folder', template_version: 0, variables: {}, secrets: {} };
+  const course = await post('courses', { name: 'course of ada', role: 'training', end: '2999-01-01' });
   const things = {
     file_source_instances: (await post<{ uuid: string }>('file_source_instances', source)).uuid,
     credentials: service.id,
+    courses: course.id,
+    // test/e2e/courses.test.ts opens a course's link with its real secret.
+    join: course.id + '0'.repeat(32),
     [`${service.id}/groups`]: credentials.id,
     'libraries/datasets': inLibrary.id,
     [`${ownerId('libraries')}/contents`]: inLibrary.id,

@@ -8,6 +8,7 @@ import type { FastifyRequest } from 'fastify';
 const RESOURCES = new Set([
   'configuration',
   'container_resolvers',
+  'courses',
   'datatypes',
   'dependency_resolvers',
   'dynamic_tools',

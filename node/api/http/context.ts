@@ -19,6 +19,9 @@ import type { LinkedIdentities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
 import type { PasswordResetLinks } from '../../accounts/auth/password-links.js';
 import type { ViewerGrant } from '../../accounts/auth/viewer-links.js';
+import type { Courses } from '../../accounts/courses/courses.js';
+import type { Enrolments } from '../../accounts/courses/enrolments.js';
+import type { CourseReports } from '../../accounts/courses/reports.js';
 import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { BroadcastNotifications } from '../../accounts/notifications/broadcasts.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
@@ -79,6 +82,9 @@ export interface ApiDeps {
   identities: LinkedIdentities;
   /** Handles sign-in through OpenID Connect providers. */
   entrance: OpenIdSignIn;
+  courses: Courses;
+  enrolments: Enrolments;
+  courseReports: Pick<CourseReports, 'get'>;
   notifications: Notifications;
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;

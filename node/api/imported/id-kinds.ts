@@ -45,9 +45,9 @@ const BY_SEGMENT: Kinds = {
 /** Segments that are followed by a name, or by an id of something that is not imported. */
 const WITHOUT_IDS = new Set(
   (
-    'access archive authnz broadcast container_resolvers converted credentials custom_builds datatypes decode ' +
+    'access archive authnz broadcast container_resolvers converted courses credentials custom_builds datatypes decode ' +
     'disconnect display display_data dynamic_tools encode entry_points ep exports favorites fields files genomes h interactivetool ' +
-    'licenses link notifications p plugins raw resumable_upload short_term_storage tags tasks theme tool_data ' +
+    'join licenses link notifications p plugins raw resumable_upload short_term_storage tags tasks theme tool_data ' +
     'tool_landings tool_panels tool_requests tool_shed_repositories tools tours trs_consume u unprivileged_tools v ' +
     'versions w workflow_landings file_source_instances'
   ).split(' '),

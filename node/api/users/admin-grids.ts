@@ -67,7 +67,7 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         .groupsOf(row.id)
         .map(({ name }) => name)
         .join(', ');
-      row.roles = roles.namesOf(row.id).roles.join(', ');
+      row.roles = accounts.membershipsOf(row.id, 'routing').roles.join(', ');
     }
     return { rows, rows_total };
   });

@@ -132,7 +132,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.get('/api/users/:id/roles', async (request) => {
     const account = requireSelfOrAdmin(request);
     const own = listSelectableRoles(accounts, await getAdministeredUserView(accounts, account));
-    const given = accounts.roles.of(account);
+    const byCourses = accounts.courseRoles.of(account, 'routing').map(({ id }) => id);
+    const given = new Set([...accounts.roles.of(account), ...byCourses]);
     return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(serializeRole);
   });
 

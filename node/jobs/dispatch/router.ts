@@ -31,7 +31,7 @@ export interface JobRouterDeps {
   /** The routing rules, if any are configured. */
   routing?: JobRoutingRules;
   /** The names of an account's roles and groups at this node. Programs written against 0.2.0 omit this. */
-  belongsTo: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
+  belongsTo: (account: string, use?: 'routing') => { roles: string[]; groups: string[]; isAdmin?: boolean };
   /** Programs written against earlier releases omit it, and pass the sources in the limits. */
   fileSourceCatalog?: Pick<FileSourceCatalog, 'sourcesFor'>;
   executor: { slots(): number };
@@ -174,7 +174,7 @@ export class JobRouter {
     const { account } = view;
     const { email = '', username = '' } = view.get('account', account) ?? {};
     const { toolbox, blobs, tables } = this.deps;
-    const { roles = [], groups = [], isAdmin = false } = this.deps.belongsTo?.(account) ?? {};
+    const { roles = [], groups = [], isAdmin = false } = this.deps.belongsTo?.(account, 'routing') ?? {};
     const contentsOf = (instead?: DownloadLookup) =>
       listJobInputDatasets(view, job, instead).map(({ dataset }) => dataset && getDatasetContent(view, dataset));
     const given = contentsOf();

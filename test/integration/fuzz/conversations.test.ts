@@ -248,6 +248,7 @@ describe('a peer that sends arbitrary messages', () => {
     account: byCalls('account'),
     bundles: byCalls('bundles'),
     catalog: byCalls('catalog'),
+    course: byCalls('course'),
     sharing: byCalls('sharing'),
     deletion: byCalls('deletion'),
     placement: byCalls('placement'),

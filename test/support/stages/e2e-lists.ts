@@ -33,6 +33,7 @@ export const NODE_E2E_FILES = [
   'client',
   'completion',
   'compute',
+  'courses',
   'data-in',
   'every-route',
   'input-limits',

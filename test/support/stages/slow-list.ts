@@ -15,6 +15,7 @@ export const SLOW_INTEGRATION_FILES = [
   'bench/server',
   // Long scenarios and sweeps.
   'sim/rights',
+  'sim/courses',
   'sim/standby',
   'sim/task-failures',
   'sim/entrances',

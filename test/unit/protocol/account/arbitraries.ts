@@ -432,6 +432,14 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'institution_role.saved': fc.record({ ...savedRight, description: optional(name) }),
   'group.saved': fc.record({ ...savedRight, roles: memberChanges }),
   'quota.saved': fc.record({ ...savedRight, amount: optional(fc.option(time)), groups: memberChanges }),
+  'course.created': fc.record({
+    ...{ id: id(11), name, role: id(10), grantsAccess: fc.boolean(), trainers: fc.array(id(9), { maxLength: 2 }) },
+    ...{ startsAt: time, endsAt: time, endedAt: fc.option(time), places: fc.option(hid) },
+    secret: fc.constant('a'.repeat(32)),
+  }),
+  'course.updated': fc.record({ id: id(11), name: optional(name), endsAt: optional(time), endedAt: optional(time) }),
+  'course.participant': fc.record({ id: id(11), account: id(9), joinedAt: fc.option(time) }),
+  'enrolment.saved': fc.record({ id: id(11), joinedAt: fc.option(time) }),
   'upload.carried': fc.record({
     id: fc.constantFrom('a'.repeat(32), 'b'.repeat(32)),
     file: fc.option(fc.record({ blob: optional(name), offset: time, metadata: fc.constant({}), carriedAt: time })),

@@ -1,0 +1,43 @@
+/** This folder serves courses, which Galaxy's API does not have. This file has the JSON routes: /api/courses. */
+import { courseChangeSchema, newCourseSchema } from '../../accounts/courses/rules.js';
+import { requireAdmin, requireAuthenticated } from '../http/auth.js';
+import type { ApiRouteRegistrar } from '../http/context.js';
+import { entityIdParam, parseRequestInput } from '../http/validation.js';
+
+export const courseRoutes: ApiRouteRegistrar<'courses' | 'courseReports'> = (app, { courses, courseReports }) => {
+  app.get('/api/courses', async (request) => {
+    const { admin, view } = requireAuthenticated(request);
+    if (admin || view === undefined) return courses.describeAll(await courses.list());
+    const own = await courses.listFor(view);
+    return courses.describeAll(own.filter(({ course }) => course.trainers.includes(view.account)));
+  });
+
+  app.post('/api/courses', async (request) => {
+    requireAdmin(request);
+    return courses.describe(await courses.create(parseRequestInput(newCourseSchema, request.body)));
+  });
+
+  app.get('/api/courses/:id', async (request) => {
+    const caller = requireAuthenticated(request);
+    return courses.describe(await courses.getSupervised(entityIdParam(request.params), caller));
+  });
+
+  app.put('/api/courses/:id', async (request) => {
+    requireAdmin(request);
+    const id = entityIdParam(request.params);
+    return courses.describe(await courses.change(id, parseRequestInput(courseChangeSchema, request.body)));
+  });
+
+  app.delete('/api/courses/:id', async (request) => {
+    requireAdmin(request);
+    return courses.describe(await courses.end(entityIdParam(request.params)));
+  });
+
+  app.get('/api/courses/:id/jobs', async (request, reply) => {
+    const caller = requireAuthenticated(request);
+    const { course } = await courses.getSupervised(entityIdParam(request.params), caller);
+    request.usesAdminRights = !course.trainers.includes(caller.account ?? '');
+    reply.header('cache-control', 'no-store');
+    return courseReports.get(course);
+  });
+};

@@ -1,0 +1,42 @@
+/** Handlers of `galaxy-node course …`. */
+import { z } from 'zod';
+import type { AuditLog } from '../accounts/audit-log.js';
+import type { CourseDescription, Courses, FoundCourse } from '../accounts/courses/courses.js';
+import type { CourseReport, CourseReports } from '../accounts/courses/reports.js';
+import { courseChangeSchema, newCourseSchema } from '../accounts/courses/rules.js';
+import { parseControlCommandArguments } from './users.js';
+
+export interface CourseCommandDeps {
+  courses: Courses;
+  courseReports: Pick<CourseReports, 'get'>;
+  audit: Pick<AuditLog, 'record'>;
+}
+
+/** `jobs` is null unless the course is running. */
+export type ShownCourse = CourseDescription & { jobs: CourseReport | null };
+
+const courseArgs = z.object({ course: z.string().min(1).max(255) });
+const changeArgs = courseChangeSchema.extend(courseArgs.shape);
+
+export function createCourseCommandHandlers({ courses, courseReports, audit }: CourseCommandDeps) {
+  const finish = async (action: string, found: FoundCourse) => {
+    await audit.record({ type: 'admin', action, kind: 'course', id: found.course.id });
+    return courses.describe(found);
+  };
+  return {
+    'course-create': async (args: Record<string, unknown>) =>
+      finish('course-create', await courses.create(parseControlCommandArguments(newCourseSchema, args))),
+    'course-change': async (args: Record<string, unknown>) => {
+      const { course, ...change } = parseControlCommandArguments(changeArgs, args);
+      return finish('course-change', await courses.change(course, change));
+    },
+    'course-end': async (args: Record<string, unknown>) =>
+      finish('course-end', await courses.end(parseControlCommandArguments(courseArgs, args).course)),
+    'course-list': async () => ({ courses: await courses.describeAll(await courses.list()) }),
+    'course-show': async (args: Record<string, unknown>): Promise<ShownCourse> => {
+      const found = await courses.get(parseControlCommandArguments(courseArgs, args).course);
+      const course = await courses.describe(found);
+      return { ...course, jobs: course.state === 'running' ? await courseReports.get(found.course) : null };
+    },
+  };
+}
