@@ -14,6 +14,7 @@ import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProvidersSchema } from './accounts/openid/options.js';
 import { fileSourcesSchema } from './data/file-sources/file-sources.js';
+import { ANY_BATCH_SYSTEM } from './jobs/batch-systems.js';
 import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
 import { TIME_WINDOW_PATTERN } from './network/replication/hours.js';
 import { allowedPrivateHostSchema } from './remote/allowed-hosts.js';
@@ -199,7 +200,7 @@ export const NODE_OPTIONS = {
   'storage.sharedFolder': defineOption(
     z.string().refine(isAbsolute, 'must be an absolute path, for example /mnt/storage/galaxy').nullable(),
     null,
-    "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Slurm jobs run there too. Existing files are moved at the next start. null: store files in the data folder.",
+    "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Cluster jobs run there too. Existing files are moved at the next start. null: store files in the data folder.",
   ),
   'storage.graceDays': defineLiveOption(
     z.number().min(BLOB_DELETION_GRACE_DAYS_MIN).max(3650),
@@ -255,7 +256,7 @@ export const NODE_OPTIONS = {
   'jobs.isolation': defineOption(
     z.enum(['auto', 'required', 'off']),
     'auto',
-    'Whether bubblewrap hides the data folder, secrets and other jobs from jobs, also in Slurm. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
+    'Whether bubblewrap hides the data folder, secrets and other jobs from jobs, also in a cluster. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
   ),
   'jobs.readable': defineOption(
     z.array(absolutePath).max(100),
@@ -275,7 +276,7 @@ export const NODE_OPTIONS = {
   'jobs.batchSlots': defineLiveOption(
     z.number().int().min(1).max(10_000),
     200,
-    "Maximum number of this node's jobs that are pending or running in Slurm. Further jobs wait in the node's queue.",
+    `Maximum number of this node's jobs that are pending or running in ${ANY_BATCH_SYSTEM}. Further jobs wait in the node's queue.`,
   ),
   'jobs.offload': defineLiveOption(
     z.boolean(),
@@ -295,7 +296,7 @@ export const NODE_OPTIONS = {
   'jobs.lendClusterCores': defineLiveOption(
     z.number().int().min(0).max(1_000_000),
     0,
-    "Cores in Slurm that each institution's borrowed jobs may use at a time, if jobs.lend is on. 0: the cluster is not lent.",
+    `Cores in ${ANY_BATCH_SYSTEM} that each institution's borrowed jobs may use at a time, if jobs.lend is on. 0: the cluster is not lent.`,
   ),
   'jobs.lendClusterBudgets': defineLiveOption(
     z
@@ -307,7 +308,7 @@ export const NODE_OPTIONS = {
   'jobs.lendClusterWaitMinutes': defineLiveOption(
     z.number().min(1).max(10_080),
     10,
-    "Minutes that a borrowed job may wait in Slurm's queue before it returns to its home node.",
+    "Minutes that a borrowed job may wait in the cluster's queue before it returns to its home node.",
   ),
   'jobs.keepFromVolunteers': defineLiveOption(
     z.array(z.string().max(255)).max(1000),

@@ -24,7 +24,9 @@ export async function checkJobIsolation(
 ): Promise<DoctorCheckResult> {
   const problem = await findProblem(options['jobs.isolation'], status);
   if (problem) return createDoctorWarning(formatIsolationWarning(problem), problem.remedy);
-  return createDoctorOkResult('Local jobs are isolated by bubblewrap. Slurm jobs are too, on machines where it works.');
+  return createDoctorOkResult(
+    'Local jobs are isolated by bubblewrap. Cluster jobs are too, on machines where it works.',
+  );
 }
 
 /**

@@ -1,9 +1,10 @@
 /** Where a job runs and which resources it gets, as decided by the administrator's rules (see routing/). */
+import type { BatchSystemId } from './batch-systems.js';
 
 export interface JobDestination {
   /** The administrator's name for the destination: a job_conf environment or a TPV destination. */
   environment: string;
-  runner: 'local' | 'slurm';
+  runner: 'local' | BatchSystemId;
   /** The institution at which the job must run, with at least these resources. `runner` then has no meaning. */
   institution?: string;
   cores: number;

@@ -2,11 +2,13 @@
  * Metrics of the job queue, runners and handlers. They only observe events, so they cost nothing while disabled. A
  * scrape visits each unfinished job once, and `jobs.queueMax` limits their number.
  */
+
 import { type JobOutcome, jobOutcomeState } from '../../protocol/account/kinds/job.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, toMetricSamples } from '../../protocol/ops/monitor/samples.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { ANY_BATCH_SYSTEM } from '../jobs/batch-systems.js';
 import type { JobTracker } from '../jobs/dispatch/tracker.js';
 import type { JobPhase, TrackedJob } from '../jobs/queue/tracked.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
@@ -27,7 +29,7 @@ const BUCKETS = [0.1, 1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 24 * 3600];
 
 const kindOf = ({ note }: TrackedJob) => (note.fetch === undefined ? 'tool' : 'upload');
 const runnerOf = ({ note, lane }: TrackedJob) => (note.loan === undefined ? (lane ?? '') : 'lent');
-/** Whether a job is waiting to run. This includes `starting`, the phase of a job that is pending in Slurm. */
+/** Whether a job is waiting to run. This includes `starting`, the phase of a job that is pending in a cluster. */
 const isQueued = ({ phase }: TrackedJob) => phase === 'queued' || phase === 'starting';
 const isActive = ({ phase }: TrackedJob) => phase === 'starting' || phase === 'running' || phase === 'ending';
 
@@ -56,7 +58,7 @@ export function registerJobMetrics(metrics: Metrics, sources: JobMetricSources):
 
   metrics.gauges(
     'galaxy_job_runs',
-    'Active jobs by runner: local, batch (Slurm), upload, or lent (jobs of other nodes).',
+    `Active jobs by runner: local, batch (${ANY_BATCH_SYSTEM}), upload, or lent (jobs of other nodes).`,
     ['runner'],
     () => countByLabel(RUNNERS, all().filter(isActive), runnerOf),
   );

@@ -18,7 +18,7 @@ const channel = createIpcChannel(log);
 
 new JobRunSupervisor(
   { channel, clock: systemClock, datatypes: createDatatypes(), log, environment: process.env },
-  { heartbeatMs, path: getJobSearchPath(), slurmConf: process.env.SLURM_CONF },
+  { heartbeatMs, path: getJobSearchPath(), batchVariables: process.env },
 ).start();
 // Exit immediately. Any interrupted output collection is repeated after the node's next start.
 channel.onClose(() => {

@@ -6,6 +6,7 @@
  * tools keep running, and another handler reattaches to them. Its uploads are killed and then reported as lost, so that
  * two attempts never overlap.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -15,6 +16,7 @@ import { pickOutgoingVariables } from '../../../protocol/runtime/outgoing/child-
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
+import { pickBatchVariables } from '../batch-systems.js';
 import { killJobProcessesUnderFolder } from '../run-folder/process-sweep.js';
 import {
   type JobExecutor,
@@ -253,7 +255,7 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
       env: {
         ...(process.env.PATH === undefined ? {} : { PATH: process.env.PATH }),
         ...(process.env.TZ === undefined ? {} : { TZ: process.env.TZ }),
-        ...(process.env.SLURM_CONF === undefined ? {} : { SLURM_CONF: process.env.SLURM_CONF }),
+        ...pickBatchVariables(process.env),
         ...pickOutgoingVariables(process.env),
         GALAXY_HANDLER_HEARTBEAT_MS: String(this.options.heartbeatMs),
         GALAXY_HANDLER_LOG_LEVEL: this.options.logLevel,

@@ -11,6 +11,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
+import { BATCH_SYSTEM_IDS, type BatchSystemId, pickBatchVariables } from '../batch-systems.js';
 import type { JobDestination } from '../destination.js';
 import { type DiskSpaceGuard, getFreeDiskBytes, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
@@ -39,11 +40,11 @@ import {
   type MessageToJobHandlerProcess,
 } from '../run-spec.js';
 import { BatchSystemJobRunner } from '../runners/batch.js';
+import { BATCH_DRIVERS } from '../runners/batch-drivers.js';
 import { buildIsolatedCommand } from '../runners/isolated-start.js';
 import { createCommandExecutor } from '../runners/local.js';
 import { getMachineBootId, LocalJobRunner } from '../runners/local-runner.js';
 import type { JobRunner, JobRunnerStartContext } from '../runners/runner.js';
-import { SlurmBatchSystem } from '../runners/slurm.js';
 import { type JobLaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
 import { runUploadJob } from '../upload/fetch-run.js';
 import { ActiveJobRun } from './active-run.js';
@@ -79,6 +80,15 @@ export interface JobRunSupervisorDeps {
   runners?: Partial<Runners>;
 }
 
+export interface JobRunSupervisorOptions {
+  heartbeatMs: number;
+  path: string;
+  /** Variables, of which each batch system gets the one that selects its cluster. */
+  batchVariables?: Readonly<Record<string, string | undefined>>;
+  /** @deprecated Use `batchVariables`. */
+  slurmConf?: string | undefined;
+}
+
 type Runners = Record<JobDestination['runner'], JobRunner>;
 type FetchWork = Extract<JobRunWorkload, { kind: 'fetch' }>;
 type Ending = JobRunResult | { lost: string };
@@ -107,14 +117,18 @@ export class JobRunSupervisor {
 
   constructor(
     private readonly deps: JobRunSupervisorDeps,
-    private readonly options: { heartbeatMs: number; path: string; slurmConf?: string | undefined },
+    private readonly options: JobRunSupervisorOptions,
   ) {
     const { clock, runners, freeBytes = getFreeDiskBytes } = deps;
-    const { path, slurmConf } = options;
-    const ask = createCommandExecutor({ PATH: path, ...(slurmConf === undefined ? {} : { SLURM_CONF: slurmConf }) });
+    const { path, slurmConf, batchVariables = { SLURM_CONF: slurmConf } } = options;
+    const createBatchRunner = (id: BatchSystemId) => {
+      const exec = createCommandExecutor({ PATH: path, ...pickBatchVariables(batchVariables, [id]) });
+      return new BatchSystemJobRunner({ clock, system: BATCH_DRIVERS[id].create(exec) });
+    };
+    const batchRunners = BATCH_SYSTEM_IDS.map((id) => [id, runners?.[id] ?? createBatchRunner(id)]);
     this.runners = {
       local: runners?.local ?? new LocalJobRunner({ clock }, { path }),
-      slurm: runners?.slurm ?? new BatchSystemJobRunner({ clock, system: new SlurmBatchSystem(ask) }),
+      ...(Object.fromEntries(batchRunners) as Record<BatchSystemId, JobRunner>),
     };
     this.network = new JobNetworkAccess(deps.environment ?? {});
     this.collector = new JobRunResultCollector({ ...deps, freeBytes }, { path });

@@ -26,7 +26,7 @@ const PRIVATE_IN_RUN = [
   'systemd/private',
   'user',
 ];
-const PRIVATE_IN_HOME = ['.ssh', '.aws', '.docker', '.config/containers', '.local/share/containers'];
+const PRIVATE_IN_HOME = ['.ssh', '.aws', '.condor', '.docker', '.config/containers', '.local/share/containers'];
 const PRIVATE_FOLDERS = [
   '/etc/distributed-galaxy',
   '/var/lib/galaxy-node',

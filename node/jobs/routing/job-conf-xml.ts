@@ -96,7 +96,9 @@ class JobConfXmlConverter {
     const params = this.readEnabledParams(plugin);
     // The plugin "dynamic" only says where rules are, and has no `load`.
     if (params === undefined || type !== 'runner' || id === 'dynamic') return [];
-    return [this.record(plugin, { id, load, drmaa_library_path: params.drmaa_library_path })];
+    // Other parameters may be passwords, which a copy as YAML does not need.
+    const read = Object.entries(params).filter(([key]) => /^(drmaa_library_path$|htcondor_)/.test(key));
+    return [this.record(plugin, { id, load, ...Object.fromEntries(read) })];
   }
 
   private toEnvironment(destination: XmlElement): object[] {

@@ -1,5 +1,6 @@
 /** Parses the runners, environments and tool mappings of Galaxy's job_conf.yml. See also limits-and-fairness.ts. */
 import { z } from 'zod';
+import { BATCH_SYSTEM_IDS, BATCH_SYSTEMS } from '../batch-systems.js';
 import { describeMisspeltConfigKey } from './keys.js';
 import { toJobConfToolKey } from './limits-and-fairness.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
@@ -19,6 +20,7 @@ import {
   jobRoutingNameListSchema,
   yamlScalarSchema,
 } from './source.js';
+import { describePoolSelection } from './submit-commands.js';
 import type { JobConfOrTpvDestination, RunnerKindsByName } from './target.js';
 
 export type JobConfEnvironment = { id: string; place: JobRoutingFileLocation; tags: readonly string[] } & (
@@ -73,6 +75,13 @@ const ENVIRONMENT_KEYS = new Set(Object.keys(environmentShape.shape));
 const TOOL_KEYS = new Set(Object.keys(toolShape.shape));
 const EXECUTION_KEYS = new Set(['default', 'environments']);
 
+/** The supported modules of `galaxy.jobs.runners`. */
+const RUNNER_MODULES: RunnerKindsByName = new Map([
+  ['local', 'local'],
+  ['drmaa', 'drmaa'],
+  ...BATCH_SYSTEM_IDS.flatMap((id) => BATCH_SYSTEMS[id].modules.map((name) => [name, id] as const)),
+]);
+
 export function readJobConf(source: JobRoutingYamlSource, problems: JobRoutingProblemCollector): JobConf {
   const unused = Object.keys(source.data).filter((key) => !SECTIONS.has(key));
   if (unused.length > 0) problems.add('note', source.place('the file'), formatIgnoredJobConfKeys(unused));
@@ -92,11 +101,7 @@ export function readJobConf(source: JobRoutingYamlSource, problems: JobRoutingPr
 }
 
 function readRunners(source: JobRoutingYamlSource, problems: JobRoutingProblemCollector): RunnerKindsByName {
-  const runners = new Map<string, NonNullable<ReturnType<RunnerKindsByName['get']>>>([
-    ['local', 'local'],
-    ['slurm', 'slurm'],
-    ['drmaa', 'drmaa'],
-  ]);
+  const runners = new Map(RUNNER_MODULES);
   for (const { key, value } of getYamlSectionEntries(source, 'runners')) {
     const place = source.place(`runner ${key}`, 'runners', key);
     const parsed = runnerShape.safeParse(value);
@@ -106,9 +111,13 @@ function readRunners(source: JobRoutingYamlSource, problems: JobRoutingProblemCo
       continue;
     }
     const { id, load, drmaa_library_path: library } = parsed.data;
-    const kind = /^(?:galaxy\.jobs\.runners\.)?(local|slurm|drmaa)(?::\w+)?$/.exec(load)?.[1];
-    if (kind === 'slurm' || (kind === 'drmaa' && /slurm/i.test(library ?? ''))) runners.set(id, 'slurm');
-    else if (kind === 'local' || kind === 'drmaa') runners.set(id, kind);
+    const kind = RUNNER_MODULES.get(/^(?:galaxy\.jobs\.runners\.)?(\w+)(?::\w+)?$/.exec(load)?.[1] ?? '');
+    const selection = kind === 'condor' && isMapping(value) && describePoolSelection(Object.keys(value));
+    if (selection) {
+      runners.set(id, { other: 'bound to a pool of its own' });
+      problems.add('note', place, `${selection} Until then, jobs that are sent to this runner will wait.`);
+    } else if (kind === 'drmaa' && /slurm/i.test(library ?? '')) runners.set(id, 'slurm');
+    else if (kind !== undefined) runners.set(id, kind);
     else {
       runners.set(id, { other: load });
       const remedy = /pulsar/i.test(load)
@@ -168,6 +177,7 @@ function readEnvironment(
     ...about,
     runner: runner ?? undefined,
     params: read.data.used,
+    submitParams: () => read.data.submit,
     env: env ?? [],
     resubmit: () => items,
   };

@@ -72,8 +72,8 @@ export function parseNativeSpecification(text: string): SlurmNativeSpecification
     (one) => one !== undefined,
   );
   const perTask = read('cpus-per-task', parseCoreCount);
-  const [memoryMb, walltimeMs] = [read('mem', megabytes), read('time', slurmTimeMs)];
-  const memoryPerCoreMb = read('mem-per-cpu', megabytes) || undefined;
+  const [memoryMb, walltimeMs] = [read('mem', parseMegabytes), read('time', slurmTimeMs)];
+  const memoryPerCoreMb = read('mem-per-cpu', parseMegabytes) || undefined;
   // Without an explicit 0, Slurm would apply the partition's default instead of no limit.
   if (memoryMb === 0) rest.push('--mem=0');
   if (walltimeMs === 0) rest.push('--time=0');
@@ -93,7 +93,7 @@ export function parseCoreCount(text: string): number | undefined {
   return /^[1-9]\d{0,5}(\.0)?$/.test(text) ? Number(text) : undefined;
 }
 
-function megabytes(text: string): number | undefined {
+export function parseMegabytes(text: string): number | undefined {
   const parts = /^(\d{1,12}(?:\.\d+)?)(?:([KMGT])B?)?$/i.exec(text);
   if (!parts) return undefined;
   return Math.ceil(Number(parts[1]) * 1024 ** ('KMGT'.indexOf((parts[2] ?? 'M').toUpperCase()) - 1));

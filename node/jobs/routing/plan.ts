@@ -7,6 +7,7 @@ import { hasTwoPartTime, TWO_PART_TIME_NOTE } from './native-specification.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation, JobRoutingProblemCollector } from './problems.js';
 import { validateResubmitRule } from './resubmit.js';
 import type { JobRoutingYamlSource } from './source.js';
+import { checkPlainSubmitParams, checkTpvSubmitParams } from './submit-checks.js';
 import {
   checkRemoteDestination,
   formatUnknownJobEnvironmentMessage,
@@ -126,12 +127,14 @@ function check(
         problems.add('note', loaded.place, REMOTE_ENV_NOTE);
       if (hasTwoPartTime(loaded.target.params.get('native_specification')))
         problems.add('note', loaded.place, TWO_PART_TIME_NOTE);
+      checkPlainSubmitParams(loaded.target, plan.runners, problems);
       for (const item of loaded.target.resubmit()) {
         validateResubmitRule(item, item.place, problems);
         expect(item.environment, item.place);
       }
     }
     if (loaded.is !== 'tpv') continue;
+    checkTpvSubmitParams(loaded.rules, plan.runners, problems);
     for (const { params } of loaded.rules.reachable) {
       const code = params.get('native_specification');
       if (code && hasTwoPartTime(code.source)) problems.add('note', code.place, TWO_PART_TIME_NOTE);

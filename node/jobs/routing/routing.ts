@@ -6,6 +6,7 @@
  * Unsupported Python in the files is never ignored: a job that depends on it waits.
  */
 import { formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { BATCH_SYSTEMS } from '../batch-systems.js';
 import { formatUnlendableJobMessage, type JobDestination } from '../destination.js';
 import { listJobConfToolKeys } from './limits-and-fairness.js';
 import type { CompiledJobRouting, LoadedJobConfEnvironment } from './plan.js';
@@ -188,7 +189,11 @@ export class JobRoutingRules {
     const claim = claims.claimOf(input, [target.id, ...target.tags]);
     const { cores, memoryMb, gpus, runner } = provision;
     const gets = [pluralise(cores, 'core'), memoryMb && `${memoryMb} MB`, gpus && pluralise(gpus, 'GPU')];
-    const where = institution ? `at ${institution}` : runner === 'local' ? 'on this machine' : 'in Slurm';
+    const where = institution
+      ? `at ${institution}`
+      : runner === 'local'
+        ? 'on this machine'
+        : `in ${BATCH_SYSTEMS[runner].name}`;
     const group = claim.group ? ` in the group ${claim.group.name}, whose weight is ${claim.group.weight}` : '';
     steps.push(
       `The job runs ${where} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${formatDuration(walltimeMs)}` : ''}.`,

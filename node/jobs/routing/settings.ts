@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { describeMisspeltConfigKey, isIgnorableYamlKey } from './keys.js';
 import { isMapping, yamlBooleanSchema, yamlScalarSchema } from './source.js';
+import { toSubmitCommand } from './submit-commands.js';
 
 export type JobConfEnvItem<T = string> =
   | { kind: 'variable'; name: string; text: T; raw: boolean }
@@ -72,25 +73,41 @@ export const jobResubmitRuleSchema = withOnly({
   }),
 );
 
-/** Schema of `params`. Produces the supported parameters and the names of the ignored ones. */
+/** Schema of `params`. Produces the supported parameters, HTCondor's submit commands, and the names of the others. */
 export const jobDestinationParamsSchema = z
   .preprocess(
     (params) =>
       isMapping(params)
         ? Object.fromEntries(
-            Object.entries(params).map(([key, value]) => [key, SUPPORTED_DESTINATION_PARAMS.has(key) ? value : null]),
+            Object.entries(params).map(([key, value]) => [
+              key,
+              SUPPORTED_DESTINATION_PARAMS.has(key) || isSubmitParam(key, value) ? value : null,
+            ]),
           )
         : (params ?? {}),
     z.record(z.string(), yamlScalarSchema.nullable()),
   )
   .transform((params, context) => {
-    const message = describeMisspeltConfigKey(Object.keys(params), SUPPORTED_DESTINATION_PARAMS);
+    const message = describeMisspeltConfigKey(
+      Object.keys(params).filter((key) => toSubmitCommand(key) === undefined),
+      SUPPORTED_DESTINATION_PARAMS,
+    );
     if (message) context.addIssue({ code: 'custom', message });
-    const used = new Map<string, string>();
+    const [used, submit] = [new Map<string, string>(), new Map<string, string>()];
     for (const [key, value] of Object.entries(params)) {
-      if (value !== null) used.set(key === 'nativeSpecification' ? 'native_specification' : key, value);
+      if (value === null) continue;
+      if (!SUPPORTED_DESTINATION_PARAMS.has(key)) submit.set(key, value);
+      else used.set(key === 'nativeSpecification' ? 'native_specification' : key, value);
     }
-    return { used, unused: Object.keys(params).filter((key) => !SUPPORTED_DESTINATION_PARAMS.has(key)) };
+    return {
+      used,
+      submit,
+      unused: Object.keys(params).filter((key) => !SUPPORTED_DESTINATION_PARAMS.has(key) && !submit.has(key)),
+    };
   });
+
+function isSubmitParam(key: string, value: unknown): boolean {
+  return toSubmitCommand(key) !== undefined && yamlScalarSchema.safeParse(value).success;
+}
 
 export { formatIgnoredKeys as formatIgnoredJobConfKeys } from '../../formats/config-problems.js';

@@ -1,10 +1,12 @@
 /**
  * A routing target (a job_conf environment, or a TPV destination evaluated for one job) and the resources it provides.
  */
+import { ANY_BATCH_SYSTEM, BATCH_SYSTEM_IDS, type BatchSystemId } from '../batch-systems.js';
 import type { JobDestination } from '../destination.js';
 import { parseCoreCount, parseNativeSpecification, parseWalltimeMs } from './native-specification.js';
 import type { JobRoutingConfigProblem, JobRoutingFileLocation } from './problems.js';
 import type { JobConfEnvItem, JobResubmitRule } from './settings.js';
+import { parseSubmitParams, removeAssignedGpus } from './submit-commands.js';
 import type { JobRoutingDefaults } from './types.js';
 
 export interface JobConfOrTpvDestination {
@@ -16,6 +18,12 @@ export interface JobConfOrTpvDestination {
   memoryGb?: number | undefined;
   gpus?: number | undefined;
   params: ReadonlyMap<string, string>;
+  /**
+   * Evaluates the parameters that are HTCondor's submit commands. Only its destinations do, so that a fault in one
+   * stops no other job.
+   * @throws `JobRoutingAbort`
+   */
+  submitParams?(): ReadonlyMap<string, string>;
   env: readonly JobConfEnvItem[];
   /**
    * Evaluates the target's resubmit rules.
@@ -27,12 +35,23 @@ export interface JobConfOrTpvDestination {
 /**
  * Runner kinds by job_conf name. `drmaa` is an unidentified batch system; `other` holds an unsupported `load` value.
  */
-export type RunnerKindsByName = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
+export type RunnerKindsByName = ReadonlyMap<string, JobDestination['runner'] | 'drmaa' | { other: string }>;
 
 export type JobDestinationResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
 export type JobDestinationConfigProblem = Pick<JobRoutingConfigProblem, 'level' | 'message'>;
 
 const invalid = (message: string): JobDestinationConfigProblem => ({ level: 'error', message });
+
+const RUNNER_NAMES = ['local', ...BATCH_SYSTEM_IDS].join(', ');
+
+/** Applies a destination's settings for each batch system. */
+const BATCH_SETTINGS: Record<
+  BatchSystemId,
+  (
+    provision: JobDestinationResources,
+    target: JobConfOrTpvDestination,
+  ) => JobDestinationResources | JobDestinationConfigProblem
+> = { slurm: bySlurm, condor: byHtcondor };
 
 export function formatUnknownJobEnvironmentMessage(name: string): string {
   return `There is no environment with the id or tag ${name}. Add it, or use an existing one.`;
@@ -43,16 +62,16 @@ export function resolveRunnerKind(
   name: string | undefined,
   specification: string,
   runners: RunnerKindsByName,
-): 'local' | 'slurm' | JobDestinationConfigProblem {
-  if (name === undefined) return invalid('No runner is specified. Add `runner: local` or `runner: slurm`.');
+): JobDestination['runner'] | JobDestinationConfigProblem {
+  if (name === undefined) return invalid(`No runner is specified. Add \`runner\` with one of ${RUNNER_NAMES}.`);
   const kind = runners.get(name);
-  if (kind === 'local' || kind === 'slurm') return kind;
+  if (typeof kind === 'string' && kind !== 'drmaa') return kind;
   if (kind === 'drmaa' && /(^|\s)--[a-z]/.test(specification)) return 'slurm';
-  if (kind === undefined) return invalid(`The runner ${name} is not defined in job_conf. Use local or slurm.`);
+  if (kind === undefined) return invalid(`The runner ${name} is not defined in job_conf. Use one of ${RUNNER_NAMES}.`);
   const what = kind === 'drmaa' ? 'DRMAA, and does not appear to use Slurm' : kind.other;
   return {
     level: 'waits',
-    message: `The runner ${name} is ${what}. Only local and Slurm runners are supported; use one of these.`,
+    message: `The runner ${name} is ${what}. Use a local runner, or one for ${ANY_BATCH_SYSTEM}.`,
   };
 }
 
@@ -84,10 +103,10 @@ export function resolveDestinationResources(
     if (!/^(off|false)$/i.test(isolation))
       return invalid(`Invalid job_isolation "${isolation}". Use off, or remove it.`);
     if (runner === 'local')
-      return invalid('job_isolation applies only to Slurm. Use the option jobs.isolation instead.');
+      return invalid(`job_isolation applies only to ${ANY_BATCH_SYSTEM}. Use the option jobs.isolation instead.`);
     provision.isUnisolated = true;
   }
-  return runner === 'local' ? locally(provision, target.params) : bySlurm(provision, specification);
+  return runner === 'local' ? locally(provision, target.params) : BATCH_SETTINGS[runner](provision, target);
 }
 
 /** Returns why a destination with this runner cannot name an institution at present, if so. */
@@ -143,8 +162,9 @@ function locally(
 
 function bySlurm(
   provision: JobDestinationResources,
-  specification: string,
+  { params }: JobConfOrTpvDestination,
 ): JobDestinationResources | JobDestinationConfigProblem {
+  const specification = params.get('native_specification') ?? '';
   if (specification.trim() === '') {
     return { ...provision, submitArguments: provision.gpus > 0 ? [`--gres=gpu:${provision.gpus}`] : [] };
   }
@@ -160,6 +180,21 @@ function bySlurm(
     gpus: parsed.gpus ?? provision.gpus,
     submitArguments: parsed.rest,
   };
+}
+
+function byHtcondor(
+  provision: JobDestinationResources,
+  target: JobConfOrTpvDestination,
+): JobDestinationResources | JobDestinationConfigProblem {
+  const parsed = parseSubmitParams(target.submitParams?.() ?? new Map());
+  if ('level' in parsed) return parsed;
+  const { commands, ...resources } = parsed;
+  const { engineArguments: written } = provision;
+  const engineArguments = written && {
+    docker: removeAssignedGpus(written.docker),
+    singularity: removeAssignedGpus(written.singularity),
+  };
+  return { ...provision, ...resources, ...(engineArguments && { engineArguments }), submitArguments: commands };
 }
 
 /**

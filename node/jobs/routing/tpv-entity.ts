@@ -50,6 +50,8 @@ export interface TpvEntity {
   code: ReadonlyMap<string, JobRoutingPythonExpression>;
   env: ReadonlyMap<string, JobConfEnvItem<JobRoutingPythonExpression>>;
   params: ReadonlyMap<string, JobRoutingPythonExpression>;
+  /** The `params` that are HTCondor's submit commands. */
+  submitParams: ReadonlyMap<string, JobRoutingPythonExpression>;
   /** All `params` as written, including the site's own, which expressions read through `entity.params`. */
   writtenParams: ReadonlyMap<string, unknown>;
   /** As in TPV, a destination sees the job's `params` there instead, until one of its rules is merged. */
@@ -109,6 +111,7 @@ export function createEmptyTpvEntity(
     code: NOTHING,
     env: NOTHING,
     params: NOTHING,
+    submitParams: NOTHING,
     writtenParams: NOTHING,
     resubmit: NOTHING,
     context: NOTHING,
@@ -207,6 +210,7 @@ function read(
     code,
     env: new Map(env),
     params: new Map([...(fields.params?.used ?? [])].map(([key, value]) => [key, text('params', key, value)])),
+    submitParams: new Map([...(fields.params?.submit ?? [])].map(([key, value]) => [key, text('params', key, value)])),
     writtenParams: new Map(Object.entries(isMapping(source.data.params) ? source.data.params : {})),
     resubmit: new Map(resubmit),
     context: new Map(Object.entries(fields.context ?? {})),
@@ -257,6 +261,7 @@ export function mergeTpvEntities(below: TpvEntity, above: TpvEntity): TpvEntity 
     code: mergeMaps(below.code, above.code),
     env: mergeMaps(below.env, above.env),
     params: mergeMaps(below.params, above.params),
+    submitParams: mergeMaps(below.submitParams, above.submitParams),
     writtenParams: mergeMaps(below.writtenParams, above.writtenParams),
     resubmit: mergeMaps(below.resubmit, above.resubmit),
     context: mergeMaps(below.context, above.context),

@@ -33,13 +33,15 @@ export function executeTpvBlock(block: JobRoutingPythonExpression, scope: TpvExp
   const written = { ...(entity.paramsOfJob && Object.fromEntries(entity.writtenParams)), ...changed };
   const parsed = jobDestinationParamsSchema.safeParse(written);
   if (!parsed.success) throw block.halt(`sets invalid params: ${formatJobRoutingSchemaError(parsed.error)}`);
-  const params = [...parsed.data.used].map(
-    ([key, text]) => [key, JobRoutingPythonExpression.text(block.place, `params ${key}`, text)] as const,
-  );
+  const compile = (params: ReadonlyMap<string, string>) =>
+    new Map(
+      [...params].map(([key, text]) => [key, JobRoutingPythonExpression.text(block.place, `params ${key}`, text)]),
+    );
   return {
     ...entity,
     paramsOfJob: undefined,
-    params: new Map(params),
+    params: compile(parsed.data.used),
+    submitParams: compile(parsed.data.submit),
     writtenParams: new Map(Object.entries(written)),
     context: new Map(Object.entries(toRecord(scope.attribute('context', true)))),
   };

@@ -2,7 +2,7 @@
  * Merges the files of one TPV dispatcher, resolves inheritance, and finds the entities that match a tool, role or user.
  */
 import { InvalidPythonRegexError, RegexStepLimitError } from '../../toolbox/cheetah/pattern.js';
-import type { JobRoutingPythonExpression } from './code.js';
+import type { JobRoutingAllowedVariables, JobRoutingPythonExpression } from './code.js';
 import { indexToolShedIdsByShortId, TpvIdPattern, TpvToolIdPattern } from './id-pattern.js';
 import { describeUnknownRoutingKey, isIgnorableYamlKey } from './keys.js';
 import { BoundedMemoCache } from './memo.js';
@@ -102,6 +102,8 @@ export class TpvRules {
   readonly reachable: readonly TpvEntity[];
   /** Set if a file has an unknown or unsupported top-level key, which could affect any job. */
   readonly broken: JobRoutingConfigProblem | undefined;
+  /** The names that expressions may use. */
+  readonly vocabulary: JobRoutingAllowedVariables;
   private readonly tools: Matcher<JobRoutingInput['tool']>;
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
@@ -158,6 +160,8 @@ export class TpvRules {
         : one.concrete,
     );
     this.reachable = [...new Set([...matchable, ...this.destinations].flatMap((one) => [one, ...rulesInForce(one)]))];
+    const names = this.reachable.flatMap((entity) => [...entity.context.keys()]);
+    this.vocabulary = listTpvExpressionNames([...this.context.keys(), ...names]);
     this.check(problems);
     const described = matchable.flatMap((one) => [
       one,
@@ -183,8 +187,6 @@ export class TpvRules {
 
   /** Validates the reachable entities. Values that a later file overrides are skipped, since no job can use them. */
   private check(problems: JobRoutingProblemCollector): void {
-    const names = this.reachable.flatMap((entity) => [...entity.context.keys()]);
-    const vocabulary = listTpvExpressionNames([...this.context.keys(), ...names]);
     const pieces = this.reachable.flatMap((entity) => [
       ...entity.code.values(),
       ...entity.params.values(),
@@ -193,7 +195,7 @@ export class TpvRules {
     ]);
     for (const code of new Set(pieces)) {
       // With one destination there is nothing to rank.
-      if (code?.field !== 'rank' || this.destinations.length > 1) code?.check(vocabulary, problems);
+      if (code?.field !== 'rank' || this.destinations.length > 1) code?.check(this.vocabulary, problems);
     }
     for (const { strays } of this.reachable) {
       for (const stray of strays.values()) if (stray) problems.add(stray.level, stray, stray.message);

@@ -21,6 +21,9 @@
  * - `sizes`, `sizes.BYTES`: the files of a batch run (file-sizes.ts).
  * - `unisolated`: why the machine of a batch run cannot isolate it.
  *
+ * Written by the batch system:
+ * - `messages`, `events`: what it printed on the job's machine, and its log of the job.
+ *
  * Written by the node:
  * - `taken`: the blobs in which outputs have been stored.
  *

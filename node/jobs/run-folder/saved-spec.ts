@@ -13,6 +13,7 @@ import type {
   ToolFailureRule,
 } from '../../toolbox/tool.js';
 import { dataManagerConfigSchema } from '../../toolbox/wrapper/data-manager-conf.js';
+import { BATCH_SYSTEM_IDS } from '../batch-systems.js';
 import type {
   JobInputFileLink,
   JobRunOutputSpec,
@@ -195,7 +196,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   slots: z.number().optional(),
   batch: z
     .looseObject({
-      system: z.literal('slurm'),
+      system: z.enum(BATCH_SYSTEM_IDS),
       gpus: numberOrZero,
       arguments: texts,
       isBorrowed: z.boolean().optional(),

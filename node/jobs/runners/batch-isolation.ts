@@ -11,10 +11,10 @@ import { completeUnresolvedRules, type UnresolvedSandboxPathRule } from '../isol
 import { getJobRunStateFilePath, UNISOLATED_RUN_FILE } from '../run-folder/run-state.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import { type BatchJobIsolationSpec, getJobRunFolderPaths, JOB_PROCESS_MARKER_ENV_VARIABLE } from '../run-spec.js';
+import { BATCH_DRIVERS } from './batch-drivers.js';
 import { BUBBLEWRAP_FLAGS, BUBBLEWRAP_IGNORED_SIGNALS, BUBBLEWRAP_SEALING_FLAGS } from './bubblewrap.js';
 import { quoteForShell } from './enclosed.js';
 import { createTooManyMountsError, listIsolationRules, MOUNTS_MAX, writeIsolatedEntry } from './isolated-start.js';
-import { SLURM_PRIVATE_PATHS_SCRIPT } from './slurm.js';
 import type { JobLaunchCommand, JobScriptLaunchRequest } from './start.js';
 import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM, quoteShellArguments } from './supervisor.js';
 
@@ -75,6 +75,11 @@ for one in $order; do
 done
 for one in $empty; do eval "at=\\$at$one"; set -- "$@" --remount-ro "$at"; done`;
 
+/** A machine can belong to several batch systems, so the paths of all are hidden. */
+const BATCH_PRIVATE_PATHS = Object.values(BATCH_DRIVERS)
+  .map(({ privatePathsScript }) => privatePathsScript)
+  .join('\n');
+
 /** Shared memory is a tmpfs that counts towards the job's memory, since the run's folder is on a network file system. */
 const SHARED_MEMORY = '/dev/shm';
 
@@ -99,9 +104,9 @@ else
 ${FUNCTIONS}
 add 0 proc /proc
 add 0 dev /dev
-${SLURM_PRIVATE_PATHS_SCRIPT}
 home=$(getent passwd "$(id -u)" 2>/dev/null | cut -d: -f6)
 [ -z "$home" ] || hide "$home/.ssh"
+${BATCH_PRIVATE_PATHS}
 for device in ${ACCELERATOR_DEVICE_PATTERNS.join(' ')}; do rule 0 write "$device"; done
 ${buildRuleCalls(folder, isolation).join('\n')}
 ${MOUNTS}

@@ -3,7 +3,7 @@
  * show how the tool exited, and a periodic job listing provides the system's final state, which takes precedence. While
  * the system is unresponsive, its jobs are assumed to be running.
  *
- * System-specific code implements `BatchSystem`; see slurm.ts.
+ * System-specific code implements `BatchSystem`; see batch-drivers.ts.
  */
 import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -11,7 +11,12 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { expectFileSizes } from '../run-folder/file-sizes.js';
 import { buildUniqueJobRunName } from '../run-folder/run-name.js';
-import { getJobRunStateFilePath, readJobRunMarkerFiles, readJobRunStateFile } from '../run-folder/run-state.js';
+import {
+  getJobRunStateFilePath,
+  getJobRunStateFolder,
+  readJobRunMarkerFiles,
+  readJobRunStateFile,
+} from '../run-folder/run-state.js';
 import { getLocalRunPath } from '../run-folder/shared-run.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { buildAllocationExports } from './batch-allocation.js';
@@ -26,6 +31,8 @@ export interface BatchSystemJobSpec {
   script: string;
   /** Path of the file for the batch system's own messages about the job. */
   messages: string;
+  /** Path of the file in which the batch system can log the job's events. Only the node's machine sees it. */
+  events?: string;
   cores: number;
   memoryMb: number | undefined;
   gpus: number;
@@ -40,6 +47,8 @@ export interface BatchSystemJobStatus {
   id: string;
   name: string;
   state: JobProcessState;
+  /** Whether the job must be cancelled once its run is over, because the system could keep it or start it again. */
+  needsRemoval?: boolean;
 }
 
 export type TerminatedJobRunState = Extract<JobProcessState, { is: 'gone' }>;
@@ -49,13 +58,22 @@ export interface BatchSystem {
   readonly name: string;
   /** Shell code that runs in a job and sets `cores` and `memory` (MiB) to its allocation, or to 0 if that is unknown. */
   readonly allocationScript?: string;
+  /** Returns shell code that runs in a job before it enters the run's state folder. */
+  buildPrologue?(stateFolder: string): string;
   /** Submits a job. `refused` is a permanent rejection that a retry would not fix. */
   submit(job: BatchSystemJobSpec): Promise<{ id: string } | { refused: string }>;
   /** Lists all jobs of the node's system user. */
   list(): Promise<BatchSystemJobStatus[]>;
-  /** Determines why a job ended, from its last `listed` state, if any, and the text of its `messages` file. */
-  explain(id: string, listed: TerminatedJobRunState | undefined, messages: string): Promise<TerminatedJobRunState>;
-  cancel(id: string): Promise<void>;
+  /** Returns the id of the job that the text of an `events` file shows as submitted. */
+  findInEvents?(events: string): string | undefined;
+  /** Determines why a job ended, from its last `listed` state, if any, and the text of its files. */
+  explain(
+    id: string,
+    listed: TerminatedJobRunState | undefined,
+    messages: string,
+    events?: string,
+  ): Promise<TerminatedJobRunState>;
+  cancel(id: string, name?: string): Promise<void>;
 }
 
 export const BATCH_SYSTEM_TIMING_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
@@ -93,13 +111,15 @@ export class BatchSystemJobRunner implements JobRunner {
     const { folder, cores, limits, batch } = spec;
     const script = getJobRunStateFilePath(getLocalRunPath(spec), 'run.sh');
     const afterExports = system.allocationScript && buildAllocationExports(spec, system.allocationScript);
-    const supervision = { start, afterExports, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true };
+    const prologue = system.buildPrologue?.(getJobRunStateFolder(folder));
+    const supervision = { start, prologue, afterExports, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true };
     writeFileSync(script, buildSupervisorScript(spec, supervision), { mode: 0o600 });
     expectFileSizes(spec);
     const job: BatchSystemJobSpec = {
       name: nameOf(spec),
       script,
       messages: getJobRunStateFilePath(folder, 'messages'),
+      events: getJobRunStateFilePath(getLocalRunPath(spec), 'events'),
       cores,
       memoryMb: limits.memoryMbMax,
       walltimeMs: limits.walltimeMs,
@@ -109,7 +129,7 @@ export class BatchSystemJobRunner implements JobRunner {
     };
     // Look for the job before retrying, because a submission without a response may have been accepted.
     const response = await this.retryUntilResponse(starting, async (failures) => {
-      const id = failures === 0 ? undefined : await this.findByName(job.name);
+      const id = failures === 0 ? undefined : await this.findSubmitted(spec);
       return id === undefined ? system.submit(job) : { id };
     });
     if ('refused' in response) throw new Error(`${system.name} rejected the job: ${response.refused}`);
@@ -119,7 +139,7 @@ export class BatchSystemJobRunner implements JobRunner {
   async find(spec: JobRunSpec, starting: JobRunnerStartContext): Promise<string | undefined> {
     const savedId = readJobRunStateFile(getLocalRunPath(spec), 'id');
     if (savedId) return this.saveId(spec, savedId);
-    const id = await this.retryUntilResponse(starting, () => this.findByName(nameOf(spec)));
+    const id = await this.retryUntilResponse(starting, () => this.findSubmitted(spec));
     // The job may have finished and left the batch system's job list while the node was down.
     return id === undefined && !readJobRunMarkerFiles(spec.folder).isDone
       ? undefined
@@ -136,7 +156,7 @@ export class BatchSystemJobRunner implements JobRunner {
     this.refreshListing(isDone && waitedMs < listMs ? 2 * lookMs : listMs);
     const { listing } = this;
     const explain = (listed?: TerminatedJobRunState) =>
-      system.explain(id, listed, readJobRunStateFile(spec.folder, 'messages') ?? '');
+      system.explain(id, listed, readJobRunStateFile(spec.folder, 'messages') ?? '', readEvents(spec));
     const state = listing?.jobs?.get(id)?.state;
     if (waitedMs > FINAL_STATE_WAIT_MS && state?.is !== 'gone') return explain();
     if (listing === undefined || listing.at <= (this.since.get(id) ?? 0)) {
@@ -154,14 +174,14 @@ export class BatchSystemJobRunner implements JobRunner {
   }
 
   /** Cancels a job, ignoring errors: the supervisor also stops when it sees the stop marker or its folder is gone. */
-  cancel(_spec: JobRunSpec, id: string): void {
-    this.deps.system.cancel(id).catch(() => {});
+  cancel(spec: JobRunSpec, id: string): void {
+    this.deps.system.cancel(id, nameOf(spec)).catch(() => {});
   }
 
   async release(spec: JobRunSpec, id: string): Promise<void> {
     this.since.delete(id);
     this.doneAt.delete(id);
-    if (!readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
+    if (this.listing?.jobs?.get(id)?.needsRemoval || !readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
   }
 
   close(): void {
@@ -178,8 +198,11 @@ export class BatchSystemJobRunner implements JobRunner {
     return id;
   }
 
-  private async findByName(name: string): Promise<string | undefined> {
-    return (await this.deps.system.list()).find((job) => job.name === name)?.id;
+  /** Reads the events after the job list, so that a job that leaves the list meanwhile is not missed. */
+  private async findSubmitted(spec: JobRunSpec): Promise<string | undefined> {
+    const { system } = this.deps;
+    const name = nameOf(spec);
+    return (await system.list()).find((job) => job.name === name)?.id ?? system.findInEvents?.(readEvents(spec));
   }
 
   private async retryUntilResponse<T>(
@@ -215,6 +238,10 @@ export class BatchSystemJobRunner implements JobRunner {
         this.isListing = false;
       });
   }
+}
+
+function readEvents(spec: JobRunSpec): string {
+  return readJobRunStateFile(getLocalRunPath(spec), 'events') ?? '';
 }
 
 /** Returns a batch job name that is unique even if several nodes share a batch system and a user. */

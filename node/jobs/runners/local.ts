@@ -236,7 +236,7 @@ export function prestartJobSupervisorShell(
 /** Runs a program and captures its output. `exitCode` is null on a timeout, and `said` is the tail of stderr. */
 export type ExecCommand = (
   argv: readonly string[],
-) => Promise<{ exitCode: number | null; stdout: string; said: string }>;
+) => Promise<{ exitCode: number | null; stdout: string; said: string; stderr?: string }>;
 
 const COMMAND_TIMEOUT_MS = 60_000;
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
@@ -263,7 +263,7 @@ export function createCommandExecutor(
               return resolve({ exitCode: 127, stdout, said: `${program} is not installed` });
             const exitCode = error === null ? 0 : typeof error.code === 'number' ? error.code : null;
             const said = stderr.trim().split('\n').slice(-3).join('; ').slice(-500) || `${program} did not respond`;
-            resolve({ exitCode, stdout, said });
+            resolve({ exitCode, stdout, said, stderr });
           });
         }),
     );

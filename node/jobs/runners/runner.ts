@@ -1,5 +1,5 @@
 /**
- * This folder starts the processes of a run: on this machine or in Slurm, directly or in a sandbox or container.
+ * This folder starts the processes of a run: on this machine or in a cluster, directly or in a sandbox or container.
  *
  * This file defines the runner interface. A runner starts a run's supervisor and tracks it by an id that survives node
  * restarts. The tool's exit status is in the run's marker files, which the collector reads.

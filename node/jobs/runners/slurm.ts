@@ -1,4 +1,5 @@
 /** Slurm driver that uses the command line tools, because few clusters offer the REST API or DRMAA. */
+import { BATCH_SYSTEMS } from '../batch-systems.js';
 import type { BatchSystem, BatchSystemJobSpec, BatchSystemJobStatus, TerminatedJobRunState } from './batch.js';
 import type { ExecCommand } from './local.js';
 import type { JobProcessState } from './runner.js';
@@ -20,7 +21,7 @@ export const SLURM_PRIVATE_PATHS_SCRIPT = `hide "$(sed -n 's/^ *AuthInfo=.*socke
 case $0 in /*/job*/slurm_script) hide "\${0%/job*/slurm_script}" ;; esac`;
 
 export class SlurmBatchSystem implements BatchSystem {
-  readonly name = 'Slurm';
+  readonly name = BATCH_SYSTEMS.slurm.name;
   /** Reads the allocation from Slurm's variables. Only the controller knows it for `--mem=0` and `--mem-per-gpu`. */
   readonly allocationScript = `cores=$((SLURM_CPUS_ON_NODE))
 memory=$((SLURM_MEM_PER_NODE > 0 ? SLURM_MEM_PER_NODE : SLURM_MEM_PER_CPU * cores))

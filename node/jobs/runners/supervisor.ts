@@ -34,6 +34,8 @@ signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 export interface JobSupervisorScriptOptions {
   start: JobLaunchCommand;
   fence: ResourceLimitShellHooks;
+  /** Shell code that runs first on the machine. */
+  prologue?: string | undefined;
   /** Shell code that adjusts the tool's environment on the machine where it runs. */
   afterExports?: string | undefined;
   /** Whether the run is on another machine. Its files are then listed and synced before it reports completion. */
@@ -43,9 +45,10 @@ export interface JobSupervisorScriptOptions {
 }
 
 export function buildSupervisorScript(spec: JobRunSpec, supervision: JobSupervisorScriptOptions): string {
-  const { start, fence, isRemote } = supervision;
+  const { start, fence, isRemote, prologue } = supervision;
+  // The pipes exist after one start, so a batch system that starts the script again cannot run the tool over its files.
   return `#!/bin/sh
-exec </dev/null
+exec </dev/null${prologue ? `\n${prologue}` : ''}
 cd ${quoteForShell(getJobRunStateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
 exec 3>said
 ${JOB_SUPERVISOR_SHELL_HELPERS}

@@ -24,6 +24,8 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/long-logs',
   'fuzz/readers',
   'protocol/ops/monitor/event-loop-blocking',
+  // HTCondor takes seconds to start each job, and only the full run unpacks it.
+  'node/jobs/htcondor',
   // A new SeaweedFS server can take twenty seconds to accept a second object.
   'node/import/files/bucket',
   'node/data/file-sources/bucket',

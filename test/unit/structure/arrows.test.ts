@@ -89,6 +89,7 @@ const JOB_LAYERS = [
   ['run-folder', 'routing', 'rules'],
   ['run-spec.ts', 'error-report.ts', 'job-log.ts', 'notices.ts'],
   ['job.ts', 'destination.ts', 'disk-space.ts', 'errors.ts', 'namespaces.ts'],
+  ['batch-systems.ts'],
 ];
 
 /** Maximum number of entries in a main folder. A longer listing no longer shows the design at a glance. */

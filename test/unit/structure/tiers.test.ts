@@ -32,9 +32,9 @@ describe('the tiers', () => {
 
   it('keep tests that need an optional program out of npm test', () => {
     const files = ['unit', 'smoke'].flatMap((tier) => listProjectFiles(`test/${tier}`, '.ts'));
-    expect(files.filter((file) => /support\/(programs|chromium|podman|slurm)\.js/.test(readProjectFile(file)))).toEqual(
-      [],
-    );
+    expect(
+      files.filter((file) => /support\/(programs|chromium|podman|slurm|htcondor)\.js/.test(readProjectFile(file))),
+    ).toEqual([]);
   });
 });
 

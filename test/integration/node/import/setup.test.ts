@@ -350,7 +350,8 @@ describe('job rules', () => {
       { 'old/config/galaxy.yml': `galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}` },
       /^placed in tpv/,
     ],
-    ['XML with another runner', { 'old/config/job_conf.xml': xml('condor') }, /^waits/],
+    ['XML for HTCondor', { 'old/config/job_conf.xml': xml('condor') }, /^placed in d/],
+    ['XML with another runner', { 'old/config/job_conf.xml': xml('pbs') }, /^waits/],
     ['a damaged file', { 'old/config/job_conf.xml': '<job_conf>' }, /^waits/],
     ['a missing file', { 'old/config/galaxy.yml': 'galaxy: {job_config_file: absent.yml}' }, /^waits/],
   ])('from %s load without the old server', async (_, files, expected) => {

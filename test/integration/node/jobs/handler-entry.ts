@@ -31,6 +31,6 @@ new JobRunSupervisor(
   {
     heartbeatMs: Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS),
     path: getJobSearchPath(),
-    slurmConf: process.env.SLURM_CONF,
+    batchVariables: process.env,
   },
 ).start();

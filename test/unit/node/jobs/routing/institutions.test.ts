@@ -66,7 +66,7 @@ describe('a destination with remote_institution', () => {
 });
 
 it.each([
-  ['runner: pulsar', 'waits', 'Only local and Slurm runners'],
+  ['runner: pulsar', 'waits', 'Use a local runner, or one for Slurm or HTCondor'],
   ['runner: local, remote_institution: Lyon', 'error', 'conflicts with the runner local'],
   ['runner: pulsar, remote_institution: ""', 'error', 'is empty'],
   ['runner: local, job_isolation: off', 'error', 'applies only to Slurm'],

@@ -11,7 +11,7 @@ import {
 const PLUGINS = `<plugins workers="4">
   <plugin id="local" type="runner" load="galaxy.jobs.runners.local:LocalJobRunner"/>
   <plugin id="batch" type="runner" load="galaxy.jobs.runners.slurm:SlurmJobRunner"/>
-  <plugin id="condor" type="runner" load="galaxy.jobs.runners.condor:CondorJobRunner"/>
+  <plugin id="pbs" type="runner" load="galaxy.jobs.runners.pbs:PBSJobRunner"/>
   <plugin id="dynamic" type="runner"><param id="rules_module">site.rules</param></plugin>
 </plugins>`;
 const load = (body: string, files?: Record<string, string>) =>
@@ -61,7 +61,7 @@ limits: [{type: environment_total_concurrent_jobs, tag: cluster, value: 200}, {t
   });
 
   it.each([
-    ['an unsupported runner', '<destinations><destination id="a" runner="condor"/></destinations>'],
+    ['an unsupported runner', '<destinations><destination id="a" runner="pbs"/></destinations>'],
     [
       'a Python rule',
       '<destinations><destination id="a" runner="dynamic"><param id="function">f</param></destination></destinations>',
