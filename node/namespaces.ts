@@ -47,4 +47,6 @@ export const NODE_DATABASE_NAMESPACES = {
   changes: 'changes',
   /** Accounts whose datasets have been given the roles that older versions did not pass on, each with the number of earlier homes' entries that this covered. */
   repairedRoles: 'repaired-roles',
+  /** The names under which accounts use the file sources that are named after users. */
+  sourceNames: 'source-names',
 } as const;

@@ -25,6 +25,7 @@ import type { ApiServer } from './api/server.js';
 import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './app/core.js';
 import { createNodeAccountErasureServices } from './app/erasure.js';
+import { followFileSourceConf } from './app/file-source-catalog.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
 import { createGalaxyImportCommands } from './app/import.js';
 import { joinNetworkAndSaveRecord } from './app/join-command.js';
@@ -192,6 +193,8 @@ async function createServices(
   await rejectDataFolderOverlap(options['uploads.fileSources'], folder.path);
   const sharedFolder = options['storage.sharedFolder'];
   if (sharedFolder !== null) await rejectDataFolderOverlap(options['uploads.fileSources'], sharedFolder);
+
+  await followFileSourceConf(core);
 
   const untracked = (): number => domain.jobs.uploadsLeft + domain.jobs.undelivered;
   const { ledger, replication, secondHolder } = createReplication(core, untracked, () => domain.missingFiles);

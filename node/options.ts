@@ -187,6 +187,21 @@ export const NODE_OPTIONS = {
     null,
     'Path of a Galaxy file_source_templates.yml, from which users add their own WebDAV, SFTP, FTP, S3 and folder sources.\n`galaxy-node config validate` checks it. null: none.',
   ),
+  'uploads.fileSourcesConf': defineLiveOption(
+    z.string().min(1).nullable(),
+    null,
+    "Path of a Galaxy file_sources_conf.yml: folders, buckets and servers from which users import, and to which they export.\n`galaxy-node config validate` checks it. null: none.",
+  ),
+  'uploads.userFolder': defineLiveOption(
+    z.string().min(1).nullable(),
+    null,
+    "A folder in which each user gets a subfolder, named by e-mail address, for imports and exports. It replaces Galaxy's\nftp_upload_dir. For other names, write a path such as /srv/incoming/$user.username. null: none.",
+  ),
+  'uploads.userFolderSite': defineLiveOption(
+    z.string().min(1).max(255).nullable(),
+    null,
+    "The address of your FTP or SFTP server for uploads.userFolder, which the upload dialog shows (Galaxy's ftp_upload_site).",
+  ),
   'storage.minFreeBytes': defineLiveOption(
     bytes,
     512 * 2 ** 20,

@@ -66,6 +66,20 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
       ),
     );
 
+  addCommonFlags(user.command('assign-folders'))
+    .description(
+      "Give a user the file source folders of their current address and name. Otherwise a user keeps those of the first ones, and a name's folders stay with the first account that had it.",
+    )
+    .argument('<email>', LOGIN)
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user assign-folders ada@example.org\n')
+    .action((login: string, flags: CommonCliFlags) =>
+      run(flags, 'user-assign-folders', { login }, ({ email, folderNames }) => [
+        folderNames.length > 0
+          ? `${sanitiseForDisplay(email)} now has the folders named ${folderNames.join(' and ')}. No file was moved.`
+          : `${sanitiseForDisplay(email)} gets no folders: the address is unconfirmed, or the user is another institution's.`,
+      ]),
+    );
+
   addCommonFlags(user.command('verify'))
     .description("Confirm a user's e-mail address without the mailed link.")
     .argument('<email>', LOGIN)

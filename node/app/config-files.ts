@@ -47,10 +47,18 @@ const checkSourceTemplates: ConfigFileCheck = async (options) => {
   return { subject: 'file source templates', entries: templates.length, problems };
 };
 
+const checkFileSources: ConfigFileCheck = async (options) => {
+  const conf = await (await import('./file-source-catalog.js')).readFileSourceConf(options);
+  if (conf === undefined) return undefined;
+  const entries = conf.sources.filter(({ problem }) => problem === undefined).length + conf.templates.length;
+  return { subject: 'file sources', entries, problems: conf.problems };
+};
+
 export const JOB_ROUTING_SUBJECT = 'job routing';
 
 const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
   // In the order of the report.
+  checkFileSources,
   checkAuthConf,
   checkJobRouting,
   checkSourceTemplates,

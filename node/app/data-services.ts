@@ -180,9 +180,9 @@ interface HistoryServicesDeps {
   bringBlob: FetchAccountBlob;
 }
 
-function createLinkedFileReader({ live, key, options }: NodeCore): LinkedDatasetFileReader {
+function createLinkedFileReader({ live, key, fileSourceCatalog }: NodeCore): LinkedDatasetFileReader {
   return new LinkedDatasetFileReader(
-    live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] })),
+    live.follow(() => ({ node: key.peerId, sources: fileSourceCatalog.sharedFolders })),
   );
 }
 

@@ -102,6 +102,9 @@ async function eraseLocalState(
     // Another user's import may still be writing references to the erased account's files.
     await raceWithAbortSignal(domain.changes.whenAllWritten(), limit);
   });
+  await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, (limit) =>
+    raceWithAbortSignal(core.fileSourceCatalog.erase(account), limit),
+  );
   await domain.landings.erase(account);
   await domain.volunteers.erase(account);
   const address = await readEmailFromLog(store, account);

@@ -1,14 +1,101 @@
-/** Builds the catalogue of file sources from a node's options. Part of the composition root (core.ts). */
-import { FileSourceCatalog } from '../data/file-sources/catalog.js';
+/** Builds the catalogue of file sources, and keeps it current with a node's options. Part of the composition root. */
+import { isAnonymousAccount } from '../../protocol/account/kinds/account.js';
+import type { AccountRecord } from '../../protocol/account/records.js';
+import { needsEmailVerification } from '../accounts/admission/policy.js';
+import {
+  dependsOnNames,
+  EMPTY_SOURCE_CONF,
+  FileSourceCatalog,
+  type FileSourceConf,
+} from '../data/file-sources/catalog.js';
+import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
+import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
+import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
+import { logConfigProblems } from '../formats/config-problems.js';
+import type { NodeOptions } from '../options.js';
 import type { NodeCore } from './core.js';
 
-export function createFileSourceCatalog({
-  options,
-  live,
-  accounts,
-}: Omit<NodeCore, 'fileSourceCatalog'>): FileSourceCatalog {
+const CONF_OPTIONS = ['uploads.fileSourcesConf', 'uploads.userFolder', 'uploads.fileSources'] as const;
+const REGISTERED_AT_ONCE = 1000;
+
+type CoreParts = Omit<NodeCore, 'fileSourceCatalog'>;
+
+/** The catalogue has only `uploads.fileSources` until `followFileSourceConf` has run. */
+export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
+  const { options, live, accounts, log, isOwnUser } = core;
+  const { clock, logger } = core.runtime;
+  const personal = new PersonalSources({
+    registry: new SourceNameRegistry(core.store),
+    currentNames: async (account) => getCurrentNames(core, (await log.view(account)).get('account', account)),
+    ...{ isOwnUser, clock, logger },
+  });
   return new FileSourceCatalog(
-    { membershipsOf: (account) => accounts.membershipsOf(account) },
+    { membershipsOf: (account) => accounts.membershipsOf(account), personal },
     live.follow(() => ({ sources: options['uploads.fileSources'] })),
   );
+}
+
+function getCurrentNames({ accounts }: CoreParts, record: AccountRecord | undefined): CurrentUserNames | undefined {
+  if (record === undefined || isAnonymousAccount(record) || record.purged) return undefined;
+  // An account whose address is in doubt may be a stranger's, who must not take a name either.
+  return accounts.admission.isAddressInDoubt(record) ? {} : { email: record.email, username: record.username };
+}
+
+/** Returns the folders in which a node stores its own data. */
+export function listOwnFolders(options: NodeOptions): string[] {
+  return [options.dataFolder, options['storage.sharedFolder'] ?? []].flat();
+}
+
+/** Returns undefined if neither option is set. */
+export async function readFileSourceConf(options: NodeOptions, nodeFile?: string): Promise<FileSourceConf | undefined> {
+  const { 'uploads.fileSourcesConf': file, 'uploads.userFolder': userFolder } = options;
+  if (file === null && userFolder === null) return undefined;
+  const { loadFileSourceConf } = await import('../data/file-sources/configured/conf-file.js');
+  const unprovenNames: FileSourceConfOptions['unprovenNames'] = needsEmailVerification(options, 'user')
+    ? ['username']
+    : ['username', 'email'];
+  return loadFileSourceConf({
+    ...{ file, userFolder, environment: process.env },
+    takenIds: options['uploads.fileSources'].map(({ id }) => id),
+    ownPaths: [...listOwnFolders(options), ...(nodeFile === undefined ? [] : [nodeFile])],
+    unprovenNames: options.allowRegistration && !options['accounts.providerOnly'] ? unprovenNames : [],
+  });
+}
+
+/** Reads the configuration now, and again whenever it may have changed. */
+export async function followFileSourceConf(core: NodeCore): Promise<void> {
+  const { options, live, log, fileSourceCatalog: catalog } = core;
+  const { logger, sources } = core.runtime;
+  const prepare = async (next: NodeOptions) => {
+    const conf = (await readFileSourceConf({ ...next, dataFolder: core.folder.path }, sources.file)) ?? EMPTY_SOURCE_CONF;
+    return () => {
+      catalog.conf = conf;
+      live.recompute();
+      logConfigProblems(logger, conf.problems);
+      return conf.sources.some(dependsOnNames) ? registerKnownUsers(core) : undefined;
+    };
+  };
+  await (await prepare(options))();
+  live.prepare(CONF_OPTIONS, prepare);
+  // A name must be registered before its account gives it up, even if the user has never opened a source.
+  log.onApplied(({ entries }) => {
+    for (const { account, type, payload } of catalog.conf === EMPTY_SOURCE_CONF ? [] : entries) {
+      const isNamed = type === 'account.created' || (type === 'account.updated' && (payload.email ?? payload.username ?? payload.preferences) !== undefined);
+      if (!isNamed || !catalog.conf.sources.some(dependsOnNames)) continue;
+      catalog.deps.personal
+        ?.namesOf(account)
+        .catch((error: unknown) => logger.warn({ err: error, account }, "failed to register a user's names"));
+    }
+  });
+}
+
+async function registerKnownUsers(core: NodeCore): Promise<void> {
+  const registry = core.fileSourceCatalog.deps.personal?.deps.registry;
+  if (registry === undefined) return;
+  const users: [string, CurrentUserNames][] = [];
+  for await (const { record } of core.accounts.homed.users(core.isOwnUser)) {
+    if (core.isOwnUser(record.id)) users.push([record.id, getCurrentNames(core, record) ?? {}]);
+    if (users.length >= REGISTERED_AT_ONCE) await registry.register(users.splice(0));
+  }
+  await registry.register(users);
 }

@@ -12,9 +12,12 @@ interface IsolationSources {
   options: NodeCore['options'];
   folder: Pick<NodeCore['folder'], 'path' | 'file'>;
   runtime: Pick<NodeCore['runtime'], 'sources'>;
+  /** Programs written against earlier releases omit it. */
+  fileSourceCatalog?: Pick<NodeCore['fileSourceCatalog'], 'conf' | 'exposedFolders'>;
 }
 
-export function getJobIsolationOptions({ options, folder, runtime }: IsolationSources): JobIsolationOptions {
+export function getJobIsolationOptions(sources: IsolationSources): JobIsolationOptions {
+  const { options, folder, runtime, fileSourceCatalog: catalog } = sources;
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed);
   const programFolders = getJobSearchPath().split(':').filter(isAbsolute);
   // Paths that jobs are explicitly allowed to read. Most paths are readable anyway, but these may be inside a folder
@@ -42,6 +45,7 @@ export function getJobIsolationOptions({ options, folder, runtime }: IsolationSo
     // Job routing files may contain passwords for some tools.
     options['jobs.conf'],
     options['jobs.tpv'],
+    catalog?.conf.secretFiles,
     findSecretFiles(options),
     listSystemPathsHiddenFromJobs(process.env),
   ];
@@ -49,7 +53,7 @@ export function getJobIsolationOptions({ options, folder, runtime }: IsolationSo
     mode: options['jobs.isolation'],
     dataFolder: folder.path,
     managedFolder,
-    fileSources: options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
+    fileSources: catalog?.exposedFolders ?? options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
     libraryFolders: programFolders.flatMap(getSiblingLibraryFolders),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),

@@ -32,6 +32,6 @@ export function createOfflineUserCommands(
   return {
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
-    ...createUserAdminHandlers({ accounts, mayHaveMoved: membership.record !== undefined }),
+    ...createUserAdminHandlers({ accounts, mayHaveMoved: membership.record !== undefined, personalSources: core.fileSourceCatalog.deps.personal }),
   };
 }

@@ -3,6 +3,7 @@
  * node.
  */
 
+import type { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
 import { z } from 'zod';
 import { formatGalaxySize, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
@@ -24,6 +25,8 @@ export interface UserAdminCommandDeps {
   ldap?: Pick<LdapService, 'check'> | undefined;
   /** True for a stopped member, which cannot know whether its accounts have moved to other nodes. */
   mayHaveMoved?: boolean;
+  /** Programs written against earlier releases omit it. */
+  personalSources?: Pick<PersonalSources, 'reassign'> | undefined;
 }
 
 export interface CliUserDetails extends UserStorageSummary {
@@ -44,6 +47,7 @@ export interface UserAdminCommands {
   'user-vouch': Command<UserStorageSummary>;
   /** Lists accounts by their addresses. */
   'user-recheck': Command<LdapCheckReport>;
+  'user-assign-folders': Command<UserStorageSummary & { folderNames: string[] }>;
   'user-disable': Command<UserStorageSummary>;
   'user-delete': Command<UserStorageSummary>;
   'user-quota': Command<UserStorageSummary>;
@@ -61,6 +65,7 @@ export function createUserAdminHandlers({
   histories,
   ldap,
   mayHaveMoved = false,
+  personalSources,
 }: UserAdminCommandDeps): UserAdminCommands {
   const summary = async (account: string) =>
     summarizeUserStorage(accounts, (await accounts.administration.user(account)).view) as UserStorageSummary;
@@ -133,6 +138,11 @@ export function createUserAdminHandlers({
       const addresses = new Map(records.map(({ id, email }) => [id, email]));
       const named = (ids: string[]) => ids.map((id) => addresses.get(id) ?? id);
       return { ...report, revoked: named(report.revoked), spared: named(report.spared) };
+    },
+    async 'user-assign-folders'(args) {
+      const account = await writable(args);
+      const folderNames = Object.values((await personalSources?.reassign(account)) ?? {});
+      return { ...(await summary(account)), folderNames };
     },
     async 'user-disable'(args) {
       const request = parseControlCommandArguments(z.object({ login, disabled: z.boolean() }), args);

@@ -77,9 +77,11 @@ export function toJobTrackerOptions(options: JobManagerOptions, jobsFolder: stri
   };
 }
 
-export function createLinkedDatasetFileResolver({
-  peerId,
-  fileSources = [],
-}: JobManagerOptions): LinkedDatasetFileReader {
-  return new LinkedDatasetFileReader({ node: peerId, sources: fileSources });
+export function createLinkedDatasetFileResolver(options: JobManagerOptions): LinkedDatasetFileReader {
+  return new LinkedDatasetFileReader({
+    node: options.peerId,
+    get sources() {
+      return options.fileSources ?? [];
+    },
+  });
 }

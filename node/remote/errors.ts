@@ -8,6 +8,16 @@ export const fileSourceErrors = defineErrors('file-sources', {
     mend: 'Pick a file source under "Choose remote files". Each node has its own, and some are restricted to a group.',
   },
   unavailable: { kind: 'conflict', say: 'The file source "{label}" cannot be used: {reason}.', mend: '' },
+  'not-browsable': {
+    kind: 'forbidden',
+    say: 'The files of the file source "{label}" cannot be listed.',
+    mend: 'Name a file by its URI.',
+  },
+  'bad-conf': {
+    kind: 'bad-request',
+    say: 'The file sources in {file} cannot be used: {reason}.',
+    mend: 'Correct it, and check it with `galaxy-node config validate`.',
+  },
   'bad-path': { kind: 'bad-request', say: '{uri} is not a valid file source path: {reason}.', mend: '' },
   'not-there': {
     kind: 'not-found',

@@ -5,7 +5,7 @@
 import type { JsonObject, JsonValue } from './entry.js';
 
 /** The start of a URL. The excluded schemes name a file of the node or embed the content, and have no query. */
-const URL_START = /(?<!gxfiles|file|base64):\/\//i;
+const URL_START = /(?<!gx(?:files|userfiles|ftp|import|userimport)|file|base64):\/\//i;
 /** A user name or password. Galaxy's sanitiser writes `@` as `__at__` in a command line. */
 const URL_USER = /:\/\/[^\s/?#]*(?:@|__at__)/;
 /** A whole query that data repositories add to public links. */

@@ -61,6 +61,7 @@ const EXPECTED_ERRORS: Record<string, string> = {
   'GET /api/libraries/{library_id}/contents/{id}': 'the library is empty',
   'GET /api/quotas/deleted/{id}': 'none was deleted',
   'GET /api/proxy': 'it needs a remote file and returns its bytes; links.test.ts covers it',
+  'GET /api/ftp_files': 'no folder is offered',
   'GET /api/remote_files': 'no folder is offered',
   'GET /api/short_term_storage/{storage_request_id}': 'nothing was prepared',
   'GET /api/short_term_storage/{storage_request_id}/ready': 'nothing was prepared',

@@ -65,6 +65,7 @@ function idFor({ things, account }: ApiFixtureUser, field: string): string | und
 /** Endpoints that may respond with 501 even to a malformed request, each with the feature that is not implemented. */
 const NOT_IMPLEMENTED: Record<string, string> = {
   'GET /api/datasets/{dataset_id}': 'as another datatype',
+  'GET /api/ftp_files': 'no folder is offered',
   'GET /api/remote_files': 'from a folder for FTP',
   'POST /api/dataset_collections': 'from libraries, and sample sheets',
   'POST /api/histories': 'from an archive',

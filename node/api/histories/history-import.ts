@@ -165,7 +165,7 @@ async function obtainArchiveFile(
   const bytes = isFileSourceUri(planned.url)
     ? readFromFileSource(
         getFileSourceDeps(deps),
-        parseFileSourceUri(await getCallerFileSources(deps, { account }), planned.url),
+        parseFileSourceUri(await getCallerFileSources(deps, { account }, [planned.url]), planned.url),
         limits,
       )
     : download({ clock }, planned, { ...limits, privateHosts });

@@ -20,6 +20,7 @@ import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/library.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
+import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import type { FileSourceFileToImport } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
@@ -56,7 +57,7 @@ const creation = z.object({
 });
 const pathImport = creation.omit({ create_type: true, folder_id: true }).extend({
   encoded_folder_id: z.string().max(64),
-  source: z.enum(['admin_path', 'importdir_file', 'importdir_folder']),
+  source: z.enum(['admin_path', 'importdir_file', 'importdir_folder', 'userdir_file', 'userdir_folder']),
   path: z.string().max(10_000),
   link_data: booleanParam.nullish(),
 });
@@ -156,6 +157,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       upload_option: given.source === 'admin_path' ? 'upload_paths' : 'upload_directory',
       filesystem_paths: given.path,
       server_dir: given.path,
+      isUserFolder: given.source.startsWith('userdir'),
       link_data_only: given.link_data,
     };
     const place = await libraries.target(caller, parseLibraryFolderId(given.encoded_folder_id));
@@ -188,7 +190,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const job = place.view.get('job', place.dataset.job ?? '');
     const isHere = job !== undefined && getUploadSourceNode(job) === deps.identity.peerId;
     const linked = isHere ? getUploadLinkUri(job, place.dataset.output ?? '') : undefined;
-    const path = linked && getLinkedFilePath(deps.options['uploads.fileSources'], linked);
+    const path = linked && getLinkedFilePath(getFileSourceCatalog(deps).sharedFolders, linked);
     return path === undefined ? shown : { ...shown, file_name: path };
   });
 
@@ -205,7 +207,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 };
 
 interface Request {
-  body: Omit<z.output<typeof creation>, 'create_type' | 'folder_id'>;
+  body: Omit<z.output<typeof creation>, 'create_type' | 'folder_id'> & { isUserFolder?: boolean };
   fields: Record<string, unknown>;
   files: Map<string, UploadedFile>;
 }

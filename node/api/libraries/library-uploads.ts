@@ -6,7 +6,7 @@
 import type { LibraryUpload } from '../../../protocol/account/kinds/job.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { type FileSource, type FolderFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { type FolderFileSource, parseFileSourceUri, USER_IMPORT_FOLDER_URI } from '../../data/file-sources/file-sources.js';
 import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
 import { getFileSourceDeps } from '../../data/file-sources/sources.js';
 import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
@@ -17,10 +17,12 @@ import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
+import { type FileSourceAccessDeps, getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import {
   createTooManyUploadFilesError,
   type FileSourceFileToImport,
   findFileSourceForPath,
+  getServerFolderUri,
   listFileSourceFolder,
   toFileSourceFileToImport,
 } from '../uploads/server-files.js';
@@ -80,30 +82,34 @@ interface ServerImportRequest {
  * @throws `api/admin-needed`, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
 export async function listServerImportFiles(
-  { options, clock }: Pick<ApiDeps, 'options' | 'clock'>,
-  { admin }: Pick<ApiCaller, 'admin'>,
-  request: ServerImportRequest,
+  deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
+  caller: Pick<ApiCaller, 'admin' | 'account'>,
+  request: ServerImportRequest & { isUserFolder?: boolean },
 ): Promise<FileSourceFileToImport[] | undefined> {
   const isFolder = request.upload_option === 'upload_directory';
   if (!isFolder && request.upload_option !== 'upload_paths') return undefined;
-  if (!admin) throw apiErrors('admin-needed');
+  const catalog = getFileSourceCatalog(deps);
+  const importer = { ...caller, admin: caller.admin && !request.isUserFolder };
+  if (!importer.admin && !(isFolder && catalog.hasStockSource(caller.account, USER_IMPORT_FOLDER_URI)))
+    throw apiErrors('admin-needed');
   const lines = (isFolder ? [request.server_dir ?? ''] : (request.filesystem_paths ?? '').split(/\r\n|\n|\r/))
     .map((line) => line.trim())
     .filter((line) => line !== '');
   if (lines.length === 0) throw uploadErrors('bad-request', { reason: 'no server path was given' });
   if (lines.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
-  // Use only local folder sources, because remote sources have no path on this machine.
-  const sources: readonly FileSource[] = options['uploads.fileSources'];
-  const folders = sources.filter((source): source is FolderFileSource => 'folder' in source);
+  const locateFolder = async (line: string) => {
+    const uri = getServerFolderUri(deps, importer, line);
+    // Use only local folder sources, because remote sources have no path on this machine.
+    const sources = await catalog.sourcesFor(caller.account, [uri]);
+    return parseFileSourceUri<FolderFileSource>(sources.filter((source) => 'folder' in source || 'problem' in source), uri);
+  };
   const found: FileSourceFileToImport[] = [];
   for (const line of lines) {
-    const place = isFolder
-      ? parseFileSourceUri(folders, `gxfiles://${line.replace(/^\/+/, '')}`)
-      : findFileSourceForPath(folders, line);
+    const place = isFolder ? await locateFolder(line) : findFileSourceForPath(catalog.sharedFolders, line);
     const isWhole = (await statFileSourcePath(place)).isFolder;
     found.push(
       ...(isWhole
-        ? await listFileSourceFolder(getFileSourceDeps({ clock, options }), place, request.preserve_dirs ?? false)
+        ? await listFileSourceFolder(getFileSourceDeps(deps), place, request.preserve_dirs ?? false)
         : [toFileSourceFileToImport(place)]),
     );
     if (found.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();

@@ -21,6 +21,7 @@ import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
+import { IMPORT_FOLDER_URI, USER_FOLDER_URI, USER_IMPORT_FOLDER_URI } from '../../data/file-sources/file-sources.js';
 import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
 
@@ -109,6 +110,7 @@ export function buildClientConfiguration(
   startedAt: number,
 ) {
   const { options, identity } = deps;
+  const hasStock = (uriRoot: string) => getFileSourceCatalog(deps).hasStockSource(caller.account, uriRoot);
   return {
     brand: options.brand || identity.name,
     version_major: GALAXY_VERSION.major,
@@ -175,10 +177,10 @@ export function buildClientConfiguration(
     chunk_upload_size: UPLOAD_CHUNK_BYTES,
     max_file_size: options['uploads.sizeMaxBytes'],
     nginx_upload_path: null,
-    ftp_upload_site: null,
+    ftp_upload_site: hasStock(USER_FOLDER_URI) ? options['uploads.userFolderSite'] : null,
     hide_upload: false,
     upload_from_form_button: 'always-off',
-    user_library_import_dir_available: false,
+    user_library_import_dir_available: hasStock(USER_IMPORT_FOLDER_URI),
     datatypes_disable_auto: false,
     file_sources_configured:
       getFileSourceCatalog(deps).hasSourcesFor(caller.account) ||
@@ -215,11 +217,11 @@ export function buildClientConfiguration(
     // Galaxy sends these keys to administrators only, and 0.2.0 sent them to everyone.
     ...((caller.admin || !options['api.strictGalaxy']) && {
       allow_user_deletion: true,
-      library_import_dir: null,
+      library_import_dir: caller.admin && hasStock(IMPORT_FOLDER_URI) ? IMPORT_FOLDER_URI : null,
       tool_shed_urls: [],
     }),
     ...(caller.admin && {
-      user_library_import_dir: null,
+      user_library_import_dir: hasStock(USER_IMPORT_FOLDER_URI) ? USER_IMPORT_FOLDER_URI : null,
       allow_library_path_paste: getFileSourceCatalog(deps).sharedFolders.length > 0,
     }),
   };

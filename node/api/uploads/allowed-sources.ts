@@ -22,9 +22,11 @@ export function getFileSourceCatalog({
   );
 }
 
+/** Pass the `uris` that a request names, so that the caller's other sources are left untouched. */
 export function getCallerFileSources(
   deps: FileSourceAccessDeps,
   { account }: { account?: string | undefined },
+  uris?: readonly string[],
 ): Promise<OfferedFileSource[]> {
-  return getFileSourceCatalog(deps).sourcesFor(account);
+  return getFileSourceCatalog(deps).sourcesFor(account, uris);
 }

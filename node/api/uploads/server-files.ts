@@ -10,7 +10,10 @@ import {
   type FolderFileSource,
   formatFileSourceUri,
   isFileSourceUri,
-  type OfferedFileSource,
+  IMPORT_FOLDER_URI,
+  requireBrowsable,
+  USER_FOLDER_URI,
+  USER_IMPORT_FOLDER_URI,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
 import { type FileSourceDeps, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
@@ -18,7 +21,7 @@ import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
+import { type FileSourceAccessDeps, getCallerFileSources, getFileSourceCatalog } from './allowed-sources.js';
 
 export interface FileSourceFileToImport {
   uri: string;
@@ -40,6 +43,7 @@ export async function listFileSourceFolder(
   place: FileSourceLocation,
   recursive: boolean,
 ): Promise<FileSourceFileToImport[]> {
+  requireBrowsable(place.source);
   const { entries, total } = await listFileSource(deps, place, { recursive, offset: 0, limit: 2 * UPLOAD_ITEMS_MAX });
   const files = entries.filter(({ isFolder }) => !isFolder);
   if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
@@ -65,8 +69,23 @@ export function findFileSourceForPath(
   }
   throw uploadErrors('not-offered', {
     what: `Importing "${path.slice(0, 200)}" from the server`,
-    mend: 'Name a file in one of the folders of uploads.fileSources.',
+    mend: 'Name a file in a folder of uploads.fileSources or uploads.fileSourcesConf.',
   });
+}
+
+/** Returns the URI of a path in the caller's own upload folder. */
+export function getUserFolderUri(path: string): string {
+  return USER_FOLDER_URI + path.replace(/^\/+/, '');
+}
+
+/** Returns the URI of Galaxy's `server_dir`: a path in the caller's import folder or, without one, `SOURCE/path`. */
+export function getServerFolderUri(
+  deps: FileSourceAccessDeps,
+  { admin, account }: Pick<Requester, 'admin' | 'account'>,
+  path: string,
+): string {
+  const stock = admin ? IMPORT_FOLDER_URI : USER_IMPORT_FOLDER_URI;
+  return (getFileSourceCatalog(deps).hasStockSource(account, stock) ? stock : 'gxfiles://') + path.replace(/^\/+/, '');
 }
 
 export function createTooManyUploadFilesError() {
@@ -84,12 +103,12 @@ const DEPTH_MAX = 24;
  * their files. Other fields are left unchanged and unvalidated.
  * @throws `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
-export async function expandServerFileTargets(
+export function expandServerFileTargets(
   deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
   caller: Requester,
   targets: unknown,
 ): Promise<unknown> {
-  return new Expansion(deps, caller, await getCallerFileSources(deps, caller)).expand(targets, 0);
+  return new Expansion(deps, caller).expand(targets, 0);
 }
 
 class Expansion {
@@ -98,7 +117,6 @@ class Expansion {
   constructor(
     private readonly deps: Pick<ApiDeps, 'clock'> & FileSourceAccessDeps,
     private readonly caller: Requester,
-    private readonly sources: readonly OfferedFileSource[],
   ) {}
 
   async expand(given: unknown, depth: number): Promise<unknown> {
@@ -117,7 +135,7 @@ class Expansion {
     const uri = this.uriOf(fields);
     if (uri === undefined) return fields;
     if (isAnonymousCaller(this.caller)) throw apiErrors('sign-in-needed');
-    const { src: _, path: __, server_dir: ___, elements_from: from, items_from: also, ...rest } = fields;
+    const { src: _, path: __, server_dir: ___, ftp_path: _____, elements_from: from, items_from: also, ...rest } = fields;
     const isBag = (from ?? also) === 'bagit';
     if ((from ?? also) !== 'directory' && !isBag) {
       return {
@@ -129,7 +147,8 @@ class Expansion {
       };
     }
     const { url: ____, ...others } = rest;
-    const found = await listFileSourceFolder(getFileSourceDeps(this.deps), parseFileSourceUri(this.sources, uri), true);
+    const place = parseFileSourceUri(await getCallerFileSources(this.deps, this.caller, [uri]), uri);
+    const found = await listFileSourceFolder(getFileSourceDeps(this.deps), place, true);
     this.files += found.length;
     if (this.files > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
     if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
@@ -147,13 +166,13 @@ class Expansion {
   }
 
   /** Returns the file source URI that a target refers to, or undefined if it refers to none. */
-  private uriOf({ src, path, server_dir: folder, url }: Fields): string | undefined {
+  private uriOf({ src, path, server_dir: folder, ftp_path: own, url }: Fields): string | undefined {
     if (src === 'url') return typeof url === 'string' && isFileSourceUri(url.trim()) ? url.trim() : undefined;
-    if (src === 'server_dir' && typeof folder === 'string') return `gxfiles://${folder.replace(/^\/+/, '')}`;
+    if (src === 'server_dir' && typeof folder === 'string') return getServerFolderUri(this.deps, this.caller, folder);
+    if (src === 'ftp_import' && typeof own === 'string') return getUserFolderUri(own);
     if (src !== 'path' || typeof path !== 'string') return undefined;
     if (!this.caller.admin) throw apiErrors('admin-needed');
-    const folders = this.sources.filter((source): source is FolderFileSource => 'folder' in source);
-    const place = findFileSourceForPath(folders, path);
+    const place = findFileSourceForPath(getFileSourceCatalog(this.deps).sharedFolders, path);
     return formatFileSourceUri(place.source, place.path);
   }
 }

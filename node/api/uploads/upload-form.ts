@@ -9,6 +9,7 @@ import { compositeBaseNameSchema, planCompositeUpload } from '../../jobs/upload/
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
+import { getUserFolderUri } from './server-files.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
@@ -28,6 +29,10 @@ const tagInputs = z.object({
   ),
 });
 
+const userFolderInputs = z.object({
+  ftp_files: z.preprocess((paths) => (paths ? [paths].flat() : []), z.array(z.string().max(4096)).max(ITEMS_MAX)),
+});
+
 /** Returns the tags that upload1 gives to all its datasets. They arrive as a list or separated by commas. */
 export function parseLegacyUploadTags(inputs: unknown): string[] {
   return parseRequestInput(tagInputs, inputs).tags;
@@ -40,13 +45,8 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
   const fields = parseRequestInput(legacyInputs, inputs);
   const groups = new Map<number, PlannedUploadItem[]>();
   for (let index = 0; index < ITEMS_MAX; index += 1) {
-    if (has(index) || fields[`files_${index}|url_paste`]) groups.set(index, planGroup(fields, index, has(index)));
-    else if (fields[`files_${index}|ftp_files`]) {
-      throw uploadErrors('not-offered', {
-        what: 'Uploading by FTP',
-        mend: 'Upload the file from your computer instead.',
-      });
-    }
+    if (has(index) || fields[`files_${index}|url_paste`] || fields[`files_${index}|ftp_files`])
+      groups.set(index, planGroup(fields, index, has(index)));
   }
   const items = [...groups.values()].flat();
   const [first, ...others] = items;
@@ -91,7 +91,7 @@ function readText(fields: LegacyInputs, key: string): string {
   return typeof fields[key] === 'string' ? fields[key] : '';
 }
 
-/** Plans the items of one `files_N` group: its file, and then its pasted text or URLs. */
+/** Plans the items of one `files_N` group: its file, its pasted text or URLs, and its files in the user's folder. */
 function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): PlannedUploadItem[] {
   const text = (name: string) => readText(fields, `files_${index}|${name}`);
   const isChosen = (name: string, byDefault: boolean) => {
@@ -119,5 +119,7 @@ function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): Plann
   for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), removeUrlSecrets(url).slice(0, 1024)));
   if (!urls && (hasFile ? pasted.trim() : pasted))
     items.push(item({ kind: 'text', text: pasted }, PASTED_DATASET_NAME, false));
+  for (const path of parseRequestInput(userFolderInputs, { ftp_files: fields[`files_${index}|ftp_files`] }).ftp_files)
+    items.push(item({ kind: 'url', url: getUserFolderUri(path) }, path.slice(path.lastIndexOf('/') + 1)));
   return items;
 }

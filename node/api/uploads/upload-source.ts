@@ -11,7 +11,7 @@ import { resolveDownloadUrl } from '../../remote/zip-member.js';
 export const PASTED_DATASET_NAME = 'Pasted Entry';
 
 /** Matches a line that Galaxy treats as a URL. */
-const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
+const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gx(?:files|userfiles|ftp|import|userimport)|base64|ssh):\/\/\S+/i;
 /** Headers that the HTTP client sets itself and that users may not override. */
 const OWN_HEADERS =
   /^(?:host|connection|content-length|transfer-encoding|range|if-range|accept-encoding|upgrade|te|expect)$/i;

@@ -6,6 +6,8 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { uploadErrors } from '../../data/datasets/errors.js';
+import { findUriSource, listSourceUris, USER_FOLDER_URI } from '../../data/file-sources/file-sources.js';
 import { TUS_UPLOAD_URL_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
 import type { UploadJobItem, UploadJobSubmission, UploadSource } from '../../jobs/job.js';
 import { checkUploadCollectionShape, resolveUpload } from '../../jobs/upload/plan.js';
@@ -133,9 +135,13 @@ export async function resolveUploadItems(
   fields: Record<string, unknown>,
   files: Map<string, UploadedFile>,
 ): Promise<UploadJobItem[]> {
+  const uris = listSourceUris(planned);
+  const sources = await getCallerFileSources(deps, caller, uris);
+  if (uris.some((uri) => uri.startsWith(USER_FOLDER_URI)) && !findUriSource(sources, USER_FOLDER_URI))
+    throw uploadErrors('not-offered', { what: 'Uploading by FTP', mend: 'Upload the file from your computer instead.' });
   const options = {
     'uploads.privateHosts': deps.options['uploads.privateHosts'],
-    'uploads.fileSources': await getCallerFileSources(deps, caller),
+    'uploads.fileSources': sources,
   };
   return resolveUpload({ datatypes: deps.datatypes, identity: deps.identity, options }, planned, {
     requireFileSourceAccess() {

@@ -123,7 +123,7 @@ export class ExportTransfers {
   /** Returns the size of the file that an earlier export wrote, or undefined if it is gone. */
   async findWritten(account: string, written: Pick<ExportTransfer, 'uri' | 'origin'>): Promise<number | undefined> {
     this.requireSamePlace({ ...written, account });
-    return this.findSize(parseFileSourceUri(await this.deps.catalog.sourcesFor(account), written.uri));
+    return this.findSize(parseFileSourceUri(await this.deps.catalog.sourcesFor(account, [written.uri]), written.uri));
   }
 
   /** Writes all files of an export. A further attempt skips the files that have arrived. */

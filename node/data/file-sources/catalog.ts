@@ -1,22 +1,61 @@
 /** Decides which file sources a user has. Every route, upload job and export asks here. */
 import { describeError } from '../../../protocol/runtime/errors.js';
+import type { ConfigFileProblem } from '../../formats/config-problems.js';
+import type { SourceUserNames } from './configured/name-registry.js';
+import type { PersonalSources } from './configured/personal-sources.js';
 import {
   type FileSource,
   type FolderFileSource,
   filterAllowedFileSources,
+  findUriSource,
   type OfferedFileSource,
+  type UnavailableFileSource,
   USER_SOURCE_SCHEME,
 } from './file-sources.js';
+import type { FileSourceTemplate } from './own/template.js';
+
+interface UserMemberships {
+  roles: readonly string[];
+  groups: readonly string[];
+}
 
 export interface FileSourceCatalogDeps {
   /** The names of an account's roles and groups at this node. */
-  membershipsOf(account: string): { roles: readonly string[]; groups: readonly string[]; isAdmin: boolean };
+  membershipsOf(account: string): UserMemberships & { isAdmin: boolean };
+  /** Without it, no source may depend on a user's names. */
+  personal?: PersonalSources;
 }
 
 export interface FileSourceCatalogOptions {
   /** The value of `uploads.fileSources`. */
   sources: readonly FileSource[];
 }
+
+/** An entry of file_sources_conf.yml. */
+export interface ConfiguredSource {
+  identity: Omit<UnavailableFileSource, 'problem'>;
+  /** Whether it has no rule about roles or groups. */
+  isOpen: boolean;
+  admits(user: UserMemberships): boolean;
+  /** The names that `build` needs. If there are none, the source is the same for all users. */
+  userFields: readonly (keyof SourceUserNames)[];
+  /** Its local folder, or the one that contains the folders of all users. */
+  folder: string | undefined;
+  /** Set if the entry cannot be used. */
+  problem?: string;
+  build(names: Partial<SourceUserNames>): OfferedFileSource;
+}
+
+/** What `uploads.fileSourcesConf` and `uploads.userFolder` configure. */
+export interface FileSourceConf {
+  sources: readonly ConfiguredSource[];
+  /** The entries that users fill in, as templates for their own sources. */
+  templates: readonly FileSourceTemplate[];
+  secretFiles: readonly string[];
+  problems: readonly ConfigFileProblem[];
+}
+
+export const EMPTY_SOURCE_CONF: FileSourceConf = { sources: [], templates: [], secretFiles: [], problems: [] };
 
 /** The sources that users add themselves. Their `uriRoot` is `gxuserfiles://UUID`. */
 export interface UserFileSourceProvider {
@@ -26,11 +65,14 @@ export interface UserFileSourceProvider {
   sourcesFor(account: string): Promise<OfferedFileSource[]>;
 }
 
+const ALL_OWN_SOURCES = { id: '_own', label: 'Your own storage', doc: '', uriRoot: USER_SOURCE_SCHEME, isHidden: true };
+
 export class FileSourceCatalog {
+  conf = EMPTY_SOURCE_CONF;
   private provider: UserFileSourceProvider | undefined;
 
   constructor(
-    private readonly deps: FileSourceCatalogDeps,
+    readonly deps: FileSourceCatalogDeps,
     private readonly options: FileSourceCatalogOptions,
   ) {}
 
@@ -40,33 +82,98 @@ export class FileSourceCatalog {
 
   /**
    * Returns the sources of an account, for `parseFileSourceUri`. Without an account, returns those that are the same
-   * for everyone. Contacts no server.
+   * for everyone. With `uris`, returns only those that they name, and touches no other's folder or secrets.
    */
-  async sourcesFor(account: string | undefined): Promise<OfferedFileSource[]> {
-    if (account === undefined) return filterAllowedFileSources(this.options.sources, { groups: [] });
+  async sourcesFor(account: string | undefined, uris?: readonly string[]): Promise<OfferedFileSource[]> {
+    const roots = uris && [...new Set(uris.map((uri) => uri.split('/', 3).join('/')))];
+    const select = <S extends Pick<FileSource, 'id' | 'uriRoot'>>(sources: S[]) => {
+      const named = roots && new Set(roots.map((root) => findUriSource(sources, root)));
+      return sources.filter((source) => named?.has(source) ?? true);
+    };
+    const wanted = new Set(select(this.conf.sources.map(({ identity }) => identity)));
+    const configured = this.conf.sources.filter(({ identity }) => wanted.has(identity));
+    const offers = await Promise.all(configured.map((source) => this.offer(source, account)));
+    const hasOwn = account !== undefined && (uris === undefined || select([ALL_OWN_SOURCES]).length > 0);
     return [
-      ...filterAllowedFileSources(this.options.sources, this.deps.membershipsOf(account)),
-      ...(await this.ownSources(account)),
+      ...offers.filter((source) => source !== undefined),
+      ...select([...this.listPlainSources(account), ...(hasOwn ? await this.ownSources(account) : [])]),
     ];
   }
 
   /** Whether Galaxy's client should offer remote files to an account. */
   hasSourcesFor(account: string | undefined): boolean {
-    const user = account === undefined ? { groups: [] } : this.deps.membershipsOf(account);
-    return filterAllowedFileSources(this.options.sources, user).length > 0 || (this.provider?.isInUse() ?? false);
+    const hasConfigured = this.conf.sources.some((source) => this.isShown(source, account));
+    return hasConfigured || this.listPlainSources(account).length > 0 || (this.provider?.isInUse() ?? false);
+  }
+
+  /** Whether an account has one of Galaxy's stock sources, such as `gxftp://`. */
+  hasStockSource(account: string | undefined, uriRoot: string): boolean {
+    return this.conf.sources.some((source) => source.identity.uriRoot === uriRoot && this.isShown(source, account));
   }
 
   /** The folders that are the same for all who may use them, and whose files can therefore be linked. */
   get sharedFolders(): FolderFileSource[] {
-    return this.options.sources.filter((source) => 'folder' in source);
+    const shared = this.conf.sources.filter(({ folder, userFields }) => folder && userFields.length === 0);
+    return [...shared.map(({ build }) => build({})), ...this.options.sources].filter((source) => 'folder' in source);
+  }
+
+  /** Every local folder that a source exposes. */
+  get exposedFolders(): string[] {
+    return [...this.conf.sources, ...this.options.sources].flatMap((one) => ('folder' in one && one.folder) || []);
+  }
+
+  /** Deletes what this node stores for an erased account's sources. */
+  async erase(account: string): Promise<void> {
+    await this.deps.personal?.erase(account, this.conf.sources);
+  }
+
+  private listPlainSources(account: string | undefined): FileSource[] {
+    const user = account === undefined ? { groups: [] } : this.deps.membershipsOf(account);
+    return filterAllowedFileSources(this.options.sources, user);
+  }
+
+  /** A guess without waiting, for the client's switches. */
+  private isShown(source: ConfiguredSource, account: string | undefined): boolean {
+    if (source.problem !== undefined) return false;
+    if (source.isOpen || account === undefined) return source.isOpen;
+    const user = this.deps.membershipsOf(account);
+    return user.isAdmin || source.admits(user) || namesPrivateRole(source);
+  }
+
+  private async offer(source: ConfiguredSource, account: string | undefined): Promise<OfferedFileSource | undefined> {
+    if (!source.isOpen && (account === undefined || !(await this.mayUse(source, account)))) return undefined;
+    if (source.problem !== undefined) return { ...source.build({}), isHidden: true };
+    if (source.userFields.length === 0) return source.build({});
+    if (account === undefined) return undefined;
+    return this.deps.personal?.build(source, account).catch((error: unknown) => {
+      return { ...source.identity, isPersonal: true, problem: describeError(error) };
+    });
+  }
+
+  private async mayUse(source: ConfiguredSource, account: string): Promise<boolean> {
+    const user = this.deps.membershipsOf(account);
+    if (user.isAdmin || !namesPrivateRole(source)) return user.isAdmin || source.admits(user);
+    const { email } = (await this.deps.personal?.namesOf(account).catch(() => undefined)) ?? {};
+    // Without a trusted address, a rule that excludes one cannot be evaluated.
+    if (email === undefined) return !/\bnot\b/i.test(source.identity.accessRules?.roles ?? '') && source.admits(user);
+    return source.admits({ ...user, roles: [...user.roles, email] });
   }
 
   private async ownSources(account: string): Promise<OfferedFileSource[]> {
     try {
       return (await this.provider?.sourcesFor(account)) ?? [];
     } catch (error) {
-      const all = { id: '_own', label: 'Your own storage', doc: '', uriRoot: USER_SOURCE_SCHEME, isHidden: true };
-      return [{ ...all, problem: describeError(error) }];
+      return [{ ...ALL_OWN_SOURCES, problem: describeError(error) }];
     }
   }
+}
+
+/** In Galaxy, each user has a role that is named after their e-mail address. */
+function namesPrivateRole({ identity }: ConfiguredSource): boolean {
+  return identity.accessRules?.roles?.includes('@') ?? false;
+}
+
+/** Whether a user's address or public name decides what a source is, or who may use it. */
+export function dependsOnNames(source: ConfiguredSource): boolean {
+  return source.userFields.some((field) => field !== 'id') || namesPrivateRole(source);
 }

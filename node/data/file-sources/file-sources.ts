@@ -7,8 +7,10 @@ import { z } from 'zod';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { S3AccessKey } from './signature.js';
 
+export const SOURCE_ID_PATTERN = /^[a-zA-Z0-9_][\w.-]{0,99}$/;
+
 const common = {
-  id: z.string().regex(/^[a-zA-Z0-9_][\w.-]{0,99}$/, 'must be a short name of letters, digits, "_", "." and "-"'),
+  id: z.string().regex(SOURCE_ID_PATTERN, 'must be a short name of letters, digits, "_", "." and "-"'),
   label: z.string().min(1).max(200),
   doc: z.string().max(1000).default(''),
   /** The names of the groups whose members may use the source. If absent, every user may. */
@@ -46,6 +48,12 @@ interface FileSourceTraits {
   isHidden?: boolean | undefined;
   /** Whether the same URI names a different file for each user, so that it must not be linked or deferred. */
   isPersonal?: boolean | undefined;
+  /** If false, its files can be used by their URIs, but not listed. */
+  browsable?: boolean | undefined;
+  /** Galaxy's `requires_roles` and `requires_groups`, for display. The catalogue has applied them. */
+  accessRules?: { roles?: string | undefined; groups?: string | undefined };
+  /** Whether `folder` had no symbolic link in its path when it was checked, and must not have gained one. */
+  isRealPath?: boolean | undefined;
 }
 
 /** The settings of a server that rclone reaches. Only the administrator may give rclone's own options. */
@@ -107,8 +115,16 @@ export interface FileSourceLocation<S extends FileSource = FileSource> {
   path: string;
 }
 
+interface UploadPart {
+  source: { kind: string; url?: string };
+  extra?: readonly UploadPart[] | undefined;
+}
+
 const SCHEME = 'gxfiles://';
 export const USER_SOURCE_SCHEME = 'gxuserfiles://';
+export const USER_FOLDER_URI = 'gxftp://';
+export const IMPORT_FOLDER_URI = 'gximport://';
+export const USER_IMPORT_FOLDER_URI = 'gxuserimport://';
 /** Matches the scheme of any file source. */
 export const FILE_SOURCE_SCHEMES = /gx(?:files|userfiles|ftp|import|userimport):\/\//i;
 const URI_START = new RegExp(`^${FILE_SOURCE_SCHEMES.source}`, 'i');
@@ -122,8 +138,26 @@ export function filterAllowedFileSources<S extends OfferedFileSource>(
   return sources.filter(({ groups }) => user.isAdmin || (groups?.some((name) => user.groups.includes(name)) ?? true));
 }
 
+/** Whether a URI of the source would name another file for another user. Those of an own source are unique. */
+export function hasPersonalUris({ isPersonal, uriRoot }: OfferedFileSource): boolean {
+  return isPersonal === true && !uriRoot?.startsWith(USER_SOURCE_SCHEME);
+}
+
+/** @throws `file-sources/not-browsable` */
+export function requireBrowsable({ browsable, label }: FileSource): void {
+  if (browsable === false) throw fileSourceErrors('not-browsable', { label });
+}
+
 export function isFileSourceUri(text: string): boolean {
   return URI_START.test(text);
+}
+
+/** Returns the file source URIs among the items of an upload and their extra files. */
+export function listSourceUris(items: readonly UploadPart[]): string[] {
+  return items.flatMap(({ source: { url }, extra = [] }) => [
+    ...(url !== undefined && isFileSourceUri(url) ? [url] : []),
+    ...listSourceUris(extra),
+  ]);
 }
 
 export function formatFileSourceUri({ id, uriRoot }: Pick<FileSource, 'id' | 'uriRoot'>, path = ''): string {
@@ -132,7 +166,7 @@ export function formatFileSourceUri({ id, uriRoot }: Pick<FileSource, 'id' | 'ur
 }
 
 /** Returns the source that a URI names, whether or not it is available. */
-export function findUriSource<S extends OfferedFileSource>(sources: readonly S[], uri: string): S | undefined {
+export function findUriSource<S extends Pick<FileSource, 'id' | 'uriRoot'>>(sources: readonly S[], uri: string): S | undefined {
   const { scheme, id } = splitUri(uri);
   return sources.find((source) => [scheme, `${scheme}${id}`].includes(formatFileSourceUri(source)));
 }

@@ -9,7 +9,7 @@ import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FolderFileSource, formatFileSourceUri } from './file-sources.js';
 import type { FileSourceStat, FileSourceWriter, MeteredContent } from './source-access.js';
-import { isWithin } from './source-folder.js';
+import { isWithin, resolveSourceRoot } from './source-folder.js';
 import { getParentPath } from './source-paths.js';
 
 const DESCRIPTORS = '/proc/self/fd';
@@ -133,7 +133,7 @@ async function useFolder<T>(
     }
   };
   try {
-    const root = await realpath(source.folder).catch(ignoring('ENOENT'));
+    const root = await resolveSourceRoot(source).catch(ignoring('ENOENT'));
     if (root === undefined) throw fileSourceErrors('down', { uri, reason: 'its folder is missing on this node' });
     return await descend(root, root, path.split('/').filter(Boolean));
   } catch (cause) {

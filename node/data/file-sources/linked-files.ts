@@ -43,7 +43,11 @@ export function parseLinkableUri(
 ): FileSourceLocation<FolderFileSource> {
   const { source, path } = parseFileSourceUri(sources, uri);
   if (!('folder' in source)) {
-    throw fileSourceErrors('not-linked', { uri, reason: 'it is in an S3 bucket, not in a folder on this node' });
+    const place = 'bucket' in source ? 'in an S3 bucket' : 'on another server';
+    throw fileSourceErrors('not-linked', { uri, reason: `it is ${place}, not in a folder on this node` });
+  }
+  if (source.isPersonal) {
+    throw fileSourceErrors('not-linked', { uri, reason: 'it is in a personal folder, which only you can read' });
   }
   return { source, path };
 }

@@ -168,13 +168,20 @@ async function realOf(folder: string): Promise<string> {
   return realpath(folder).catch(() => resolve(folder));
 }
 
+/** Returns the real path of a source's folder. A user's folder that has been replaced by a link counts as missing. */
+export async function resolveSourceRoot({ folder, isRealPath }: FolderFileSource): Promise<string> {
+  const root = await realpath(folder);
+  if (isRealPath && root !== folder) throw Object.assign(new Error('the folder has become a link'), { code: 'ENOENT' });
+  return root;
+}
+
 async function resolveInside(
   { source, path }: FileSourceLocation<FolderFileSource>,
   what: string,
 ): Promise<{ root: string; real: string }> {
   const uri = formatFileSourceUri(source, path);
   try {
-    const root = await realpath(source.folder);
+    const root = await resolveSourceRoot(source);
     const real = await realpath(join(root, path));
     if (isWithin(root, real)) return { root, real };
   } catch (error) {

@@ -2,9 +2,10 @@
 
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import { hasUrlSecret } from '../../../protocol/account/url-secrets.js';
+import { FILE_SOURCE_SCHEMES, isFileSourceUri } from '../file-sources/file-sources.js';
 
 /** A file source's URI is a path, in which `?` and `@` have no special meaning. */
-const URL_IN_TEXT = /\b(?!gxfiles:)[a-z][a-z0-9]{1,15}:\/\/\S+/gi;
+const URL_IN_TEXT = new RegExp(`\\b(?!${FILE_SOURCE_SCHEMES.source})[a-z][a-z0-9]{1,15}://\\S+`, 'gi');
 const CLOSING_PUNCTUATION = /[.,:;)\]"']{0,3}$/;
 
 /**
@@ -14,7 +15,7 @@ const CLOSING_PUNCTUATION = /[.,:;)\]"']{0,3}$/;
 export type ShownOrigin = NonNullable<DatasetContent['origin']> & { bareUri?: string };
 
 function toBareUrl(url: string): string {
-  if (/^gxfiles:/i.test(url)) return url;
+  if (isFileSourceUri(url)) return url;
   const anonymous = url.replace(/^([^/]*\/\/)[^/?#]*@/, '$1');
   const isPublic = /^https?:\/\/\S+$/i.test(anonymous) && !hasUrlSecret(anonymous);
   return isPublic ? anonymous : anonymous.replace(/\?.*/s, '');

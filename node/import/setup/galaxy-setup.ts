@@ -19,6 +19,7 @@ import {
 } from './changes.js';
 import { readConfigXml, readEachFile } from './config-files.js';
 import { planDataTables } from './data-tables.js';
+import { planFileSources } from './file-sources.js';
 import { planJobRules } from './job-rules.js';
 import { planLocalTools } from './local-tools.js';
 import { buildPanelLayout } from './panel.js';
@@ -123,6 +124,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   const rules = await planJobRules(context);
   await planContainers(context, rules?.environments ?? []);
   await planSourceTemplates(context);
+  await planFileSources(context);
   const hasWelcomePage = await planWelcomePage(context);
   await planAuthConf(context);
   planBrand(context);

@@ -25,6 +25,9 @@ export const SETUP_IMPORT_RULES = {
     'This node cannot follow a part of the job configuration. The affected jobs wait until you correct the copy that jobs.conf names.',
   'job-setting-ignored': 'A setting of the job configuration has no effect on this node.',
   'sign-in-setting': 'An entry of auth_conf.xml has no effect on this node, or needs attention.',
+  'source-ignored': 'A file source, or one of its settings, has no effect on this node.',
+  'source-withheld':
+    'Anyone can register at this node, unlike at the old server, so its file sources are not offered yet. Turn off allowRegistration and run the import again, or run this command.',
   'welcome-changed':
     'The welcome page runs no scripts, sends no forms and embeds no other sites. A page on another server is not imported.',
 } as const;

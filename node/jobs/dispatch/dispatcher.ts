@@ -349,7 +349,7 @@ export class JobDispatcher {
       const tool = item.note.fetch === undefined ? findJobTool(this.deps, view, job) : undefined;
       if (tool && usesDataTables(tool) && (await this.deps.tables.untilCurrent?.(listUsedTableNames(tool))) === false)
         return decideNextDispatchStep(item, { is: 'tables late' });
-      const fileSources = item.note.fetch && (await this.router.fileSourcesOf(item));
+      const fileSources = item.note.fetch && (await this.router.fileSourcesOf(view, job, item.note.fetch));
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
       // Re-check readiness, because the inputs may have changed while large files were being hashed.
       if (!isIntact || !this.events.mayRun(item, view))

@@ -3,10 +3,11 @@
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import type { JobResources, JobSlotAvailabilityRequest } from '../../../protocol/calls/lending.js';
 import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
-import { filterAllowedFileSources, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
+import { filterAllowedFileSources, hasPersonalUris, listSourceUris, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
+import type { SpooledUploadItem } from '../job.js';
 import type { JobSlotKind } from '../queue/slots.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import {
@@ -164,10 +165,19 @@ export class JobRouter {
   }
 
   /** Returns the file sources of an upload. They are resolved now, as a deferred one starts long after its request. */
-  async fileSourcesOf({ account }: TrackedJob): Promise<OfferedFileSource[]> {
+  async fileSourcesOf(view: AccountView, job: JobRecord, items: readonly SpooledUploadItem[]): Promise<OfferedFileSource[]> {
     const { fileSourceCatalog: catalog, belongsTo } = this.deps;
-    if (catalog) return catalog.sourcesFor(account);
-    return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
+    // An upload into a library is stored in the library's account.
+    const account = job.library?.uploader ?? view.account;
+    if (!catalog) return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
+    const sources = await catalog.sourcesFor(account, listSourceUris(items));
+    // A deferred dataset may be a copy of another user's, or come from an archive.
+    const isDeferred = Object.values(job.outputs).some((id) => view.get('dataset', id)?.derivedFrom !== undefined);
+    const problem = 'it has other files for each user, so a deferred dataset cannot name one. Import the file itself';
+    return sources.map((source) => {
+      const { id, label, doc, uriRoot } = source;
+      return isDeferred && hasPersonalUris(source) ? { id, label, doc, uriRoot, problem } : source;
+    });
   }
 
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {

@@ -4,7 +4,7 @@ import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
 import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
-import { isFileSourceUri, type OfferedFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { hasPersonalUris, isFileSourceUri, type OfferedFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -50,7 +50,7 @@ export async function resolveUpload(
     }
   }
   const names = listUploadNames(planned);
-  const isDeferred = planned.map(shouldDefer);
+  const isDeferred = planned.map((one) => shouldDefer(options['uploads.fileSources'], one));
   const isLinked = planned.map((one, index) => !isDeferred[index] && shouldLink(options['uploads.fileSources'], one));
   const resolved = async (source: PlannedUploadSource): Promise<{ source: UploadSource; name?: string }> => {
     if (source.kind !== 'upload') return { source };
@@ -83,10 +83,12 @@ export async function resolveUpload(
  * Whether the download is deferred until the data is needed. Only a URL can be deferred.
  * @throws `uploads/bad-request` if the item could not be fetched later.
  */
-function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedUploadItem): boolean {
+function shouldDefer(sources: readonly OfferedFileSource[], { isDeferred, source, archive, extra = [] }: PlannedUploadItem): boolean {
   if (!isDeferred || source.kind !== 'url') return false;
   const refuse = (reason: string) => uploadErrors('bad-request', { reason });
   if (archive || extra.length > 0) throw refuse('an archive or a dataset with extra files cannot be deferred');
+  if (isFileSourceUri(source.url) && hasPersonalUris(parseFileSourceUri(sources, source.url).source))
+    throw refuse('a file in a personal folder cannot be deferred, because its URI names another file for each user');
   if (source.headers || source.form || getUrlIfSafeToStore(source.url) === undefined) {
     throw refuse(
       `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${DATASET_SOURCE_URI_CHARS_MAX} characters`,
@@ -108,7 +110,7 @@ function shouldLink(
   const isWhole = archive === undefined && extra.length === 0;
   if (link === undefined) {
     const place = uri === undefined ? undefined : parseFileSourceUri(sources, uri).source;
-    return isWhole && place !== undefined && 'folder' in place && (place.linked ?? false);
+    return isWhole && place !== undefined && 'folder' in place && !place.isPersonal && (place.linked ?? false);
   }
   const refuse = (reason: string) => fileSourceErrors('not-linked', { uri: uri ?? (name || 'The file'), reason });
   if (uri === undefined) throw refuse('it is not in a file source folder on this server');

@@ -100,6 +100,11 @@ export class ReloadableConfig<T extends OptionSpecs> implements LifecycleService
     return settings;
   }
 
+  /** Recomputes the settings objects, for those that also depend on a file that an option names. */
+  recompute(): void {
+    for (const follower of this.followers) follower();
+  }
+
   /** Registers a listener that is called after any of the named options has changed. */
   onChange(names: readonly (keyof T)[], listener: ApplyConfigOptionChange): void {
     this.listeners.push({ names, tell: listener });

@@ -5,7 +5,7 @@ import { parseScenario, type ReplayStep } from '../replay/steps.js';
 const UNRELATED_ROUTES: Record<string, RegExp> = {
   'they call an outside service': / \/(api\/(trs_|proxy$)|authnz|tool_runner)/,
   'they serve the node’s own catalogues':
-    / \/api\/(container_resolvers|datatypes|dynamic_tools|genomes|licenses|plugins|remote_files|tool_data|tool_panels|tool_shed_repositories|tours)\b/,
+    / \/api\/(container_resolvers|datatypes|dynamic_tools|ftp_files|genomes|licenses|plugins|remote_files|tool_data|tool_panels|tool_shed_repositories|tours)\b/,
   'they only read the text that the caller sends':
     /^POST \/api\/(tools\/fetch\/workbook|sample_sheet_workbook|unprivileged_tools|workflows\/get_tool_predictions)/,
   'they create an item from the caller’s own input':

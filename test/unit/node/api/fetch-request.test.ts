@@ -52,7 +52,8 @@ it('the flat inputs of upload1 can describe several items, each with its own dat
     { source: { kind: 'text', text: 'b\n' }, toPosixLines: true, spaceToTab: true },
     { name: 'third', extension: 'bed', source: { kind: 'upload', index: 2 } },
   ]);
-  expect(() => planLegacyUpload({ 'files_0|ftp_files': 'x' }, none)).toThrow('FTP');
+  expect(planLegacyUpload({ 'files_0|ftp_files': 'a/x' }, none)).toMatchObject([
+{ name: 'x', source: { kind: 'url', url: 'gxftp://a/x' } }]);
   expect(() => planLegacyUpload({}, none)).toThrow('neither a file nor pasted text');
 });
 

@@ -1,0 +1,175 @@
+/**
+ * This folder reads Galaxy's file_sources_conf.yml, and gives each user the folders that are named after them. This file
+ * reads the list of entries. An entry that cannot be used is reported and closed, and the others work.
+ */
+import { readFile, realpath, stat } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { isNode, isSeq, LineCounter, parseDocument } from 'yaml';
+import { type ConfigFilePlace, ConfigProblemCollector } from '../../../formats/config-problems.js';
+import { fileSourceErrors } from '../../../remote/errors.js';
+import type { ConfiguredSource, FileSourceConf } from '../catalog.js';
+import { FileSourceTemplate } from '../own/template.js';
+import { isWithin } from '../source-folder.js';
+import { type ConfEntry, type ConfEntryContext, describeConfEntry, readConfEntry } from './conf-entry.js';
+import { ConfEntryError, type ConfTextPart, listUserFields, parseConfText } from './conf-text.js';
+
+export interface FileSourceConfOptions {
+  file: string | null;
+  /** The value of `uploads.userFolder`. */
+  userFolder: string | null;
+  /** The ids in `uploads.fileSources`. */
+  takenIds: readonly string[];
+  /** The folders and files of the node itself, which no source may expose. */
+  ownPaths: readonly string[];
+  /** The names that users can give themselves without proof. */
+  unprovenNames: readonly ('email' | 'username')[];
+  environment: Readonly<Record<string, string | undefined>>;
+}
+
+interface PlacedEntry {
+  entry: ConfEntry;
+  place: ConfigFilePlace;
+}
+
+const FILE_BYTES_MAX = 4 * 2 ** 20;
+const ENTRIES_MAX = 1000;
+const ALIASES_MAX = 10_000;
+const USER_FOLDER_OPTION = 'uploads.userFolder';
+
+/**
+ * Reads the file and the option for users' folders. `text` replaces the file's content.
+ * @throws `file-sources/bad-conf` if the file or the option is entirely unusable
+ */
+export async function loadFileSourceConf(options: FileSourceConfOptions, text?: string): Promise<FileSourceConf> {
+  const file = options.file === null ? undefined : resolve(options.file);
+  const entries = file === undefined ? [] : parseConfEntries(file, text ?? (await readConfFile(file)));
+  const userFolder = parseUserFolder(options);
+  const isImplied = userFolder !== undefined && !entries.some(({ entry }) => entry.type === 'gxftp');
+  const implied = { entry: { type: 'gxftp' }, place: { file: USER_FOLDER_OPTION, entity: 'the folder of each user' } };
+  const problems = new ConfigProblemCollector();
+  const secretFiles = new Set(file === undefined ? [] : [file]);
+  const results: (PlacedEntry & { result: ConfiguredSource | FileSourceTemplate | ConfEntryError })[] = [];
+  const taken = new Set(options.takenIds);
+  for (const { entry, place } of [...(isImplied ? [implied] : []), ...entries]) {
+    const { id, uriRoot } = describeConfEntry(entry).identity;
+    const names = [id, uriRoot ?? ''].filter(Boolean);
+    if (names.some((name) => taken.has(name))) {
+      problems.add('error', place, 'An earlier source has the same id, or is of the same stock type. It is left out.');
+      continue;
+    }
+    for (const name of names) taken.add(name);
+    const context: ConfEntryContext = {
+      ...{ environment: options.environment, userFolder, secretFiles, folder: dirname(file ?? '.') },
+      warn: (message) => problems.add('warning', place, message),
+      ignoreKeys: (keys) => problems.addIgnoredKeys(place, keys),
+    };
+    const result = await readConfEntry(entry, context).catch((error: unknown) => {
+      if (error instanceof ConfEntryError) return error;
+      throw error;
+    });
+    results.push({ entry, place, result });
+  }
+
+  const ownPaths = await Promise.all([...options.ownPaths, ...secretFiles].map(findRealPath));
+  const conf = { sources: [] as ConfiguredSource[], templates: [] as FileSourceTemplate[] };
+  for (const { entry, place, result: read } of results) {
+    const result = (await findOverlap(read, ownPaths)) ?? read;
+    if (result instanceof FileSourceTemplate) conf.templates.push(result);
+    else if (result instanceof ConfEntryError) {
+      if (place === implied.place) throw createUserFolderError(result);
+      problems.add(result.level, place, `${result.message} The source is left out.`);
+      conf.sources.push(toClosedSource(entry, result));
+    } else {
+      conf.sources.push(result);
+      const unproven = options.unprovenNames.filter((name) => result.userFields.includes(name));
+      if (unproven.length > 0) problems.add('warning', place, formatUnprovenNames(unproven));
+    }
+  }
+  return { ...conf, secretFiles: [...secretFiles], problems: problems.list() };
+}
+
+function formatUnprovenNames(names: FileSourceConfOptions['unprovenNames']): string {
+  const remedy = names.includes('username') ? '' : ', or turn on accounts.verifyEmail';
+  return `Whoever registers first with a ${names.includes('username') ? 'name' : 'given address'} gets its files. Turn off allowRegistration${remedy}.`;
+}
+
+/** Keeps an entry's URIs answering with the cause, for those who could have used it. */
+function toClosedSource(entry: ConfEntry, { level }: ConfEntryError): ConfiguredSource {
+  const described = describeConfEntry(entry);
+  const cause = level === 'note' ? 'this node does not support its settings' : 'its settings on this node are not valid';
+  const problem = `${cause}. An administrator finds the details with \`galaxy-node config validate\``;
+  return { ...described, userFields: [], folder: undefined, problem, build: () => ({ ...described.identity, problem }) };
+}
+
+async function findOverlap(read: object, ownPaths: readonly string[]): Promise<ConfEntryError | undefined> {
+  if (!('folder' in read) || typeof read.folder !== 'string') return undefined;
+  const folder = await findRealPath(read.folder);
+  const own = ownPaths.find((path) => isWithin(path, folder) || isWithin(folder, path));
+  return own === undefined ? undefined : new ConfEntryError(`Its folder would expose this node's own data (${own}).`);
+}
+
+/** Resolves the links in as much of a path as exists, because the rest may be created later. */
+async function findRealPath(path: string): Promise<string> {
+  const whole = resolve(path);
+  return realpath(whole).catch(async () => {
+    const parent = dirname(whole);
+    return parent === whole ? whole : join(await findRealPath(parent), basename(whole));
+  });
+}
+
+/** A folder without a placeholder gets one subfolder for each e-mail address, like Galaxy's. */
+function parseUserFolder({ userFolder, environment }: FileSourceConfOptions): ConfTextPart[] | undefined {
+  if (userFolder === null) return undefined;
+  try {
+    const text = /^[/$]/.test(userFolder) ? userFolder : `${resolve('.').replaceAll('$', '\\$')}/${userFolder}`;
+    const parts = parseConfText('root', text, { environment, userFolder: undefined });
+    return listUserFields(parts).length > 0 ? parts : [...parts, '/', { user: 'email' }];
+  } catch (error) {
+    throw error instanceof ConfEntryError ? createUserFolderError(error) : error;
+  }
+}
+
+function createUserFolderError({ message }: ConfEntryError) {
+  const reason = message.replace('"root"', 'it').replace(/^./, (first) => first.toLowerCase());
+  return fileSourceErrors('bad-conf', { file: USER_FOLDER_OPTION, reason: reason.replace(/\.$/, '') });
+}
+
+async function readConfFile(file: string): Promise<string> {
+  const refuse = (reason: string) => fileSourceErrors('bad-conf', { file, reason });
+  const unreadable = ({ code }: NodeJS.ErrnoException) =>
+    Promise.reject(refuse(code === 'ENOENT' ? 'the file does not exist' : `the file cannot be read (${code})`));
+  const stats = await stat(file).catch(unreadable);
+  if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw refuse('it is too large, or not a regular file');
+  return readFile(file, 'utf8').catch(unreadable);
+}
+
+/**
+ * Parses the file. Every scalar stays text, so that a password such as 007 keeps its form.
+ * @throws `file-sources/bad-conf`
+ */
+export function parseConfEntries(file: string, text: string): PlacedEntry[] {
+  const refuse = (reason: string) => fileSourceErrors('bad-conf', { file, reason });
+  const lineCounter = new LineCounter();
+  const parsing = { schema: 'failsafe', customTags: ['null' as const], merge: true, uniqueKeys: false };
+  const document = parseDocument(text, { ...parsing, lineCounter, logLevel: 'silent' });
+  // The library's messages quote the text, which may be a password.
+  const [error] = [...document.errors, ...document.warnings];
+  if (error) throw refuse(`line ${error.linePos?.[0].line} is not valid YAML (${error.code})`);
+  let listed: unknown;
+  try {
+    listed = JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: ALIASES_MAX }) ?? []));
+  } catch {
+    throw refuse('it has an alias without an anchor, or too many aliases');
+  }
+  if (!Array.isArray(listed)) throw refuse('it must be a YAML list of sources, each with a "type" and an "id"');
+  if (listed.length > ENTRIES_MAX) throw refuse(`it has more than ${ENTRIES_MAX} sources`);
+  const nodes = isSeq(document.contents) ? document.contents.items : [];
+  return listed.map((value: unknown, index) => {
+    const entry = (typeof value === 'object' && value !== null ? value : {}) as ConfEntry;
+    const node = nodes[index];
+    const { line } = lineCounter.linePos((isNode(node) && node.range?.[0]) || 0);
+    const { identity } = describeConfEntry(entry);
+    const name = identity.id === '' ? `number ${index + 1}` : `"${identity.id.slice(0, 100)}"`;
+    return { entry, place: { file, line, entity: `file source ${name}` } };
+  });
+}

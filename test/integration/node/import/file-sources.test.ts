@@ -1,0 +1,44 @@
+/** Tests that an import brings the old server's file sources and FTP folders. */
+import { statSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { readFileSourceConf } from '../../../../node/app/file-source-catalog.js';
+import { createSetupFixture } from '../../../fixtures/node/import/setup-fixture.js';
+
+const NAMES = { id: '1', email: 'ada@example.org', username: 'ada' };
+const toGalaxyYml = (settings: object) => JSON.stringify({ galaxy: settings });
+
+it('brings the file, the import folders and the FTP folders, with the paths that Galaxy used', async () => {
+  const { at, apply, readOptions } = await createSetupFixture({
+    'old/config/galaxy.yml': toGalaxyYml({
+      ...{ ftp_upload_dir: 'database/ftp', ftp_upload_dir_identifier: 'username', ftp_upload_site: 'ftp.example.org' },
+      ...{ library_import_dir: '/srv/library', user_library_import_dir: '/srv/users' },
+      file_sources: [{ type: 'posix', id: 'inline', root: '/srv/unused' }],
+    }),
+    'old/config/file_sources_conf.yml':
+      '- {type: posix, id: runs, root: runs}\n- {type: ftp, id: f, host: f.test, passwd: 007}\n- {type: zenodo, id: z}',
+  });
+  const { findings } = await apply();
+  const options = { ...readOptions(), dataFolder: at('node') };
+  expect((await readFileSourceConf(options))?.sources.map(({ build }) => build(NAMES))).toMatchObject([
+    { uriRoot: 'gxftp://', folder: at('old/database/ftp/ada') },
+    { uriRoot: 'gximport://', folder: '/srv/library' },
+    { uriRoot: 'gxuserimport://', folder: '/srv/users/ada@example.org' },
+    { id: 'runs', folder: at('old/runs') },
+    { connection: { password: '007' } },
+    { id: 'z', problem: expect.any(String) },
+  ]);
+  expect(options['uploads.userFolderSite']).toBe('ftp.example.org');
+  expect(statSync(options['uploads.fileSourcesConf'] ?? '').mode & 0o077).toBe(0);
+  const ignored = findings.filter(({ rule }) => rule === 'source-ignored');
+  expect(ignored.map(({ table }) => table)).toEqual(['ftp_upload_purge', 'file_sources_config_file']);
+});
+
+it('offers the sources of a closed server only once registration is closed here too', async () => {
+  const { apply, config, readOptions } = await createSetupFixture({
+    'old/config/galaxy.yml': toGalaxyYml({ allow_user_creation: false, file_sources: [{ type: 'posix', id: 'a', root: '/srv/a' }] }),
+  });
+  expect((await apply()).findings).toContainEqual(expect.objectContaining({ rule: 'source-withheld' }));
+  expect(readOptions()['uploads.fileSourcesConf']).toBeNull();
+  await config.set('allowRegistration', false);
+  expect((await apply()).options).toContain('uploads.fileSourcesConf');
+});
