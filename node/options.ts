@@ -190,7 +190,7 @@ export const NODE_OPTIONS = {
   'uploads.fileSourcesConf': defineLiveOption(
     z.string().min(1).nullable(),
     null,
-    "Path of a Galaxy file_sources_conf.yml: folders, buckets and servers from which users import, and to which they export.\n`galaxy-node config validate` checks it. null: none.",
+    'Path of a Galaxy file_sources_conf.yml: folders, buckets and servers from which users import, and to which they export.\n`galaxy-node config validate` checks it. null: none.',
   ),
   'uploads.userFolder': defineLiveOption(
     z.string().min(1).nullable(),

@@ -66,7 +66,12 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
-    ...createUserAdminHandlers({ accounts, histories, ldap: domain.ldap, personalSources: core.fileSourceCatalog.deps.personal }),
+    ...createUserAdminHandlers({
+      accounts,
+      histories,
+      ldap: domain.ldap,
+      personalSources: core.fileSourceCatalog.deps.personal,
+    }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     'user-local-only': domain.userPlacement.command,
     'user-volunteers': domain.userPlacement.volunteersCommand,

@@ -2,12 +2,7 @@
 import { isAnonymousAccount } from '../../protocol/account/kinds/account.js';
 import type { AccountRecord } from '../../protocol/account/records.js';
 import { needsEmailVerification } from '../accounts/admission/policy.js';
-import {
-  dependsOnNames,
-  EMPTY_SOURCE_CONF,
-  FileSourceCatalog,
-  type FileSourceConf,
-} from '../data/file-sources/catalog.js';
+import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../data/file-sources/catalog.js';
 import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
 import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
 import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
@@ -67,21 +62,24 @@ export async function followFileSourceConf(core: NodeCore): Promise<void> {
   const { options, live, log, fileSourceCatalog: catalog } = core;
   const { logger, sources } = core.runtime;
   const prepare = async (next: NodeOptions) => {
-    const conf = (await readFileSourceConf({ ...next, dataFolder: core.folder.path }, sources.file)) ?? EMPTY_SOURCE_CONF;
+    const conf =
+      (await readFileSourceConf({ ...next, dataFolder: core.folder.path }, sources.file)) ?? EMPTY_SOURCE_CONF;
     return () => {
       catalog.conf = conf;
       live.recompute();
       logConfigProblems(logger, conf.problems);
-      return conf.sources.some(dependsOnNames) ? registerKnownUsers(core) : undefined;
+      return registerKnownUsers(core);
     };
   };
   await (await prepare(options))();
   live.prepare(CONF_OPTIONS, prepare);
   // A name must be registered before its account gives it up, even if the user has never opened a source.
   log.onApplied(({ entries }) => {
-    for (const { account, type, payload } of catalog.conf === EMPTY_SOURCE_CONF ? [] : entries) {
-      const isNamed = type === 'account.created' || (type === 'account.updated' && (payload.email ?? payload.username ?? payload.preferences) !== undefined);
-      if (!isNamed || !catalog.conf.sources.some(dependsOnNames)) continue;
+    for (const { account, type, payload } of entries) {
+      const isNamed =
+        type === 'account.created' ||
+        (type === 'account.updated' && (payload.email ?? payload.username ?? payload.preferences) !== undefined);
+      if (!isNamed || !catalog.needsNames) continue;
       catalog.deps.personal
         ?.namesOf(account)
         .catch((error: unknown) => logger.warn({ err: error, account }, "failed to register a user's names"));
@@ -89,12 +87,14 @@ export async function followFileSourceConf(core: NodeCore): Promise<void> {
   });
 }
 
-async function registerKnownUsers(core: NodeCore): Promise<void> {
+/** Registers the names of this institution's users, if a source depends on them. */
+export async function registerKnownUsers(core: NodeCore): Promise<void> {
   const registry = core.fileSourceCatalog.deps.personal?.deps.registry;
-  if (registry === undefined) return;
+  if (registry === undefined || !core.fileSourceCatalog.needsNames) return;
   const users: [string, CurrentUserNames][] = [];
-  for await (const { record } of core.accounts.homed.users(core.isOwnUser)) {
-    if (core.isOwnUser(record.id)) users.push([record.id, getCurrentNames(core, record) ?? {}]);
+  for await (const { record } of core.accounts.homed.users(() => true)) {
+    if (core.isOwnUser(record.id) && !registry.isComplete(record.id))
+      users.push([record.id, getCurrentNames(core, record) ?? {}]);
     if (users.length >= REGISTERED_AT_ONCE) await registry.register(users.splice(0));
   }
   await registry.register(users);

@@ -53,7 +53,9 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     mode: options['jobs.isolation'],
     dataFolder: folder.path,
     managedFolder,
-    fileSources: catalog?.exposedFolders ?? options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
+    fileSources:
+      catalog?.exposedFolders ??
+      options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
     libraryFolders: programFolders.flatMap(getSiblingLibraryFolders),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),

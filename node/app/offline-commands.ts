@@ -32,6 +32,10 @@ export function createOfflineUserCommands(
   return {
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),
-    ...createUserAdminHandlers({ accounts, mayHaveMoved: membership.record !== undefined, personalSources: core.fileSourceCatalog.deps.personal }),
+    ...createUserAdminHandlers({
+      accounts,
+      mayHaveMoved: membership.record !== undefined,
+      personalSources: core.fileSourceCatalog.deps.personal,
+    }),
   };
 }

@@ -1,10 +1,12 @@
 /** Builds the service for users' own file sources, and keeps its templates current. Called by services.ts. */
 import { InstitutionKeys } from '../accounts/institution/institution-keys.js';
+import type { FileSourceTemplate } from '../data/file-sources/own/template.js';
 import { UserSources } from '../data/file-sources/own/user-sources.js';
 import { checkFileSource, forgetHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
 import { logConfigProblems } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
 import type { NodeCore } from './core.js';
+import { listOwnFolders, registerKnownUsers } from './file-source-catalog.js';
 
 /** Returns undefined if no file is configured. */
 async function loadSourceTemplates(options: NodeOptions) {
@@ -23,22 +25,31 @@ export async function createUserSourceServices(core: NodeCore) {
     institutionKeys,
     keyRing,
     isOwnUser,
-    ownFolders: () => [core.folder.path, options['storage.sharedFolder'] ?? []].flat(),
+    personal: core.fileSourceCatalog.deps.personal,
+    ownFolders: () => listOwnFolders({ ...options, dataFolder: core.folder.path }),
     checkSource: (source) => checkFileSource(getFileSourceDeps({ clock, options }), source),
     forgetHostKeys: (id) => forgetHostKeys(getFileSourceDeps({ clock, options }), id),
     ids,
     clock,
     random,
   });
+  let fromFile: FileSourceTemplate[] = [];
+  const offerTemplates = () => {
+    userSources.resolver.templates = [...fromFile, ...core.fileSourceCatalog.conf.templates];
+    return {};
+  };
+  live.follow(offerTemplates);
+  core.fileSourceCatalog.useProvider(userSources.resolver);
   const prepare = async (next: NodeOptions) => {
     const loaded = await loadSourceTemplates(next);
     return () => {
       logConfigProblems(logger, loaded?.problems ?? []);
-      userSources.resolver.templates = loaded?.templates ?? [];
+      fromFile = loaded?.templates ?? [];
+      offerTemplates();
+      return registerKnownUsers(core);
     };
   };
-  (await prepare(options))();
+  await (await prepare(options))();
   live.prepare(['uploads.fileSourceTemplates'], prepare);
-  core.fileSourceCatalog.useProvider(userSources.resolver);
   return { userSources, institutionKeys };
 }

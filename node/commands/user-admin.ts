@@ -3,7 +3,6 @@
  * node.
  */
 
-import type { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
 import { z } from 'zod';
 import { formatGalaxySize, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
@@ -15,6 +14,7 @@ import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
 import { listUserStorageSummaries, summarizeUserStorage, type UserStorageSummary } from '../accounts/user-summary.js';
 import { countAccountJobs } from '../data/datasets/job-queries.js';
+import type { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
 import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
 
 export interface UserAdminCommandDeps {

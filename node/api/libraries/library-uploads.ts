@@ -6,7 +6,11 @@
 import type { LibraryUpload } from '../../../protocol/account/kinds/job.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { type FolderFileSource, parseFileSourceUri, USER_IMPORT_FOLDER_URI } from '../../data/file-sources/file-sources.js';
+import {
+  type FolderFileSource,
+  parseFileSourceUri,
+  USER_IMPORT_FOLDER_URI,
+} from '../../data/file-sources/file-sources.js';
 import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
 import { getFileSourceDeps } from '../../data/file-sources/sources.js';
 import { getNewLibraryDatasetFields } from '../../data/libraries/dataset-copies.js';
@@ -16,8 +20,8 @@ import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
 import { type FileSourceAccessDeps, getFileSourceCatalog } from '../uploads/allowed-sources.js';
+import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
 import {
   createTooManyUploadFilesError,
   type FileSourceFileToImport,
@@ -101,7 +105,10 @@ export async function listServerImportFiles(
     const uri = getServerFolderUri(deps, importer, line);
     // Use only local folder sources, because remote sources have no path on this machine.
     const sources = await catalog.sourcesFor(caller.account, [uri]);
-    return parseFileSourceUri<FolderFileSource>(sources.filter((source) => 'folder' in source || 'problem' in source), uri);
+    return parseFileSourceUri<FolderFileSource>(
+      sources.filter((source) => 'folder' in source || 'problem' in source),
+      uri,
+    );
   };
   const found: FileSourceFileToImport[] = [];
   for (const line of lines) {

@@ -9,6 +9,7 @@ import type { FastifyInstance } from 'fastify';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { needsEmailVerification } from '../../accounts/admission/policy.js';
+import { IMPORT_FOLDER_URI, USER_FOLDER_URI, USER_IMPORT_FOLDER_URI } from '../../data/file-sources/file-sources.js';
 import { listUserSources } from '../../data/file-sources/own/source-resolver.js';
 import { getLegacyToolVersions } from '../../toolbox/parameters/former.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
@@ -21,7 +22,6 @@ import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
-import { IMPORT_FOLDER_URI, USER_FOLDER_URI, USER_IMPORT_FOLDER_URI } from '../../data/file-sources/file-sources.js';
 import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { END_IMPERSONATION_PATH } from '../users/impersonation.js';
 

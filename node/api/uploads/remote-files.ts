@@ -75,7 +75,10 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
     const query = parseRequestInput(pluginsQuery, request.query);
     return (await getCallerFileSources(deps, caller))
       .filter(({ isHidden, browsable = true }) => !isHidden && (browsable || !query.browsable_only))
-      .filter((source) => (query.include_kind?.includes(kindOf(source)) ?? true) && !query.exclude_kind.includes(kindOf(source)))
+      .filter(
+        (source) =>
+          (query.include_kind?.includes(kindOf(source)) ?? true) && !query.exclude_kind.includes(kindOf(source)),
+      )
       .map(pluginOf);
   });
 
@@ -110,7 +113,10 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
     const { target, name } = parseRequestInput(folderBody, request.body);
     const sources = await getCallerFileSources(deps, caller, [target]);
     const parent = parseFileSourceUri(sources, target);
-    const place = parseFileSourceUri(sources, formatFileSourceUri(parent.source, parent.path ? `${parent.path}/${name}` : name));
+    const place = parseFileSourceUri(
+      sources,
+      formatFileSourceUri(parent.source, parent.path ? `${parent.path}/${name}` : name),
+    );
     await createFileSourceFolder(getFileSourceDeps(deps), place);
     return { name, uri: formatFileSourceUri(place.source, place.path), external_link: null };
   });

@@ -9,12 +9,12 @@ import {
   type FileSourceLocation,
   type FolderFileSource,
   formatFileSourceUri,
-  isFileSourceUri,
   IMPORT_FOLDER_URI,
+  isFileSourceUri,
+  parseFileSourceUri,
   requireBrowsable,
   USER_FOLDER_URI,
   USER_IMPORT_FOLDER_URI,
-  parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
 import { type FileSourceDeps, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
@@ -135,7 +135,15 @@ class Expansion {
     const uri = this.uriOf(fields);
     if (uri === undefined) return fields;
     if (isAnonymousCaller(this.caller)) throw apiErrors('sign-in-needed');
-    const { src: _, path: __, server_dir: ___, ftp_path: _____, elements_from: from, items_from: also, ...rest } = fields;
+    const {
+      src: _,
+      path: __,
+      server_dir: ___,
+      ftp_path: _____,
+      elements_from: from,
+      items_from: also,
+      ...rest
+    } = fields;
     const isBag = (from ?? also) === 'bagit';
     if ((from ?? also) !== 'directory' && !isBag) {
       return {

@@ -61,6 +61,7 @@ export const EMPTY_SOURCE_CONF: FileSourceConf = { sources: [], templates: [], s
 export interface UserFileSourceProvider {
   /** Whether users can have own sources at this node. */
   isInUse(): boolean;
+  readonly templates?: readonly Pick<FileSourceTemplate, 'trustsNames'>[];
   /** Returns a source that cannot be used as an `UnavailableFileSource`, so that it does not hide the others. */
   sourcesFor(account: string): Promise<OfferedFileSource[]>;
 }
@@ -122,9 +123,20 @@ export class FileSourceCatalog {
     return [...this.conf.sources, ...this.options.sources].flatMap((one) => ('folder' in one && one.folder) || []);
   }
 
+  /** Whether users' addresses or public names decide what they can reach. */
+  get needsNames(): boolean {
+    return (
+      this.conf.sources.some(dependsOnNames) || (this.provider?.templates?.some((one) => one.trustsNames) ?? false)
+    );
+  }
+
   /** Deletes what this node stores for an erased account's sources. */
   async erase(account: string): Promise<void> {
-    await this.deps.personal?.erase(account, this.conf.sources);
+    await this.deps.personal?.erase(
+      account,
+      this.conf.sources,
+      this.provider?.templates?.some((one) => one.trustsNames),
+    );
   }
 
   private listPlainSources(account: string | undefined): FileSource[] {
@@ -174,6 +186,6 @@ function namesPrivateRole({ identity }: ConfiguredSource): boolean {
 }
 
 /** Whether a user's address or public name decides what a source is, or who may use it. */
-export function dependsOnNames(source: ConfiguredSource): boolean {
+function dependsOnNames(source: ConfiguredSource): boolean {
   return source.userFields.some((field) => field !== 'id') || namesPrivateRole(source);
 }

@@ -166,7 +166,10 @@ export function formatFileSourceUri({ id, uriRoot }: Pick<FileSource, 'id' | 'ur
 }
 
 /** Returns the source that a URI names, whether or not it is available. */
-export function findUriSource<S extends Pick<FileSource, 'id' | 'uriRoot'>>(sources: readonly S[], uri: string): S | undefined {
+export function findUriSource<S extends Pick<FileSource, 'id' | 'uriRoot'>>(
+  sources: readonly S[],
+  uri: string,
+): S | undefined {
   const { scheme, id } = splitUri(uri);
   return sources.find((source) => [scheme, `${scheme}${id}`].includes(formatFileSourceUri(source)));
 }

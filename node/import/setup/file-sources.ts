@@ -47,7 +47,8 @@ export async function planFileSources(context: GalaxySetupContext): Promise<void
     context.propose({ ...change, apply: () => change.apply().then(() => isInUse) });
     options.push(planOption(config, 'uploads.fileSourcesConf', file));
   }
-  const { allow_user_creation: mayRegister = true, allow_local_account_creation: isAllowed = mayRegister } = settings.written;
+  const { allow_user_creation: mayRegister = true, allow_local_account_creation: isAllowed = mayRegister } =
+    settings.written;
   const admitsMore = !isTrue(isAllowed) && readOption(config, 'allowRegistration') === true;
   for (const option of options) {
     if (!admitsMore || option.current === option.wanted) context.propose(option);
@@ -60,7 +61,9 @@ async function readOldEntries(context: GalaxySetupContext): Promise<ConfEntry[]>
   const { settings } = context;
   const inline = settings.written.file_sources;
   if (Array.isArray(inline) && !settings.paths(SETTING).some(mayExist)) return inline.filter(isMapping);
-  const [read = []] = await readEachFile(context, SETTING, async (file) => parseConfEntries(file, await readConfigText(file)));
+  const [read = []] = await readEachFile(context, SETTING, async (file) =>
+    parseConfEntries(file, await readConfigText(file)),
+  );
   return read.map(({ entry }) => entry);
 }
 
@@ -70,13 +73,16 @@ function getFolderSetting(settings: GalaxyServerSettings, name: string): string 
 }
 
 /** Galaxy offers an import folder even if no entry names it. */
-function addStockRoots(settings: GalaxyServerSettings, entries: readonly ConfEntry[]): readonly ConfEntry[] {
-  return STOCK_ROOTS.reduceRight((all, { type, setting, below }) => {
+function addStockRoots(settings: GalaxyServerSettings, entries: readonly ConfEntry[]): ConfEntry[] {
+  const roots = new Map<unknown, string>();
+  for (const { type, setting, below } of STOCK_ROOTS) {
     const folder = getFolderSetting(settings, setting);
-    if (folder === undefined) return all;
-    const listed = all.some((entry) => entry.type === type) ? all : [{ type }, ...all];
-    return listed.map((entry) => (entry.type === type ? { ...entry, root: entry.root ?? folder + below } : entry));
-  }, entries);
+    if (folder !== undefined) roots.set(type, folder + below);
+  }
+  const implied = [...roots.keys()].filter((type) => !entries.some((entry) => entry.type === type));
+  return [...implied.map((type): ConfEntry => ({ type })), ...entries].map((entry) =>
+    roots.has(entry.type) ? { ...entry, root: entry.root ?? roots.get(entry.type) } : entry,
+  );
 }
 
 /** Makes an entry's local paths absolute, because they started at Galaxy's root. */
@@ -91,10 +97,18 @@ function relocateEntry(settings: GalaxyServerSettings, entry: ConfEntry): ConfEn
 function findUserFolder({ settings, report }: GalaxySetupContext): string | null {
   const folder = getFolderSetting(settings, 'ftp_upload_dir');
   if (folder === undefined) return null;
-  const { ftp_upload_dir_identifier: identifier, ftp_upload_dir_template: template, ftp_upload_purge: purges } = settings.written;
+  const {
+    ftp_upload_dir_identifier: identifier,
+    ftp_upload_dir_template: template,
+    ftp_upload_purge: purges,
+  } = settings.written;
   const name = String(identifier ?? 'email');
   if (name !== 'email' && name !== 'username') {
-    report('source-ignored', 'ftp_upload_dir_identifier', `Users have no "${name}" of the old server here. Rename their FTP folders by address, and set uploads.userFolder.`);
+    report(
+      'source-ignored',
+      'ftp_upload_dir_identifier',
+      `Users have no "${name}" of the old server here. Rename their FTP folders by address, and set uploads.userFolder.`,
+    );
     return null;
   }
   if (isTrue(purges ?? true))
@@ -104,6 +118,10 @@ function findUserFolder({ settings, report }: GalaxySetupContext): string | null
     (_, isName?: string) => (isName ? `\${user.${name}}` : folder),
   );
   if (path.includes('{user.')) return resolveServerPath(settings, path);
-  report('source-ignored', 'ftp_upload_dir_template', 'All users share this folder. Offer it as a source of the type posix.');
+  report(
+    'source-ignored',
+    'ftp_upload_dir_template',
+    'All users share this folder. Offer it as a source of the type posix.',
+  );
   return null;
 }

@@ -102,7 +102,10 @@ const IMPORTED = words(`
 const CONSUMED: [string, Set<string>][] = [
   ['brand', words('brand')],
   ['accounts.authConf', words('auth_config_file')],
-  ['uploads.fileSourcesConf', words('file_sources file_sources_config_file library_import_dir user_library_import_dir')],
+  [
+    'uploads.fileSourcesConf',
+    words('file_sources file_sources_config_file library_import_dir user_library_import_dir'),
+  ],
   ['uploads.userFolder', words('ftp_upload_dir ftp_upload_dir_identifier ftp_upload_dir_template')],
   ['uploads.userFolderSite', words('ftp_upload_site')],
   ['jobs.conf', words('job_config job_config_file')],

@@ -3,7 +3,12 @@
 import { type AccountView, getDatasetContent, type JobRecord } from '../../../protocol/account/records.js';
 import type { JobResources, JobSlotAvailabilityRequest } from '../../../protocol/calls/lending.js';
 import type { FileSourceCatalog } from '../../data/file-sources/catalog.js';
-import { filterAllowedFileSources, hasPersonalUris, listSourceUris, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
+import {
+  filterAllowedFileSources,
+  hasPersonalUris,
+  listSourceUris,
+  type OfferedFileSource,
+} from '../../data/file-sources/file-sources.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
@@ -165,11 +170,16 @@ export class JobRouter {
   }
 
   /** Returns the file sources of an upload. They are resolved now, as a deferred one starts long after its request. */
-  async fileSourcesOf(view: AccountView, job: JobRecord, items: readonly SpooledUploadItem[]): Promise<OfferedFileSource[]> {
+  async fileSourcesOf(
+    view: AccountView,
+    job: JobRecord,
+    items: readonly SpooledUploadItem[],
+  ): Promise<OfferedFileSource[]> {
     const { fileSourceCatalog: catalog, belongsTo } = this.deps;
     // An upload into a library is stored in the library's account.
     const account = job.library?.uploader ?? view.account;
-    if (!catalog) return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
+    if (!catalog)
+      return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
     const sources = await catalog.sourcesFor(account, listSourceUris(items));
     // A deferred dataset may be a copy of another user's, or come from an archive.
     const isDeferred = Object.values(job.outputs).some((id) => view.get('dataset', id)?.derivedFrom !== undefined);

@@ -4,7 +4,12 @@ import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
 import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/datasets/origin-uri.js';
-import { hasPersonalUris, isFileSourceUri, type OfferedFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import {
+  hasPersonalUris,
+  isFileSourceUri,
+  type OfferedFileSource,
+  parseFileSourceUri,
+} from '../../data/file-sources/file-sources.js';
 import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -83,7 +88,10 @@ export async function resolveUpload(
  * Whether the download is deferred until the data is needed. Only a URL can be deferred.
  * @throws `uploads/bad-request` if the item could not be fetched later.
  */
-function shouldDefer(sources: readonly OfferedFileSource[], { isDeferred, source, archive, extra = [] }: PlannedUploadItem): boolean {
+function shouldDefer(
+  sources: readonly OfferedFileSource[],
+  { isDeferred, source, archive, extra = [] }: PlannedUploadItem,
+): boolean {
   if (!isDeferred || source.kind !== 'url') return false;
   const refuse = (reason: string) => uploadErrors('bad-request', { reason });
   if (archive || extra.length > 0) throw refuse('an archive or a dataset with extra files cannot be deferred');

@@ -7,7 +7,12 @@ import type { NodeOptions } from '../../../node/options.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../../support/processes.js';
-import { eventually, type StandaloneTestNode, signUpTestUser, startStandaloneTestNode } from '../../support/stand-alone.js';
+import {
+  eventually,
+  type StandaloneTestNode,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../../support/stand-alone.js';
 
 type User = { visitor: SimulatedUser; history: string };
 
@@ -23,7 +28,10 @@ const post = ({ visitor }: User, path: string, json: object) => visitor.fetch(pa
 const listPaths = async ({ visitor }: User, path: string) =>
   (await visitor.api<{ path: string }[]>(path)).map((entry) => entry.path);
 const fetchInto = (user: User, element: object, destination: object = { type: 'hdas' }) =>
-  post(user, '/api/tools/fetch', { history_id: user.history, targets: [{ destination, elements: [{ ext: 'txt', ...element }] }] });
+  post(user, '/api/tools/fetch', {
+    history_id: user.history,
+    targets: [{ destination, elements: [{ ext: 'txt', ...element }] }],
+  });
 
 function write(path: string, text: string): string {
   mkdirSync(dirname(at(path)), { recursive: true });
@@ -41,7 +49,11 @@ async function readNewest({ visitor, history }: User): Promise<string> {
 
 beforeAll(async () => {
   const client = await createFakeWebClient(at('client'));
-  node = await startStandaloneTestNode({ folder: at('node'), listen: '127.0.0.1', more: ['--set', `client.folder=${client}`] });
+  node = await startStandaloneTestNode({
+    folder: at('node'),
+    listen: '127.0.0.1',
+    more: ['--set', `client.folder=${client}`],
+  });
   [ada, admin] = [await signUpTestUser(node.url, 'ada'), await signUpTestUser(node.url, 'root')];
   await command('user-create', { email: 'root@example.org', username: null, admin: true, password: '' });
   write('runs/a.txt', 'run\n');
@@ -79,13 +91,23 @@ it('offers the sources, creates folders in writable ones, and shows no secret', 
     { uri_root: 'gxuserimport://' },
   ]);
   expect((await ada.visitor.fetch('/api/remote_files?target=gxfiles://drop')).status).toBe(403);
-  expect((await post(ada, '/api/remote_files', { target: 'gxfiles://runs', name: 'new' })).json()).toMatchObject({ uri: 'gxfiles://runs/new' });
+  expect((await post(ada, '/api/remote_files', { target: 'gxfiles://runs', name: 'new' })).json()).toMatchObject({
+    uri: 'gxfiles://runs/new',
+  });
   expect(await listPaths(ada, '/api/remote_files?target=gxfiles://runs&write_intent=true')).toEqual(['a.txt', 'new']);
   expect((await post(ada, '/api/remote_files', { target: 'gxfiles://runs', name: '..' })).status).toBe(400);
   expect((await post(ada, '/api/remote_files', { target: 'gximport://', name: 'new' })).status).toBe(403);
 
   const conf = `uploads.fileSourcesConf=${at('config/sources.yml')}`;
-  const { stdout } = await runProgramToExit('galaxy-node', ['config', 'validate', '--json', '--data', at('node'), '--set', conf]);
+  const { stdout } = await runProgramToExit('galaxy-node', [
+    'config',
+    'validate',
+    '--json',
+    '--data',
+    at('node'),
+    '--set',
+    conf,
+  ]);
   const report = JSON.parse(stdout);
   expect(report).toMatchObject({ valid: true, entries: { 'file sources': 5 } });
   expect(report.problems).toContainEqual(expect.objectContaining({ entity: 'file source "zenodo"', line: 4 }));
@@ -100,7 +122,11 @@ it("serves Galaxy's FTP upload from the user's folder, and leaves the file there
   expect(await listPaths(ada, '/api/ftp_files')).toEqual(['sub/d.txt']);
   await fetchInto(ada, { src: 'ftp_import', ftp_path: 'sub/d.txt' });
   expect(await readNewest(ada)).toBe('of ada\n');
-  await post(admin, '/api/tools', { history_id: admin.history, tool_id: 'upload1', inputs: { 'files_0|ftp_files': 'sub/d.txt' } });
+  await post(admin, '/api/tools', {
+    history_id: admin.history,
+    tool_id: 'upload1',
+    inputs: { 'files_0|ftp_files': 'sub/d.txt' },
+  });
   expect(await readNewest(admin)).toBe('of root\n');
   expect(existsSync(at('incoming/ada@example.org/sub/d.txt'))).toBe(true);
   for (const more of [{ deferred: true }, { link_data_only: true }, { url: 'gxftp://../root@example.org/sub/d.txt' }])
@@ -116,9 +142,15 @@ it('links a file of a shared folder', async () => {
 });
 
 it("fills a library from the import folders, and from the uploader's own folder", async () => {
-  const library = (await post(admin, '/api/libraries', { name: 'Shared' })).json<{ id: string; root_folder_id: string }>();
+  const library = (await post(admin, '/api/libraries', { name: 'Shared' })).json<{
+    id: string;
+    root_folder_id: string;
+  }>();
   const { id: role } = await ada.visitor.whoAmI();
-  await post(admin, `/api/folders/${library.root_folder_id}/permissions`, { action: 'set_permissions', 'add_ids[]': [role] });
+  await post(admin, `/api/folders/${library.root_folder_id}/permissions`, {
+    action: 'set_permissions',
+    'add_ids[]': [role],
+  });
   expect(await admin.visitor.api('/api/remote_files?target=importdir&format=jstree')).toMatchObject([
     { text: 'batch', state: { disabled: true }, children: [{ type: 'file', li_attr: { full_path: 'batch/b.txt' } }] },
   ]);
@@ -127,7 +159,11 @@ it("fills a library from the import folders, and from the uploader's own folder"
   const responses = [
     await add(admin, 'importdir_folder', 'batch'),
     await add(ada, 'userdir_file', 'c.txt'),
-    await fetchInto(ada, { src: 'ftp_import', ftp_path: 'sub/d.txt' }, { type: 'library_folder', library_folder_id: library.root_folder_id }),
+    await fetchInto(
+      ada,
+      { src: 'ftp_import', ftp_path: 'sub/d.txt' },
+      { type: 'library_folder', library_folder_id: library.root_folder_id },
+    ),
   ];
   expect(responses.map(({ status }) => status)).toEqual([200, 200, 200]);
   const items = await admin.visitor.api<{ id: string; type: string }[]>(`/api/libraries/${library.id}/contents`);
@@ -143,9 +179,14 @@ it("fills a library from the import folders, and from the uploader's own folder"
 it('keeps the folder of a former address from a newcomer, even if it was never opened', async () => {
   const bob = await signUpTestUser(node.url, 'bob');
   write('incoming/bob@example.org/e.txt', 'of bob\n');
-  await bob.visitor.api('/api/users/current/information/inputs', { method: 'PUT', json: { email: 'robert@example.org', username: 'robert' } });
+  await bob.visitor.api('/api/users/current/information/inputs', {
+    method: 'PUT',
+    json: { email: 'robert@example.org', username: 'robert' },
+  });
   const newcomer = await signUpTestUser(node.url, 'bob');
-  expect((await newcomer.visitor.fetch('/api/ftp_files')).json()).toMatchObject({ err_msg: expect.stringContaining('another account') });
+  expect((await newcomer.visitor.fetch('/api/ftp_files')).json()).toMatchObject({
+    err_msg: expect.stringContaining('another account'),
+  });
   expect(await listPaths(bob, '/api/ftp_files')).toEqual(['e.txt']);
   await command('user-assign-folders', { login: 'robert' });
   expect(await listPaths(bob, '/api/ftp_files')).toEqual([]);

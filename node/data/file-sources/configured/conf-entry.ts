@@ -43,7 +43,9 @@ export function describeConfEntry(entry: ConfEntry): Pick<ConfiguredSource, 'ide
   const values = flattenEntry(entry);
   const { uriRoot } = CONF_SOURCE_TYPES.get(values.type ?? '')?.stock ?? {};
   const { id = '', label = id, doc = '', requires_roles: roles, requires_groups: groups } = values;
-  const [hasRoles, hasGroups] = [roles, groups].map((rule) => (rule === undefined ? () => true : parseAccessRule(rule)));
+  const [hasRoles, hasGroups] = [roles, groups].map((rule) =>
+    rule === undefined ? () => true : parseAccessRule(rule),
+  );
   const isClosed = findRuleProblem(entry) !== undefined;
   return {
     identity: {

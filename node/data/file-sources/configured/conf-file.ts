@@ -96,9 +96,16 @@ function formatUnprovenNames(names: FileSourceConfOptions['unprovenNames']): str
 /** Keeps an entry's URIs answering with the cause, for those who could have used it. */
 function toClosedSource(entry: ConfEntry, { level }: ConfEntryError): ConfiguredSource {
   const described = describeConfEntry(entry);
-  const cause = level === 'note' ? 'this node does not support its settings' : 'its settings on this node are not valid';
+  const cause =
+    level === 'note' ? 'this node does not support its settings' : 'its settings on this node are not valid';
   const problem = `${cause}. An administrator finds the details with \`galaxy-node config validate\``;
-  return { ...described, userFields: [], folder: undefined, problem, build: () => ({ ...described.identity, problem }) };
+  return {
+    ...described,
+    userFields: [],
+    folder: undefined,
+    problem,
+    build: () => ({ ...described.identity, problem }),
+  };
 }
 
 async function findOverlap(read: object, ownPaths: readonly string[]): Promise<ConfEntryError | undefined> {

@@ -70,8 +70,8 @@ export class PersonalSources {
     }
   }
 
-  /** Deletes the upload folders that this node created for an account. `sources` are the configured ones. */
-  async erase(account: string, sources: readonly ConfiguredSource[]): Promise<void> {
+  /** Deletes the upload folders that this node created for an account. `sources` are the configured ones, and `hasOthers` tells whether templates use names too. */
+  async erase(account: string, sources: readonly ConfiguredSource[], hasOthers = false): Promise<void> {
     const { registry, logger } = this.deps;
     const { createdFolders = [], ...names } = registry.get(account);
     for (const folder of createdFolders) {
@@ -86,7 +86,7 @@ export class PersonalSources {
       if (!isGone) kept.push(identity.id);
     }
     if (kept.length > 0) logger.warn({ account, sources: kept }, 'an erased user may have files left in file sources');
-    await registry.erase(account, kept.length === 0);
+    await registry.erase(account, kept.length === 0 && !hasOthers);
   }
 
   private open(source: FolderFileSource, base: string, account: string): Promise<string> {
@@ -94,7 +94,9 @@ export class PersonalSources {
     const opening = this.opening.get(key) ?? this.locate(source, base, account).finally(() => this.opening.delete(key));
     this.opening.set(key, opening);
     const late = () => new FolderProblem('the disk that stores your folder is not responding');
-    return runWithTimeout(this.deps.clock, DISK_WAIT_MS, undefined, (limit) => raceWithAbortSignal(opening, limit, late));
+    return runWithTimeout(this.deps.clock, DISK_WAIT_MS, undefined, (limit) =>
+      raceWithAbortSignal(opening, limit, late),
+    );
   }
 
   /** Returns the real path of a user's folder, and creates it if the source is writable. */
@@ -108,7 +110,9 @@ export class PersonalSources {
     let isCreated = false;
     for (const name of relative(base, source.folder).split(sep)) {
       folder = join(folder, name);
-      const stats = await lstat(folder).catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
+      const stats = await lstat(folder).catch((error: unknown) =>
+        isMissing(error) ? undefined : Promise.reject(error),
+      );
       // A user who can create links could otherwise point the folder at another user's.
       if (stats !== undefined && !stats.isDirectory()) throw new FolderProblem('your folder is a link or a file');
       isCreated = stats === undefined;

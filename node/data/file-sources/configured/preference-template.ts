@@ -32,7 +32,12 @@ export function buildPreferenceTemplate(
     fields.set(name, field);
     return `${field.isSecret ? 'secrets' : 'variables'}.${field.name}`;
   };
-  const configuration: TemplateDefinition['configuration'] = { type, template_start: START, template_end: END, writable };
+  const configuration: TemplateDefinition['configuration'] = {
+    type,
+    template_start: START,
+    template_end: END,
+    writable,
+  };
   for (const [key, parts] of settings) {
     if (!Object.hasOwn(SETTING_ROLES[type], key))
       throw new ConfEntryError(`A source that users fill in cannot have "${key}".`, 'note');

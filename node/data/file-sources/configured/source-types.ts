@@ -63,13 +63,9 @@ const s3fs: ConfSourceType = {
     requireKey(values, 'bucket', 'It has no "bucket". Add one source for each bucket of the server.');
     const { region_name: region, endpoint_url: endpoint } = values;
     if (region !== undefined && !/^[\w-]{1,50}$/.test(region)) throw new ConfEntryError('The region is not valid.');
-    const amazon = `https://s3.${region === undefined ? '' : `${region}.`}amazonaws.com`;
-    const source = buildAs('s3fs', { endpoint_url: amazon, ...values }, identity);
-    if (!('bucket' in source)) return source;
-    // Amazon finds the region of a bucket only if its name is in the host, which a certificate allows without dots.
-    const [, name] = (endpoint === undefined && /\/([a-z0-9-]+)$/.exec(source.bucket)) || [];
-    const bucket = name === undefined ? source.bucket : amazon.replace('//', `//${name}.`);
-    return { ...source, bucket, region: region ?? source.region };
+    const amazon: ConfValues =
+      region === undefined || endpoint ? {} : { endpoint_url: `https://s3.${region}.amazonaws.com` };
+    return { ...buildAs('s3fs', { ...values, ...amazon }, identity), ...(region && { region }) };
   },
 };
 
@@ -124,7 +120,15 @@ function buildRcloneSource(options: ConfValues, root: string | undefined, identi
 /** A service that rclone reaches with an OAuth token. `required` maps its further keys to advice on them. */
 function oauthService(backend: string, required: ConfValues = {}): ConfSourceType {
   return {
-    keys: ['access_token', 'refresh_token', 'client_id', 'client_secret', 'token_url', 'root', ...Object.keys(required)],
+    keys: [
+      'access_token',
+      'refresh_token',
+      'client_id',
+      'client_secret',
+      'token_url',
+      'root',
+      ...Object.keys(required),
+    ],
     aliases: {
       ...{ accessToken: 'access_token', oauth2_access_token: 'access_token', token: 'access_token' },
       ...{ app_key: 'client_id', app_secret: 'client_secret', token_uri: 'token_url' },

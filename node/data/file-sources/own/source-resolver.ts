@@ -8,6 +8,7 @@ import type { Clock } from '../../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../../protocol/runtime/errors.js';
 import { waitAtMost } from '../../../../protocol/runtime/waiting/deadline.js';
 import type { UserFileSourceProvider } from '../catalog.js';
+import type { PersonalSources } from '../configured/personal-sources.js';
 import { type FileSource, type OfferedFileSource, USER_SOURCE_SCHEME } from '../file-sources.js';
 import { rejectDataFolderOverlap } from '../source-folder.js';
 import { invalidSettingsError, userSourceErrors } from './errors.js';
@@ -20,6 +21,7 @@ export interface UserSourceResolverDeps extends UserSourceVaultDeps {
   accountLog: { view(account: string): Promise<AccountView> };
   /** The folders in which the node stores its own data. */
   ownFolders(): string[];
+  personal?: PersonalSources | undefined;
   clock: Clock;
 }
 
@@ -100,7 +102,7 @@ export class UserSourceResolver implements UserFileSourceProvider {
    */
   build(view: AccountView, names: SourceNames, state: UserSourceState): FileSource {
     const { template, variables, secrets, hostKey } = state;
-    const settings = template.render({ variables, secrets, user: describeUser(view) });
+    const settings = template.render({ variables, secrets, user: this.describeUser(view, template) });
     // A template that came with the account is not this administrator's, so its fixed host is not trusted either.
     const hasUserHost = template.hasUserHost || !this.templates.includes(template);
     const source = buildFileSource(template.type, settings, { ...identify(names), hasUserHost });
@@ -112,11 +114,12 @@ export class UserSourceResolver implements UserFileSourceProvider {
   /** @throws `user-sources/invalid` */
   async resolve(view: AccountView, names: SourceNames, state: UserSourceState): Promise<FileSource> {
     requireSecrets(state.template.definition.secrets, state.secrets);
+    if (state.template.trustsNames) await this.deps.personal?.namesOf(view.account);
     const source = this.build(view, names, state);
     if (!('folder' in source)) return source;
     let outcome: FileSource | string = 'the disk that stores its folder is not responding';
     const locate = async () => {
-      const fixed = state.template.fixedFolder(describeUser(view));
+      const fixed = state.template.fixedFolder(this.describeUser(view, state.template));
       const [root, folder] = await Promise.all([realpath(fixed), realpath(source.folder)]);
       // Users may be able to create symbolic links in the folders that they can name.
       if (!`${folder}${sep}`.startsWith(`${root}${sep}`)) throw new Error('outside the fixed folder');
@@ -135,13 +138,19 @@ export class UserSourceResolver implements UserFileSourceProvider {
     if (typeof outcome === 'string') throw invalidSettingsError(outcome);
     return outcome;
   }
+
+  /** A user who changes their name must not reach another's folder, so the registered names count there. */
+  private describeUser(view: AccountView, { trustsNames }: FileSourceTemplate) {
+    const registered = trustsNames ? this.deps.personal?.deps.registry.get(view.account) : undefined;
+    const { username = '', email = '' } = registered ?? view.get('account', view.account) ?? {};
+    if (registered && (username === '' || email === ''))
+      throw invalidSettingsError(
+        "your name or address is unconfirmed, cannot name a folder, or was once another account's",
+      );
+    return { id: view.account, username, email };
+  }
 }
 
 function identify({ uuid, name, description, hidden }: SourceNames) {
   return { id: uuid, label: name, doc: description ?? '', uriRoot: USER_SOURCE_SCHEME + uuid, isHidden: hidden };
-}
-
-function describeUser(view: AccountView) {
-  const record = view.get('account', view.account);
-  return { id: view.account, username: record?.username ?? '', email: record?.email ?? '' };
 }

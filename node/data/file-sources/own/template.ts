@@ -51,6 +51,8 @@ export class FileSourceTemplate {
   readonly hasUserHost: boolean;
   /** The definition without its help texts, if it has nothing that must stay at this node. */
   readonly portable: TemplateDefinition | undefined;
+  /** Whether a user's address or public name selects among the administrator's folders or accounts. */
+  readonly trustsNames: boolean;
   private readonly settings = new Map<string, TemplatePart[]>();
 
   /**
@@ -81,6 +83,8 @@ export class FileSourceTemplate {
     if (this.type === 'posix') this.fixedFolder({ username: 'name', email: 'name', id: 'name' });
     else this.checkShownSettings();
     this.portable = hasAdminSecrets || this.type === 'posix' ? undefined : this.toPortable();
+    const hasNames = [...this.settings.values()].some((parts) => reads(parts, /^user\.(email|username)$/));
+    this.trustsNames = hasNames && (hasAdminSecrets || this.type === 'posix');
   }
 
   /** @throws `user-sources/invalid` */

@@ -35,7 +35,10 @@ it('brings the file, the import folders and the FTP folders, with the paths that
 
 it('offers the sources of a closed server only once registration is closed here too', async () => {
   const { apply, config, readOptions } = await createSetupFixture({
-    'old/config/galaxy.yml': toGalaxyYml({ allow_user_creation: false, file_sources: [{ type: 'posix', id: 'a', root: '/srv/a' }] }),
+    'old/config/galaxy.yml': toGalaxyYml({
+      allow_user_creation: false,
+      file_sources: [{ type: 'posix', id: 'a', root: '/srv/a' }],
+    }),
   });
   expect((await apply()).findings).toContainEqual(expect.objectContaining({ rule: 'source-withheld' }));
   expect(readOptions()['uploads.fileSourcesConf']).toBeNull();

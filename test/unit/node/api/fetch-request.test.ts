@@ -53,7 +53,8 @@ it('the flat inputs of upload1 can describe several items, each with its own dat
     { name: 'third', extension: 'bed', source: { kind: 'upload', index: 2 } },
   ]);
   expect(planLegacyUpload({ 'files_0|ftp_files': 'a/x' }, none)).toMatchObject([
-{ name: 'x', source: { kind: 'url', url: 'gxftp://a/x' } }]);
+    { name: 'x', source: { kind: 'url', url: 'gxftp://a/x' } },
+  ]);
   expect(() => planLegacyUpload({}, none)).toThrow('neither a file nor pasted text');
 });
 

@@ -63,27 +63,41 @@ it('translates each type', async () => {
   expect(await buildOne('type: s3fs, bucket: open-data/NRT/, anon: true')).toMatchObject({
     ...{ bucket: 'https://open-data.s3.amazonaws.com', prefix: 'NRT/', accessKey: undefined, writable: false },
   });
-  expect(await buildOne('type: s3fs, bucket: b, endpoint_url: "http://s3.test:9000/", key: 007, secret: $environ.SECRET, client_kwargs: {region_name: r1}')).toMatchObject({
+  expect(
+    await buildOne(
+      'type: s3fs, bucket: b, endpoint_url: "http://s3.test:9000/", key: 007, secret: $environ.SECRET, client_kwargs: {region_name: r1}',
+    ),
+  ).toMatchObject({
     ...{ bucket: 'http://s3.test:9000/b', region: 'r1', accessKey: { id: '007', secret: 's3cret' } },
   });
-  expect(await buildOne('type: webdav, base_url: "https://c.test", root: /remote.php/webdav, login: u, password: p\\$w')).toMatchObject({
+  expect(
+    await buildOne('type: webdav, base_url: "https://c.test", root: /remote.php/webdav, login: u, password: p\\$w'),
+  ).toMatchObject({
     connection: { type: 'webdav', url: 'https://c.test/remote.php/webdav', user: 'u', password: 'p$w' },
   });
-  expect(await buildOne('type: nextcloud, url: "https://c.test", login: u, password: p$w, disable_templating: true')).toMatchObject({
+  expect(
+    await buildOne('type: nextcloud, url: "https://c.test", login: u, password: p$w, disable_templating: true'),
+  ).toMatchObject({
     connection: { url: 'https://c.test/remote.php/dav/files/u', password: 'p$w' },
   });
   expect(await buildOne('type: ftp, host: f.test/vol1/pub/, user: anonymous, passwd: ""')).toMatchObject({
     ...{ connection: { type: 'ftp', host: 'f.test', port: 21, user: 'anonymous' }, root: '/vol1/pub/' },
   });
-  expect(await buildOne('type: ssh, host: s.test, port: 2222, user: u, passwd: p, path: /home/$user.username')).toMatchObject({
+  expect(
+    await buildOne('type: ssh, host: s.test, port: 2222, user: u, passwd: p, path: /home/$user.username'),
+  ).toMatchObject({
     ...{ connection: { type: 'sftp', port: 2222 }, root: '/home/ada', isPersonal: true, hasUserHost: false },
   });
   expect(await buildOne('type: dropbox, accessToken: t')).toMatchObject({
     connection: { type: 'rclone', options: { type: 'dropbox', token: '{"access_token":"t"}' } },
   });
   writeFileSync(join(root, 'config', 'rclone.conf'), '[x]\ntype = drive\n\n[lab]\ntype = b2\nkey = a=b\n');
-  expect(await buildOne('type: rclone, config_file: rclone.conf, remote: lab, root: r, options: {hard_delete: true}')).toEqual(
-    expect.objectContaining({ connection: { type: 'rclone', options: { type: 'b2', key: 'a=b', hard_delete: 'true' } } }),
+  expect(
+    await buildOne('type: rclone, config_file: rclone.conf, remote: lab, root: r, options: {hard_delete: true}'),
+  ).toEqual(
+    expect.objectContaining({
+      connection: { type: 'rclone', options: { type: 'b2', key: 'a=b', hard_delete: 'true' } },
+    }),
   );
 });
 
@@ -138,7 +152,15 @@ it('applies the rules for roles and groups, and closes a source whose rule canno
 
 it("closes a folder that would expose the node's data or the file itself", async () => {
   symlinkSync(join(root, 'node'), join(root, 'link'));
-  for (const folder of ['..', '.', '../node/blobs', '../link/new', '../$user.username', '/$user.username', '/srv/$user.id/..']) {
+  for (const folder of [
+    '..',
+    '.',
+    '../node/blobs',
+    '../link/new',
+    '../$user.username',
+    '/$user.username',
+    '/srv/$user.id/..',
+  ]) {
     const { problems, sources } = await load(`- {type: posix, id: a, root: "${folder}"}`);
     expect([folder, problems[0]?.level, sources[0]?.folder]).toEqual([folder, 'error', undefined]);
   }

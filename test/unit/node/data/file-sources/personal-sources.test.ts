@@ -31,7 +31,10 @@ async function openCatalog(folderName = '$user.username', text = '') {
   const catalog = new FileSourceCatalog({ membershipsOf, personal }, { sources: [] });
   const base = join(root, 'incoming');
   const fixed = { takenIds: [], ownPaths: [], unprovenNames: [], environment: {} };
-  catalog.conf = await loadFileSourceConf({ ...fixed, file: join(root, 'conf.yml'), userFolder: `${base}/${folderName}` }, text);
+  catalog.conf = await loadFileSourceConf(
+    { ...fixed, file: join(root, 'conf.yml'), userFolder: `${base}/${folderName}` },
+    text,
+  );
   const open = async (account: string) =>
     parseFileSourceUri(await catalog.sourcesFor(account), 'gxftp://').source as FolderFileSource;
   return { base, users, catalog, personal, open, folderOf: async (account: string) => (await open(account)).folder };
@@ -74,7 +77,9 @@ it('rejects a folder that is a link, also if it becomes one after the check', as
   rmSync(eve.folder, { recursive: true });
   symlinkSync(ada.folder, eve.folder);
   await expect(open('e')).rejects.toThrow('is a link');
-  await expect(listFolder({ source: eve, path: '' }, { recursive: false, offset: 0, limit: 1 })).rejects.toThrow('not found');
+  await expect(listFolder({ source: eve, path: '' }, { recursive: false, offset: 0, limit: 1 })).rejects.toThrow(
+    'not found',
+  );
   rmSync(base, { recursive: true });
   await expect(open('a')).rejects.toThrow('disk that stores your folder is missing');
 });
@@ -94,9 +99,16 @@ it('erases only a folder that the node created, and frees a name only if nothing
 });
 
 it("matches a private role only by an own user's first address", async () => {
-  const { users, catalog } = await openCatalog('$user.id', '- {type: posix, id: p, root: /srv/p, requires_roles: ada@example.org}');
+  const { users, catalog } = await openCatalog(
+    '$user.id',
+    '- {type: posix, id: p, root: /srv/p, requires_roles: ada@example.org}',
+  );
   const has = async (account: string) => (await catalog.sourcesFor(account, ['gxfiles://p'])).length === 1;
-  Object.assign(users, { a: { email: 'ada@example.org' }, guest: { email: 'ada@example.org' }, e: { email: 'e@example.org' } });
+  Object.assign(users, {
+    a: { email: 'ada@example.org' },
+    guest: { email: 'ada@example.org' },
+    e: { email: 'e@example.org' },
+  });
   expect([await has('guest'), await has('a'), await has('e')]).toEqual([false, true, false]);
   users.e = { email: 'ada@example.org' };
   expect(await has('e')).toBe(false);
