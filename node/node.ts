@@ -40,8 +40,10 @@ import { createOfflineUserCommands } from './app/offline-commands.js';
 import { createNodeFeatureServices, type NodeFeatureServices } from './app/services.js';
 import { NodeHttpUrlsAndActivity } from './app/site.js';
 import { createStatusReports, type NodeStatusDetails } from './app/status.js';
+import { addFileMoving, createNodeStorageCommands } from './app/storage.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import type { GalaxyImportCommands } from './commands/import.js';
+import type { StorageCommands } from './commands/storage.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
 import { isBlobDeletionPaused } from './network/deletion/pause.js';
 import type { JoinedNetworkRecord } from './network/network-record.js';
@@ -193,6 +195,8 @@ async function createServices(
   await rejectDataFolderOverlap(options['uploads.fileSources'], folder.path);
   const sharedFolder = options['storage.sharedFolder'];
   if (sharedFolder !== null) await rejectDataFolderOverlap(options['uploads.fileSources'], sharedFolder);
+  for (const added of core.blobs.folders?.paths ?? [])
+    await rejectDataFolderOverlap(options['uploads.fileSources'], added);
 
   await followFileSourceConf(core);
 
@@ -231,6 +235,8 @@ export interface OpenedOfflineNodeDataFolder {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
   /** Only `import-status` and `import-release` work for a member, because the others need its network. */
   importCommands: GalaxyImportCommands['handlers'];
+  /** Also starts moving files between storage folders, until `close`. */
+  openStorageCommands(): Promise<StorageCommands | undefined>;
   isMember: boolean;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
   close(): Promise<void>;
@@ -246,6 +252,12 @@ export async function openCore(
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),
     importCommands: withAudit(core, imports.handlers),
+    async openStorageCommands() {
+      addFileMoving(core);
+      await core.lifecycle.start();
+      const commands = createNodeStorageCommands(core);
+      return commands && withAudit(core, commands);
+    },
     isMember: core.membership.record !== undefined,
     async join(line, onProgress) {
       if (core.membership.record === undefined) await imports.assertFinished('join a network');

@@ -46,6 +46,7 @@ import { checkOutgoingVariables } from './outgoing.js';
 import { assessPooling, assessVolunteers } from './pooling.js';
 import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
+import { checkStorageFolders } from './storage.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
@@ -64,6 +65,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     folder: () => checkDataFolderHealth(folder, isRunning),
     disk: () => checkDisk(folder.path, options['storage.minFreeBytes']),
     'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
+    'storage folders': () => checkStorageFolders(folder, report?.storage),
     ports: () =>
       isRunning
         ? report && createDoctorOkResult(`The node is listening, and its address is ${report.node.url}.`)

@@ -11,6 +11,8 @@ export interface SystemdService {
   command: readonly string[];
   /** The folder that contains npm, if it is not on systemd's default PATH. */
   programsFolder?: string | undefined;
+  /** A node's added storage folders. The service starts without them, and reports those that are missing. */
+  storageFolders?: readonly string[];
 }
 
 export interface SystemdServiceFile {
@@ -82,7 +84,14 @@ export function getServiceFilePaths(kind: DataFolderKind, origin: SystemdFileIns
  * Renders the systemd unit.
  * @throws `service/bad-path`
  */
-export function renderSystemdUnit({ kind, user, folder, command, programsFolder }: SystemdService): string {
+export function renderSystemdUnit({
+  kind,
+  user,
+  folder,
+  command,
+  programsFolder,
+  storageFolders = [],
+}: SystemdService): string {
   const program = getProgramName(kind);
   const path =
     programsFolder === undefined
@@ -109,7 +118,7 @@ RestartSec=5
 LimitNOFILE=65536
 NoNewPrivileges=yes
 ProtectSystem=strict
-ReadWritePaths=${quoteUnitWord(folder)} /tmp
+ReadWritePaths=${[folder, '/tmp', ...storageFolders.map((one) => `-${one}`)].map(quoteUnitWord).join(' ')}
 ${PROGRAM_UNIT_LINES[kind]}
 
 [Install]

@@ -4,6 +4,7 @@
  */
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { LOCATION_FILE, listAddedFolders } from '../../protocol/blobs/location-file.js';
 import {
   assertNoUnexpectedFiles,
   DataFolder,
@@ -71,6 +72,7 @@ export function planServiceInstall(
     // Use npm's symbolic link rather than its target, because the link's path is stable across versions.
     command: [process.execPath, resolve(process.argv[1] ?? '')],
     programsFolder: SYSTEMD_DEFAULT_PATH.split(':').includes(programs) ? undefined : programs,
+    storageFolders: listStorageFolders(join(root, folder)),
   };
   // Reuse the Debian package's unit. A copy in /etc would override the units of later package versions.
   const isUnitUnchanged = folder === before?.folder && service.user === before.user;
@@ -98,6 +100,11 @@ export function planServiceInstall(
 export function isServiceFromDebPackage(kind: DataFolderKind, root: string): boolean {
   const has = (origin: SystemdFileInstalledBy) => existsSync(join(root, getServiceFilePaths(kind, origin).unit));
   return has('package') && !has('administrator');
+}
+
+/** A plan can be printed by a user who may not read the data folder. */
+function listStorageFolders(folder: string): string[] {
+  return existsSync(join(folder, LOCATION_FILE)) ? listAddedFolders(folder).map(({ path }) => path) : [];
 }
 
 function ownerOf(folder: string, root: string): string | undefined {

@@ -27,6 +27,7 @@ import { NODE_CONFIG_SPEC } from './node-source.js';
 import { addPoolCommands } from './pool-commands.js';
 import { addNodeInitAndStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
+import { addStorageCommands } from './storage-commands.js';
 import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
 import { addVolunteerCommands } from './volunteer.js';
@@ -72,6 +73,7 @@ Example:
   );
   addVersionCommand(program, 'node', readNodeOptions);
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
+  addStorageCommands(program, readNodeOptions);
   addImportCommands(program, readNodeOptions);
   addUserCommands(program, readNodeOptions);
   addCourseCommands(program, readNodeOptions);

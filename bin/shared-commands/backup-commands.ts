@@ -7,7 +7,7 @@ import type { BackupDeps } from '../../protocol/ops/backup/copying.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
-import { parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { addCommonFlags, type CommonCliFlags, getProgramLaunchCommand, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
@@ -35,6 +35,7 @@ interface Flags extends CommonCliFlags {
   keep?: number;
   snapshot?: number;
   sharedFolder?: string;
+  storageFolder?: string[];
   skipBucket?: boolean;
   skipDamaged?: boolean;
 }
@@ -162,6 +163,7 @@ export function addBackupCommands<T>(
             folder: flags.data,
             snapshot: id,
             sharedFolder,
+            storageFolders: flags.storageFolder,
             skipBucket,
             skipDamaged,
             onRow,
@@ -177,10 +179,14 @@ export function addBackupCommands<T>(
   if (openBucket)
     restoring.option('--skip-bucket', "do not restore user files, because the repository's bucket still has them");
   else
-    restoring.option(
-      '--shared-folder <folder>',
-      'restore user files to this folder, for use with storage.sharedFolder',
-    );
+    restoring
+      .option('--shared-folder <folder>', 'restore user files to this folder, for use with storage.sharedFolder')
+      .option(
+        '--storage-folder <folder>',
+        'spread user files over this storage folder too; may be repeated',
+        collectRepeatedFlag,
+        [],
+      );
 }
 
 type PrintResult = (result: object, text: () => string[]) => void;

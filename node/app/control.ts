@@ -26,6 +26,7 @@ import type { NodeCore } from './core.js';
 import { createJoinNetworkCommandHandler } from './join-command.js';
 import { isServedBy } from './missing-files.js';
 import type { NodeFeatureServices } from './services.js';
+import { createNodeStorageCommands } from './storage.js';
 
 export interface NodeControlCommandDeps {
   core: NodeCore;
@@ -63,6 +64,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
   const joinCommand = createJoinNetworkCommandHandler({ core, takePart: deps.takePart });
   return {
     ...imports?.handlers,
+    ...createNodeStorageCommands(core, jobs),
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),

@@ -360,6 +360,7 @@ async function openData(
       { store, clock, log: logger, random },
       live.follow(() => ({
         folder: blobFolder,
+        owner: { dataFolder: folder.path, peerId: key.peerId },
         shared: sharedFolder === null ? undefined : { workFolder: folder.path },
         minFreeBytes: options['storage.minFreeBytes'],
         capacityBytes: options['storage.capacityBytes'],

@@ -73,7 +73,10 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
         store,
         clock,
         log: logger,
-        heal: (blob, signal) => neighbours.now.bringBlob(blob, signal),
+        heal: async (blob, signal) => {
+          if (blobs.folders?.isAway(blob) && !blobs.folders.hasRoomToRefetch(blob)) return;
+          await neighbours.now.bringBlob(blob, signal);
+        },
         isElsewhere: (blob, signal) => neighbours.now.isHeldElsewhere(blob, signal),
         isBusy: () => jobs.counts().running >= jobs.counts().slots,
       },

@@ -32,6 +32,7 @@ export function createGalaxyImportCommands(core: NodeCore, running?: ImportServi
         passwords: new PasswordHashingService(options.passwordHashing, hasher),
         providers: options['openid.providers'],
         sharedFolder: options['storage.sharedFolder'],
+        storageFolders: blobs.folders?.paths ?? [],
         isInNetwork: core.membership.record !== undefined,
         isErased: core.tombstones.has,
         isOwnUser: core.isOwnUser,

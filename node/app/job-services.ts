@@ -53,7 +53,13 @@ export async function createJobManager(
   const isolation = lifecycle.add(
     'job isolation',
     new JobIsolation(
-      { executor: pool, coordinator: () => membership.record?.coordinator, clock, log: logger },
+      {
+        executor: pool,
+        coordinator: () => membership.record?.coordinator,
+        storageFolders: () => blobs.folders?.paths ?? [],
+        clock,
+        log: logger,
+      },
       live.follow(() => getJobIsolationOptions(core)),
     ),
   );

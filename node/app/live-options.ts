@@ -29,7 +29,7 @@ interface ReconfigurableServices {
 }
 
 export function registerOptionChangeHandlers(
-  { live, folder, runtime, audit }: NodeCore,
+  { live, folder, blobs, runtime, audit }: NodeCore,
   parts: ReconfigurableServices,
 ): void {
   live.prepare(JOB_LIMIT_AND_ROUTING_OPTION_NAMES, async (next) => {
@@ -40,7 +40,7 @@ export function registerOptionChangeHandlers(
     };
   });
   live.prepare(['uploads.fileSources'], async (next) => {
-    for (const own of [folder.path, next['storage.sharedFolder']]) {
+    for (const own of [folder.path, next['storage.sharedFolder'], ...(blobs.folders?.paths ?? [])]) {
       if (own !== null) await rejectDataFolderOverlap(next['uploads.fileSources'], own);
     }
     return () => {};

@@ -6,6 +6,7 @@ import type { NodeReadinessInputs } from '../../protocol/ops/monitor/readiness.j
 import type { NetworkClientRef, NodeDepartureControl, PeerNetworkStatusReader } from '../network/network-client.js';
 import { registerJobMetrics } from '../status/job-metrics.js';
 import { type NetworkMetricSources, registerNetworkMetrics } from '../status/network-metrics.js';
+import { registerStorageMetrics } from '../status/storage-metrics.js';
 import { registerVolunteerMetrics } from '../status/volunteers.js';
 import type { NodeCore } from './core.js';
 import type { NodeFeatureServices } from './services.js';
@@ -43,6 +44,7 @@ export function registerNodeMetrics(
   const shared = options['storage.sharedFolder'];
   const folders = { data: folder.path, ...(shared === null ? {} : { shared }) };
   core.lifecycle.add('disk metrics', registerDiskMetrics(metrics, { folders, blobs: () => blobs, scrub, deletion }));
+  registerStorageMetrics(metrics, () => blobs.folders?.statusOfSeveral());
   registerBackupMetrics(metrics, folder.path);
   registerJobMetrics(metrics, {
     ...jobs.watched,

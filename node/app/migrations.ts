@@ -3,6 +3,7 @@
 import { REPLANNED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
 import type { StampedAccountRecord } from '../../protocol/account/patch.js';
 import { smallBlobsToFilesDowngradeStep } from '../../protocol/blobs/format-2.js';
+import { listAddedFolders } from '../../protocol/blobs/location-file.js';
 import { readExternalBlobFolders } from '../../protocol/blobs/shared-folder.js';
 import { dropForgedAccountLogSegments } from '../../protocol/erasure/forged-segments.js';
 import {
@@ -158,7 +159,10 @@ export const NODE_DATA_FOLDER_MIGRATIONS: readonly DataFolderMigration[] = [
     versionBefore: '0.2.0',
     forward: [checkInstitutionLogs, buildAccountIndexesStep],
     back: [exportRights],
-    filesAway: async () => [],
+    filesAway: async (folder) =>
+      listAddedFolders(folder.path).map(
+        ({ path }) => `it has the storage folder ${path} (use \`galaxy-node storage empty\` and \`storage remove\`)`,
+      ),
     obstacles: (store) => collectDowngradeBlockers(store, FORMAT_3_OBSTACLES),
   },
 ];

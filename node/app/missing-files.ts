@@ -1,4 +1,6 @@
 /** Builds the tracker of missing files, and the function through which users' requests and jobs fetch files. */
+import { fetchFailureErrors } from '../../protocol/blobs/fetch-failure.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
 import type { NetworkDataReplicationClient } from '../network/network-client.js';
 import type { PossibleFileHolders } from '../network/replication/file-search.js';
@@ -30,7 +32,8 @@ export function createMissingFileTracker(core: NodeCore, ledger: ReplicationLedg
       blobs,
       ledger,
       holders: () => neighbours.now.fileHolders ?? unconnected,
-      isNeeded: async (blob) => [...(await log.needs.of(blob)).neededBy].some(isServed),
+      // A file on a missing disk is not lost, so its dataset keeps its state.
+      isNeeded: async (blob) => !blobs.folders?.isAway(blob) && [...(await log.needs.of(blob)).neededBy].some(isServed),
       clock,
       logger,
     }),
@@ -39,11 +42,16 @@ export function createMissingFileTracker(core: NodeCore, ledger: ReplicationLedg
 
 /** Returns a fetch whose error names the cause. A fetch `from` a given peer is not extended to other holders. */
 export function createExplainedFetch(
-  { neighbours }: NodeCore,
+  { neighbours, blobs }: NodeCore,
   missingFiles: MissingFileTracker,
 ): NetworkDataReplicationClient['bringBlob'] {
   return (blob, signal, onComing, from, size) => {
     const fetch = (peer?: string) => neighbours.now.bringBlob(blob, signal, onComing, peer, size);
-    return from === undefined ? missingFiles.bring(blob, signal, fetch) : fetch(from);
+    if (from !== undefined) return fetch(from);
+    return missingFiles.bring(blob, signal, fetch).catch((cause: unknown) => {
+      if (!isDomainError(cause, 'fetch/lost') || !blobs.folders?.isAway(blob)) throw cause;
+      const reason = 'the disk that holds it is not available at the moment, and no other node has a copy';
+      throw fetchFailureErrors('not-sent', { blob, reason }, { cause });
+    });
   };
 }

@@ -36,6 +36,7 @@ import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
+import { addFileMoving } from './storage.js';
 import { createToolServices } from './tool-services.js';
 import { createNodeUsageStatisticsService } from './usage.js';
 import { createUserSourceServices } from './user-sources.js';
@@ -79,6 +80,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const { mail, notifications } = accountServices;
   const volunteerServices = await createVolunteerServices(core, tools, jobs, notifications);
   const maintenance = createBlobMaintenance(core, { ledger, jobs, isDeletionPaused });
+  addFileMoving(core, jobs);
   const sharing = createShareableItemDeps(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
   lifecycle.add('libraries', createInstitutionLibraryMirror(core, sharing.libraryHost, isDeletionPaused));

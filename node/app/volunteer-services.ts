@@ -60,7 +60,13 @@ export async function createVolunteerServices(
         warnHere(warning),
       nodeName: () => membership.record?.name ?? options.name,
       folders: () =>
-        [folder.path, packageRoot(), options['storage.sharedFolder'] ?? [], options['tools.folders']]
+        [
+          folder.path,
+          packageRoot(),
+          options['storage.sharedFolder'] ?? [],
+          blobs.folders?.paths ?? [],
+          options['tools.folders'],
+        ]
           .flat()
           .map((path) => resolve(path)),
     },

@@ -53,6 +53,7 @@ export interface GalaxyImportDeps
   importedServers: Pick<ImportedServerRegistry, 'discover' | 'list'>;
   network: () => Pick<NetworkClient, 'whenRegistered' | 'whenChecked' | 'listPeersUnableToServeImports'>;
   sharedFolder: string | null;
+  storageFolders?: readonly string[];
   /** Keeps erasure from rewriting a report while it is written. */
   reportLock: Semaphore;
 }

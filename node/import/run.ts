@@ -147,7 +147,7 @@ class GalaxyImportRun {
       { clock, blobs, store, settings, environment, database, signal, onProgress: progress.addBytes },
       {
         ...{ server: ids.server, isDryRun: this.isDryRun, isInPlace: request.inPlace },
-        nodeFolders: sharedFolder === null ? [dataFolder] : [dataFolder, sharedFolder],
+        nodeFolders: [dataFolder, sharedFolder ?? [], deps.storageFolders ?? []].flat(),
       },
     );
     const base = { ...ids, settings, database, accountOf: plan.accountOf, signal };
@@ -371,7 +371,7 @@ class GalaxyImportRun {
         `The address or name of ${pluralise(plan.conflicts.length, 'user')} cannot be used. Decide in a copy of ${conflicts}, and give it with --mapping.`,
       needs &&
         needs.bytes > needs.freeBytes &&
-        `The import may need ${formatBytes(needs.bytes - needs.freeBytes)} more than is free. See --in-place.`,
+        `The import may need ${formatBytes(needs.bytes - needs.freeBytes)} more than is free. See --in-place and \`galaxy-node storage add\`.`,
       isDryRun &&
         deps.blobs.usage().blobs + this.files.totals().newFiles > INDEXED_BLOBS_MAX &&
         `The import may exceed the ${INDEXED_BLOBS_MAX} different files that a node can store.`,

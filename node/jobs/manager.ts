@@ -466,6 +466,11 @@ export class JobManager implements JobService, LifecycleService {
     return starts.length === 0 ? undefined : starts.reduce((oldest, start) => Math.min(oldest, start));
   }
 
+  /** Lists the runs that may open this node's files. */
+  listRuns() {
+    return this.keeper.dispatcher.listRuns();
+  }
+
   /** Number of accepted uploads that are waiting or running. */
   get uploadsLeft(): number {
     return this.keeper.uploads;

@@ -243,6 +243,7 @@ export class NodePeerNetwork implements LifecycleService {
           const { state, publicUrl, freeBytes, spareCores } = deps.digest();
           const addresses = host.addresses().slice(0, PEER_ADDRESSES_MAX);
           const { capacityBytes } = options;
+          const lostAt = deps.blobs.folders?.lostAt;
           const followers = deps
             .followers?.()
             ?.filter((peer) => peer !== record.coordinator)
@@ -256,6 +257,7 @@ export class NodePeerNetwork implements LifecycleService {
             capacityBytes,
             freeBytes,
             ...(spareCores ? { spareCores } : {}),
+            ...(lostAt ? { lostAt: Math.floor(lostAt) } : {}),
             version: packageVersion(),
           };
         },

@@ -267,6 +267,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     const member = members.get(peer);
     if (member === undefined || peer === host.peerId || !members.admits(peer, clock.now())) return undefined;
     const status = this.status(peer);
+    const lostAt = this.deps.word?.()?.get(peer)?.announcement?.lostAt;
     return {
       peer,
       domain: member.credential.name,
@@ -277,6 +278,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
       connected: host.isConnected(peer),
       reachable: this.contacts.canReach(peer),
       boot: status?.boot,
+      ...(lostAt !== undefined && { lostAt }),
     };
   }
 

@@ -9,6 +9,7 @@ import type { JobIsolationProblem } from '../jobs/run-spec.js';
 import { describeOtherNode } from '../network/node-names.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
+import { findStorageIssues } from './storage-text.js';
 
 export interface NodeHealthIssue {
   /** Severity. `problem`: users are affected or data may be lost. `notice`: worth checking. */
@@ -58,7 +59,10 @@ const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>
 };
 
 export function findNodeHealthIssues(
-  report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers' | 'failingTasks' | 'unfetched'> & {
+  report: Pick<
+    NodeStatusReport,
+    'network' | 'copies' | 'scrub' | 'peers' | 'failingTasks' | 'unfetched' | 'storage'
+  > & {
     node?: { name: string };
   },
   inputs: LocalNodeHealthCheckFacts,
@@ -71,6 +75,7 @@ export function findNodeHealthIssues(
     note('problem', what, '`galaxy-node doctor` lists the datasets.');
   }
   for (const fault of inputs.unready.map((reason) => FAULTS[reason])) if (fault) note('problem', ...fault);
+  if (report.storage) found.push(...findStorageIssues(report.storage));
   for (const task of report.failingTasks ?? [])
     note('problem', formatFailingTask(task), 'The node retries. If this lasts, read the log.');
   if (inputs.roomBytes > 0 && inputs.roomBytes < 3 * inputs.minFreeBytes) {

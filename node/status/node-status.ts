@@ -11,6 +11,7 @@ import {
   getHistoryItemNumber,
 } from '../../protocol/account/records.js';
 import type { BlobScrubStatus } from '../../protocol/blobs/scrub.js';
+import type { StorageStatus } from '../../protocol/blobs/storage-status.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { BlobGarbageCollectionStatus } from '../../protocol/deletion/deletion.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
@@ -40,7 +41,10 @@ export interface NodeStatusReporterDeps {
   /** Where browsers reach this node. */
   url: () => string;
   jobs: { counts(): { queued: number; running: number; slots: number }; readonly bounds?: string };
-  blobs: { usage(): { blobs: number; bytes: number; freeBytes: number } };
+  blobs: {
+    usage(): { blobs: number; bytes: number; freeBytes: number };
+    readonly folders?: { statusOfSeveral(): StorageStatus | undefined };
+  };
   /** Job activity tracker. Without it, listing the latest datasets scans their whole history. */
   activity?: LiveJobStates;
   deletion?: { status(): BlobGarbageCollectionStatus };
@@ -138,6 +142,8 @@ export interface NodeStatusReport {
     hasSecondHolder?: boolean;
   };
   disk: { objects: number; bytes: number; freeBytes: number };
+  /** Included only for administrators, and only if the node has several storage folders. */
+  storage?: StorageStatus;
   /** The amount of unreferenced data awaiting deletion, and the members that delay it. */
   deletion: BlobGarbageCollectionStatus | null;
   /** Damaged files found by the scrub, and the age of its last complete pass. */
@@ -185,6 +191,7 @@ export class NodeStatusReporter {
     const drain = this.deps.drain?.();
     const copies = replication.status();
     const disk = blobs.usage();
+    const storage = admin ? blobs.folders?.statusOfSeveral() : undefined;
     const volunteers = admin ? this.deps.volunteers && sumVolunteers(this.deps.volunteers) : undefined;
     return {
       node: {
@@ -230,6 +237,7 @@ export class NodeStatusReporter {
         ...(network && secondHolder && { hasSecondHolder: secondHolder.isAvailable(account) }),
       },
       disk: { objects: disk.blobs, bytes: disk.bytes, freeBytes: disk.freeBytes },
+      ...(storage && { storage }),
       deletion: deletion?.status() ?? null,
       scrub: this.deps.scrub?.status() ?? null,
       repair: network?.repair ?? null,

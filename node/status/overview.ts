@@ -46,6 +46,8 @@ export interface NodeAdminOverviewReport {
   switches: Record<string, unknown>;
   /** Absent if no volunteer is enrolled. */
   volunteers?: VolunteerOverview;
+  /** Absent if the node has one storage folder. */
+  storage?: NodeStatusReport['storage'];
 }
 
 export class NodeAdminOverviewService {
@@ -79,6 +81,7 @@ export class NodeAdminOverviewService {
       jobs,
       switches: Object.fromEntries(WEB_EDITABLE_OPTIONS.map((name) => [name, options[name]])),
       ...(volunteers && { volunteers }),
+      ...(report.storage && { storage: report.storage }),
     };
   }
 

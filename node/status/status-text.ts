@@ -10,6 +10,7 @@ import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import { describeOtherNode } from '../network/node-names.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
+import { formatStorageFolder } from './storage-text.js';
 import { formatCoordinatorVersionWarning } from './version-text.js';
 import { formatVolunteerTotals } from './volunteers.js';
 
@@ -82,6 +83,9 @@ export function formatNodeStatus(
   lines.push(
     `Disk: ${pluralise(report.disk.objects, 'file')}, ${formatBytes(report.disk.bytes)}; ${formatBytes(report.disk.freeBytes)} free`,
   );
+  lines.push(...(report.storage?.folders ?? []).map(formatStorageFolder));
+  const { files: away = 0 } = report.storage?.unavailable ?? {};
+  if (away > 0) lines.push(`Not available with their storage folder: ${pluralise(away, 'file')}`);
   if (report.scrub) lines.push(...scrubText(report.scrub));
   if (report.deletion !== null) lines.push(...formatDeletionStatus(report.deletion));
   if (drain !== null) lines.push(...drain.text);

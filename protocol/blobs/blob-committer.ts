@@ -20,6 +20,9 @@ import { type BlobIndex, INDEXED_BLOBS_MAX } from './blob-index.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError, writeReadOnlyFile } from './disk.js';
 import { blobErrors } from './errors.js';
+import type { StorageFolderSet } from './folder-set.js';
+import { storageErrors } from './storage-errors.js';
+import type { StorageFolder } from './storage-folder.js';
 
 const GROUP_MAX = 512;
 /** Maximum inline content per group commit. Small, because users' writes wait for the same batch. */
@@ -39,6 +42,8 @@ export interface BlobFileToCommit extends BlobRef {
   /** A finished, fsynced file on the same file system. */
   file: string;
   manifest: Uint8Array;
+  /** The storage folder for the blob. Defaults to the one that contains `file`. */
+  into?: StorageFolder | undefined;
 }
 
 export interface InMemoryBlobToCommit extends BlobRef {
@@ -53,6 +58,9 @@ export interface DeferredBlobFsyncDeps {
 }
 
 type PendingCommit = (BlobFileToCommit | InMemoryBlobToCommit) & {
+  path: string;
+  /** Whether the file has already been renamed, and its folder synced. */
+  isMoved: boolean;
   resolve: () => void;
   reject: (error: unknown) => void;
 };
@@ -64,7 +72,7 @@ export class BlobCommitter {
   checkExisting: ((id: BlobId) => Promise<unknown> | undefined) | undefined;
   private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
-  private readonly placing = new Map<BlobId, Promise<void>>();
+  private readonly placing = new Map<BlobId, Promise<unknown>>();
   private readonly syncs = new Semaphore(SYNC_CONCURRENCY);
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
   private readonly listeners = new Listeners<BlobRef>();
@@ -79,17 +87,28 @@ export class BlobCommitter {
       random?: Random;
       offsite?: RemoteBlobStorage | undefined;
       small?: DeferredBlobFsyncDeps | undefined;
+      folders?: StorageFolderSet;
     },
     private readonly folder: string,
   ) {}
 
   /** Returns a blob's file path. The 256 subfolders are named after the end of the id, since all ids share a prefix. */
   path(id: BlobId): string {
-    return `${this.folder}/${id.slice(-2)}/${id}`;
+    return this.deps.folders?.of(id).fileOf(id) ?? `${this.folder}/${id.slice(-2)}/${id}`;
   }
 
   quarantinePath(id: BlobId): string {
-    return join(this.folder, 'quarantine', id);
+    return join(this.deps.folders?.of(id).root ?? this.folder, 'quarantine', id);
+  }
+
+  /** Returns the paths at which a damaged blob may have a file. */
+  listPossiblePaths(id: BlobId): string[] {
+    const others = this.deps.folders?.added.filter((folder) => folder.isWritable) ?? [];
+    return [
+      this.path(id),
+      this.quarantinePath(id),
+      ...others.flatMap((one) => [one.fileOf(id), one.quarantineFileOf(id)]),
+    ];
   }
 
   /** Returns a unique path in the temporary folder, which is emptied at startup. */
@@ -117,8 +136,12 @@ export class BlobCommitter {
   /** Commits a blob. If it already exists, renews its retention, leaves the source file in place and returns false. */
   async place(placement: BlobFileToCommit | InMemoryBlobToCommit): Promise<boolean> {
     const { index, keeping } = this.deps;
+    const folders = this.deps.folders?.hasSeveral ? this.deps.folders : undefined;
     const checking = this.checkExisting?.(placement.blob);
     if (checking !== undefined) await checking;
+    const folder =
+      folders &&
+      ('file' in placement ? (placement.into ?? folders.containing(placement.file)) : await folders.choose(placement));
     while (true) {
       const other = this.placing.get(placement.blob);
       if (other !== undefined) await other.catch(() => {});
@@ -127,26 +150,59 @@ export class BlobCommitter {
       } else if (keeping.isRemoving(placement.blob)) await keeping.untilFree(placement.blob);
       else break;
     }
+    // The administrator has been told that an emptied folder's disk may be unplugged.
+    if (folder?.use === 'emptied')
+      throw storageErrors('unavailable', { folder: folder.path, reason: 'it was emptied' });
     this.deps.small?.backlog.forget(placement.blob);
-    const placed = 'file' in placement ? this.placeFile(placement) : this.placeBytes(placement);
+    if (folder !== undefined) folders?.assign(placement, folder);
+    const added = folder?.isFirst === false ? folder : undefined;
+    const placed = 'file' in placement ? this.placeFile(placement, added) : this.placeBytes(placement, added);
     this.placing.set(placement.blob, placed);
     try {
       await placed;
       return true;
     } finally {
+      if (added !== undefined) folders?.confirm(placement, added);
       this.placing.delete(placement.blob);
     }
   }
 
-  private placeFile(placement: BlobFileToCommit): Promise<void> {
+  isPlacing(id: BlobId): boolean {
+    return this.placing.has(id);
+  }
+
+  /** Runs `work` while no file of the blob is being committed. `work` must not call `place`. */
+  async exclusively<T>(id: BlobId, work: () => Promise<T>): Promise<T> {
+    for (let other = this.placing.get(id); other; other = this.placing.get(id)) await other.catch(() => {});
+    const working = work().finally(() => this.placing.delete(id));
+    this.placing.set(id, working);
+    return working;
+  }
+
+  /** Renames and syncs outside the group commit, so that a slow disk does not delay the commits of the others. */
+  private async placeInAdded(placement: BlobFileToCommit, folder: StorageFolder): Promise<void> {
+    const path = folder.fileOf(placement.blob);
+    await folder.guard(rename(placement.file, path));
+    try {
+      await folder.guard(this.deps.disk.syncFolder(dirname(path)));
+    } catch (error) {
+      await folder.guard(rename(path, placement.file)).catch(() => {});
+      throw error;
+    }
+    await this.enqueue(placement, path);
+  }
+
+  private placeFile(placement: BlobFileToCommit, added?: StorageFolder): Promise<void> {
     const { offsite } = this.deps;
+    if (added !== undefined) return this.placeInAdded(placement, added);
     if (offsite === undefined) return this.enqueue(placement);
     return offsite.put(placement, placement.file).then(() => this.enqueue(placement));
   }
 
-  private async placeBytes(placement: InMemoryBlobToCommit): Promise<void> {
+  private async placeBytes(placement: InMemoryBlobToCommit, added?: StorageFolder): Promise<void> {
     try {
-      if (await this.writes.run(() => this.createUnsynced(placement))) await this.enqueue(placement);
+      if (added !== undefined) await this.placeSynced(placement, added);
+      else if (await this.writes.run(() => this.createUnsynced(placement))) await this.enqueue(placement);
       else await this.placeSynced(placement);
     } catch (error) {
       throw mapDiskFullError(error, placement.size);
@@ -167,20 +223,21 @@ export class BlobCommitter {
     }
   }
 
-  private async placeSynced({ bytes, ...described }: InMemoryBlobToCommit): Promise<void> {
-    const file = this.tempFile();
+  private async placeSynced({ bytes, ...described }: InMemoryBlobToCommit, added?: StorageFolder): Promise<void> {
+    const file = (added ?? this).tempFile();
     try {
       await this.writes.run(() => writeReadOnlyFile(this.deps.disk, file, bytes));
-      await this.placeFile({ ...described, file });
+      await this.placeFile({ ...described, file }, added);
     } catch (error) {
       await rm(file, { force: true }).catch(() => {});
       throw error;
     }
   }
 
-  private enqueue(placement: BlobFileToCommit | InMemoryBlobToCommit): Promise<void> {
+  private enqueue(placement: BlobFileToCommit | InMemoryBlobToCommit, movedTo?: string): Promise<void> {
+    const path = movedTo ?? this.path(placement.blob);
     return new Promise<void>((resolve, reject) => {
-      this.waiting.push({ resolve, reject, ...placement });
+      this.waiting.push({ resolve, reject, path, isMoved: movedTo !== undefined, ...placement });
       this.flushing ??= this.flush();
     });
   }
@@ -199,7 +256,7 @@ export class BlobCommitter {
       try {
         if (index.blobs + moved.length > INDEXED_BLOBS_MAX) throw blobErrors('index-full', { max: INDEXED_BLOBS_MAX });
         const folders = new Set(
-          moved.filter((waiting) => 'file' in waiting).map(({ blob }) => dirname(this.path(blob))),
+          moved.filter((waiting) => 'file' in waiting && !waiting.isMoved).map(({ path }) => dirname(path)),
         );
         await Promise.all([...folders].map((folder) => this.syncs.run(() => this.deps.disk.syncFolder(folder))));
         const healed = moved.filter((waiting) => index.damage(waiting.blob) !== undefined);
@@ -226,8 +283,9 @@ export class BlobCommitter {
     await Promise.all(
       group
         .filter((waiting) => 'file' in waiting)
+        .filter(({ isMoved }) => !isMoved)
         .map((waiting) =>
-          rename(waiting.file, this.path(waiting.blob)).catch((error: unknown) => {
+          rename(waiting.file, waiting.path).catch((error: unknown) => {
             failed.add(waiting);
             waiting.reject(error);
           }),
@@ -239,9 +297,10 @@ export class BlobCommitter {
   /** Deletes the quarantined copies of blobs that have been replaced. */
   private async dropHealed(healed: readonly BlobRef[]): Promise<void> {
     for (const { blob } of healed) {
-      await rm(this.quarantinePath(blob), { force: true }).catch((error: unknown) =>
-        this.deps.log.warn({ blob, err: error }, 'failed to remove a quarantined file'),
-      );
+      const warn = (err: unknown) => this.deps.log.warn({ blob, err }, 'failed to remove a quarantined file');
+      await rm(join(this.folder, 'quarantine', blob), { force: true }).catch(warn);
+      for (const folder of this.deps.folders?.added ?? [])
+        if (folder.isWritable) rm(folder.quarantineFileOf(blob), { force: true }).catch(warn);
     }
   }
 
@@ -253,7 +312,7 @@ export class BlobCommitter {
     }
     for (const waiting of moved) {
       try {
-        await ('file' in waiting ? rename(this.path(waiting.blob), waiting.file) : rm(this.path(waiting.blob)));
+        await ('file' in waiting ? rename(waiting.path, waiting.file) : rm(waiting.path));
       } catch (undoError) {
         // The next start verifies the unrecorded file, and indexes or quarantines it.
         if (getErrnoCode(undoError) !== 'ENOENT')

@@ -45,6 +45,8 @@ export interface BlobIndexDeps {
 export class BlobIndex {
   private readonly sizes = new Map<BlobId, number>();
   private readonly damages = new Map<BlobId, DamagedBlob>();
+  /** The damages that are in the store, and not only in memory. */
+  private readonly recordedDamages = new WeakSet<DamagedBlob>();
   private total = 0;
 
   private constructor(private readonly deps: BlobIndexDeps) {}
@@ -54,7 +56,11 @@ export class BlobIndex {
     for await (const [id, value] of deps.store.iterate(BLOB_INDEX_DB_NAMESPACE)) {
       const record = readRecord(id, value);
       if (record.state === 'here') index.remember(id, record.size);
-      else index.damages.set(id, { id, size: record.size, reason: record.reason ?? 'unknown' });
+      else {
+        const damage = { id, size: record.size, reason: record.reason ?? 'unknown' };
+        index.damages.set(id, damage);
+        index.recordedDamages.add(damage);
+      }
     }
     return index;
   }
@@ -174,8 +180,14 @@ export class BlobIndex {
   async forgetDamage(id: BlobId): Promise<void> {
     const damage = this.damages.get(id);
     if (damage === undefined) return;
-    await this.deps.store.commit(removalOps(id, damage.size));
+    // Forget it in memory first, so that a returning storage folder cannot bring back a blob without a record.
     this.damages.delete(id);
+    try {
+      await this.deps.store.commit(removalOps(id, damage.size));
+    } catch (error) {
+      if (!this.has(id)) this.damages.set(id, damage);
+      throw error;
+    }
   }
 
   /** Marks a blob as quarantined. The record is retained to show that this node should have the blob. */
@@ -183,6 +195,7 @@ export class BlobIndex {
     const record: BlobRecord = { size: damage.size, addedAt, state: 'quarantined', reason: damage.reason };
     await this.deps.store.commit([{ ns: BLOB_INDEX_DB_NAMESPACE, key: damage.id, value: JSON.stringify(record) }]);
     this.noteDamage(damage);
+    this.recordedDamages.add(damage);
   }
 
   /** Marks a blob as damaged in memory only, since a missing file may reappear at the next start (a late mount). */
@@ -191,6 +204,15 @@ export class BlobIndex {
     if (size !== undefined) this.total -= size;
     this.sizes.delete(damage.id);
     this.damages.set(damage.id, damage);
+  }
+
+  /** Reverts `noteDamage` for a blob whose file has reappeared. Returns false if its record says that it is damaged. */
+  undoDamage(id: BlobId): boolean {
+    const damage = this.damages.get(id);
+    if (damage === undefined || this.recordedDamages.has(damage)) return false;
+    this.damages.delete(id);
+    this.remember(id, damage.size);
+    return true;
   }
 
   /** Lists blobs in id order. Blobs added during iteration may or may not be included. */

@@ -6,10 +6,11 @@
  * Every write goes: temporary file, fsync, rename, fsync the folder, record. Small blobs take a shortcut
  * (blob-committer.ts). Rejected alternatives: one file or store value per chunk (tools could not open them), and hard
  * links to files that may still be modified.
+ * A node may add further folders with the same layout (storage-folders.ts).
  */
 
-import { open, readdir, rename, rm, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { open, rename, rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -42,16 +43,22 @@ import { BlobDeletionLock } from './deletion-lock.js';
 import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
 import { type DiskOperations, getErrnoCode, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
+import { StorageFolderMonitor } from './folder-monitor.js';
+import { StorageFolderSet } from './folder-set.js';
 import { ForeignFileWriter } from './foreign-files.js';
 import { FileAndStreamBlobWriter } from './intake.js';
 import { BlobIntegrityChecker } from './integrity.js';
+import { readBlobLocations } from './location-file.js';
 import { parseManifest, verifyManifest } from './manifest.js';
 import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
-import { readFully, recoverBlobStore, restoreBlobIfIntact } from './recover.js';
+import { PendingDeletions } from './pending-deletions.js';
+import { listIdlePartials, MISSING_FILE_REASON, readFully, recoverBlobStore, restoreBlobIfIntact } from './recover.js';
 import { SharedFolderBlobImporter } from './shared-folder-importer.js';
 import { SmallFileIo } from './small-files.js';
 import { InMemoryPartialBlob } from './small-partial.js';
-import { type DiskSpaceOptions, type DiskSpaceReservation, DiskSpaceTracker } from './space.js';
+import type { DiskSpaceOptions, DiskSpaceReservation } from './space.js';
+import type { StorageFolder } from './storage-folder.js';
+import { type StorageFolderOwner, StorageFolders } from './storage-folders.js';
 
 const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
@@ -79,6 +86,8 @@ export interface BlobStoreOptions extends DiskSpaceOptions {
    * Set if `folder` is this node's subfolder of a shared folder. Uploads and outputs are first written to `workFolder`.
    */
   shared?: { workFolder: string } | undefined;
+  /** The node whose added storage folders are used too. */
+  owner?: StorageFolderOwner | undefined;
 }
 
 /** Opens the blob store, creating its folder if necessary and reconciling files with records after a crash. */
@@ -105,15 +114,24 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   // Fsync cannot be deferred if other nodes hard-link the file, or if it is uploaded to a bucket before it is recorded.
   const create = bucket === undefined && options.shared === undefined ? disk.create?.bind(disk) : undefined;
   const small = create && { backlog, create };
-  const shelf = new BlobCommitter({ index, keeping, disk, clock, random, log, offsite, small }, folder);
+  const folders = new StorageFolderSet({ index, clock, random, disk }, options, folder);
+  const shelf = new BlobCommitter({ index, keeping, disk, clock, random, log, offsite, small, folders }, folder);
   await shelf.createFolders();
-  const bucketOnly = await recoverBlobStore({ index, shelf, backlog, clock, log, offsite }, folder);
+  const deletions = new PendingDeletions(deps);
+  const monitor = new StorageFolderMonitor({ folders, deletions, index, shelf, keeping, disk, clock, log });
+  if (options.owner !== undefined) {
+    const { added = [], isFirstEmptying } = readBlobLocations(options.owner.dataFolder);
+    for (const record of added) await monitor.attach(record, options.owner.peerId);
+    if (isFirstEmptying) folders.first.use = 'emptying';
+  }
+  const findElsewhere = (missing: Set<BlobId>) => monitor.recover(missing);
+  const bucketOnly = await recoverBlobStore({ index, shelf, backlog, clock, log, offsite, findElsewhere }, folder);
   if (offsite !== undefined) {
     offsite.start([...index.ids()].filter((id) => !bucketOnly.has(id)));
     shelf.onAdded(({ blob }) => offsite.added(blob));
   }
   const blobs = new FileBlobStore(
-    { ...deps, disk, files, index, keeping, shelf, backlog, offsite },
+    { ...deps, disk, files, index, keeping, shelf, backlog, offsite, folders, monitor, deletions },
     {
       ...options,
       folder,
@@ -126,11 +144,12 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
     },
   );
   await blobs.siblings?.start();
+  if (folders.hasSeveral) monitor.watch();
   return blobs;
 }
 
 class FileBlobStore implements BlobStore {
-  private readonly space: DiskSpaceTracker;
+  readonly folders?: StorageFolders;
   private readonly partials = new Map<BlobId, PartialBlob | undefined>();
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
   private readonly direct: DirectIoWriter | undefined;
@@ -162,10 +181,13 @@ class FileBlobStore implements BlobStore {
       shelf: BlobCommitter;
       backlog: SmallBlobFsyncQueue;
       offsite: BucketBlobStorage | undefined;
+      folders: StorageFolderSet;
+      monitor: StorageFolderMonitor;
+      deletions: PendingDeletions;
     },
     private readonly options: BlobStoreOptions,
   ) {
-    const { disk, index, offsite } = deps;
+    const { disk, folders, offsite } = deps;
     // Skip direct I/O with a bucket: the upload reads the file back from the page cache immediately.
     this.direct = offsite === undefined && supportsDirectWrites(options.folder) ? new DirectIoWriter(disk) : undefined;
     if (offsite !== undefined) {
@@ -175,11 +197,21 @@ class FileBlobStore implements BlobStore {
     } else {
       const integrity = new BlobIntegrityChecker(this, deps.clock);
       this.integrity = integrity;
-      this.wasDamaged = (...args) => integrity.wasDamaged(...args);
-      this.verify = (...args) => integrity.verify(...args);
+      this.wasDamaged = (ids, ranMs, signal) => {
+        if (!folders.hasSeveral) return integrity.wasDamaged(ids, ranMs, signal);
+        const read = [...ids];
+        return folders.wasAnyAway(read, ranMs).then((wasAway) => wasAway || integrity.wasDamaged(read, ranMs, signal));
+      };
+      // The disk is checked first, because verification reads synchronously and would block on a hung one.
+      const verify: BlobIntegrityChecker['verify'] = (id, ...rest) => {
+        const folder = folders.of(id);
+        return folder.isFirst
+          ? integrity.verify(id, ...rest)
+          : folder.check().then(() => integrity.verify(id, ...rest));
+      };
+      this.verify = verify;
       deps.shelf.onAdded(({ blob }) => integrity.remember(blob));
-      deps.shelf.checkExisting = (id) =>
-        this.quarantining.get(id) ?? (this.has(id) ? integrity.verify(id, 'job') : undefined);
+      deps.shelf.checkExisting = (id) => this.quarantining.get(id) ?? (this.has(id) ? verify(id, 'job') : undefined);
     }
     if (options.shared !== undefined) {
       const siblings = new SharedFolderBlobImporter(
@@ -190,12 +222,13 @@ class FileBlobStore implements BlobStore {
       this.takeFromSibling = (...args) => siblings.take(...args);
       deps.shelf.onAdded((ref) => void this.track(siblings.added(ref)));
     }
-    this.space = new DiskSpaceTracker(
-      { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },
-      options,
-    );
-    this.intake = new FileAndStreamBlobWriter({ ...deps, space: this.space, writes: this.writes }, options.folder);
-    this.foreign = new ForeignFileWriter({ ...deps, space: this.space, intake: this.intake });
+    const { space } = folders.first;
+    this.intake = new FileAndStreamBlobWriter({ ...deps, space, writes: this.writes }, options.folder);
+    this.foreign = new ForeignFileWriter({ ...deps, space, intake: this.intake });
+    if (options.owner !== undefined) {
+      const onMoved = (id: BlobId) => this.integrity?.remember(id);
+      this.folders = new StorageFolders({ ...deps, blobs: this, intake: this.intake, onMoved }, options.owner);
+    }
   }
 
   has(id: BlobId): boolean {
@@ -218,7 +251,7 @@ class FileBlobStore implements BlobStore {
   async readSmall(id: BlobId): Promise<Uint8Array | undefined> {
     const { index, shelf, files, offsite } = this.deps;
     const size = index.size(id);
-    if (size === undefined || size > SMALL_BLOB_BYTES_MAX) return undefined;
+    if (size === undefined || size > SMALL_BLOB_BYTES_MAX || !this.deps.folders.of(id).isFirst) return undefined;
     offsite?.used(id);
     return files.read(shelf.path(id), size).catch(() => undefined);
   }
@@ -247,10 +280,12 @@ class FileBlobStore implements BlobStore {
 
   async removeRemnants(id: BlobId): Promise<boolean> {
     if (this.has(id) || this.partials.has(id)) return false;
-    await this.deps.index.forgetDamage(id);
-    const partial = join(this.options.folder, 'partial', `${id}.data`);
-    for (const path of [this.bitmapPath(id), partial, this.deps.shelf.quarantinePath(id)])
-      await rm(path, { force: true });
+    const { index, folders, deletions } = this.deps;
+    await deletions.delete(folders.added, id, (folder) => folder.remnantsOf(id));
+    // The blob's folder may have returned meanwhile.
+    if (this.has(id)) return false;
+    await index.forgetDamage(id);
+    for (const path of folders.first.remnantsOf(id)) await rm(path, { force: true });
     return true;
   }
 
@@ -260,17 +295,23 @@ class FileBlobStore implements BlobStore {
 
   usage(): { blobs: number; bytes: number; freeBytes: number } {
     const { blobs, bytes } = this.deps.index;
-    return { blobs, bytes, freeBytes: this.space.roomForCopies() };
+    return { blobs, bytes, freeBytes: this.deps.folders.roomForCopies() };
   }
 
   room(): number {
     const { shared, minFreeBytes } = this.options;
-    if (shared === undefined) return this.space.room();
-    return Math.max(0, Math.min(this.space.room(), this.deps.disk.freeBytes(shared.workFolder) - minFreeBytes));
+    const { folders, disk } = this.deps;
+    if (shared !== undefined)
+      return Math.max(0, Math.min(folders.room(), disk.freeBytes(shared.workFolder) - minFreeBytes));
+    // Uploads and outputs pass through the first disk.
+    return folders.hasSeveral && folders.first.space.room() === 0 ? 0 : folders.room();
   }
 
   onAdded(listener: (ref: BlobRef) => void): () => void {
-    return this.deps.shelf.onAdded(listener);
+    const releases = [this.deps.shelf.onAdded(listener), this.deps.monitor.returned.add(listener)];
+    return () => {
+      for (const release of releases) release();
+    };
   }
 
   put(source: AsyncIterable<Uint8Array>, options: { sizeMax?: number; signal?: AbortSignal } = {}): Promise<BlobRef> {
@@ -302,6 +343,7 @@ class FileBlobStore implements BlobStore {
   }
 
   reinstate(id: BlobId): Promise<BlobRecheckResult> {
+    if (this.deps.folders.isAway(id)) return Promise.resolve('unreadable');
     return this.track(restoreBlobIfIntact(this.deps, id));
   }
 
@@ -339,6 +381,7 @@ class FileBlobStore implements BlobStore {
         this.deps.log.warn({ blob: partial.id, err: error }, 'failed to save the progress of a partial blob');
       });
     }
+    await this.deps.monitor.stop();
     await this.deps.offsite?.stop();
     await this.siblings?.stop();
     await Promise.allSettled(this.running);
@@ -357,19 +400,20 @@ class FileBlobStore implements BlobStore {
     if (this.has(id)) throw blobErrors('exists', { blob: id });
     if (this.partials.has(id)) throw blobErrors('busy', { blob: id });
     this.partials.set(id, undefined);
-    const reserve = (bytes: number) => this.reserveIncoming(bytes, isOwn ? 'own' : 'copy');
     let reservation: DiskSpaceReservation | undefined;
     try {
+      const { disk, shelf, folders } = this.deps;
+      const folder = folders.hasSeveral ? await this.chooseForPartial(id, manifest) : folders.first;
+      const reserve = (bytes: number) => this.reserveIncoming(folder, bytes, isOwn ? 'own' : 'copy');
       if (manifest.size <= SMALL_BLOB_BYTES_MAX)
         return this.openSmall(id, manifest, manifestBytes, await reserve(manifest.size));
       const paths: PartialBlobPaths =
-        manifest.chunks.length <= 1
-          ? { data: this.deps.shelf.tempFile(), bitmap: undefined }
-          : { data: join(this.options.folder, 'partial', `${id}.data`), bitmap: this.bitmapPath(id) };
+        manifest.chunks.length <= 1 ? { data: folder.tempFile(), bitmap: undefined } : folder.partialFilesOf(id);
       const progress = await readSavedChunkBitmap(paths, manifest);
       reservation = await reserve(manifest.size - countReceivedBytes(progress, manifest.size));
-      const { disk, shelf } = this.deps;
-      const direct = isCold && manifest.size >= DIRECT_BYTES_MIN ? this.direct : undefined;
+      const isDirect =
+        isCold && manifest.size >= DIRECT_BYTES_MIN && (folder.isFirst || supportsDirectWrites(folder.root));
+      const direct = isDirect ? this.direct : undefined;
       const partial = new PartialBlobFile(
         { disk, shelf, writes: this.writes, direct, closed: () => this.partials.delete(id) },
         id,
@@ -386,6 +430,18 @@ class FileBlobStore implements BlobStore {
       this.partials.delete(id);
       throw error;
     }
+  }
+
+  /** Returns the folder in which an earlier attempt can resume, or else the best one for a new file. */
+  private async chooseForPartial(id: BlobId, manifest: BlobManifest): Promise<StorageFolder> {
+    const { folders } = this.deps;
+    for (const folder of manifest.chunks.length > 1 ? folders.all : []) {
+      if (!folder.takesFiles) continue;
+      const saved = await folder.guard(readSavedChunkBitmap(folder.partialFilesOf(id), manifest)).catch(() => {});
+      if (saved?.count && manifest.size - countReceivedBytes(saved, manifest.size) <= folder.space.room())
+        return folder;
+    }
+    return folders.choose(manifest);
   }
 
   private openSmall(
@@ -409,56 +465,53 @@ class FileBlobStore implements BlobStore {
   }
 
   /** Reserves space for a blob from a peer. If space is short, deletes idle partial fetches, oldest first. */
-  private async reserveIncoming(bytes: number, kind: 'own' | 'copy'): Promise<DiskSpaceReservation> {
+  private async reserveIncoming({ root, space }: StorageFolder, bytes: number, kind: 'own' | 'copy') {
     try {
-      return this.space.reserve(bytes, kind);
+      return space.reserve(bytes, kind);
     } catch (error) {
       if (!isDomainError(error, 'blobs/no-space')) throw error;
-      for (const file of await this.idlePartials()) {
+      for (const file of await listIdlePartials(root, (id) => this.partials.has(id))) {
         await rm(file, { force: true });
         await rm(file.replace(/\.data$/, '.chunks'), { force: true });
-        if ((kind === 'own' ? this.space.room() : this.space.roomForCopies()) >= bytes) break;
+        if ((kind === 'own' ? space.room() : space.roomForCopies()) >= bytes) break;
       }
-      return this.space.reserve(bytes, kind);
+      return space.reserve(bytes, kind);
     }
-  }
-
-  private async idlePartials(): Promise<string[]> {
-    const folder = join(this.options.folder, 'partial');
-    const idle: { file: string; mtimeMs: number }[] = [];
-    for (const name of await readdir(folder)) {
-      if (!name.endsWith('.data') || this.partials.has(name.slice(0, -'.data'.length))) continue;
-      const { mtimeMs } = await stat(join(folder, name));
-      idle.push({ file: join(folder, name), mtimeMs });
-    }
-    return idle.sort((a, b) => a.mtimeMs - b.mtimeMs).map(({ file }) => file);
   }
 
   private async quarantineNow(id: BlobId, reason: string): Promise<void> {
+    const { folders } = this.deps;
+    // The file of a missing disk is not damaged. The check takes that disk's blobs out of the index.
+    if (!folders.of(id).isFirst) await folders.of(id).check();
     const size = this.size(id);
     if (size === undefined) return;
     if (await this.deps.offsite?.drop(id)) {
       this.deps.log.warn({ blob: id, reason }, 'evicted a damaged cache file; the blob is still in the bucket');
       return;
     }
+    const folder = folders.of(id);
     // Record the damage before moving the file. After a crash in between, recovery verifies the file again.
     await this.deps.index.recordDamage({ id, size, reason }, this.deps.clock.now());
     this.deps.log.error({ blob: id, reason }, 'quarantined a damaged blob');
+    folders.release(id);
     try {
-      await rename(this.deps.shelf.path(id), this.deps.shelf.quarantinePath(id));
+      if (folder.health === 'ok') await folder.guard(rename(folder.fileOf(id), folder.quarantineFileOf(id)));
     } catch (error) {
       if (getErrnoCode(error) !== 'ENOENT') throw error;
     }
   }
 
   private async deleteFile(id: BlobId, size: number): Promise<void> {
+    const { folders, deletions } = this.deps;
+    folders.release(id);
+    await deletions.delete(folders.added, id, (folder) => [folder.fileOf(id)]);
     await this.siblings?.removed(id);
     await this.deps.offsite
       ?.remove(id, size)
       .catch((error: unknown) =>
         this.deps.log.warn({ blob: id, err: error }, 'failed to delete a blob from the bucket'),
       );
-    await rm(this.deps.shelf.path(id), { force: true }).catch((error: unknown) =>
+    await rm(folders.first.fileOf(id), { force: true }).catch((error: unknown) =>
       this.deps.log.warn(
         { blob: id, err: error },
         'failed to delete a blob file; it will be indexed again at the next start',
@@ -467,9 +520,10 @@ class FileBlobStore implements BlobStore {
   }
 
   private async openBlob(id: BlobId): Promise<BlobReadHandle> {
-    const { shelf, offsite } = this.deps;
+    const { folders, offsite } = this.deps;
+    const folder = folders.of(id);
     try {
-      const file = await open(shelf.path(id), 'r');
+      const file = await folder.guard(open(folder.fileOf(id), 'r'));
       offsite?.used(id);
       return file;
     } catch (error) {
@@ -478,13 +532,11 @@ class FileBlobStore implements BlobStore {
       // The blob was deleted after it was requested.
       if (size === undefined) throw blobErrors('not-found', { blob: id });
       if (offsite !== undefined) return offsite.open(id, size);
-      await this.quarantine(id, 'its file is missing');
-      throw blobErrors('damaged', { blob: id, reason: 'its file is missing' }, { cause: error });
+      if (folders.of(id) !== folder) return this.openBlob(id);
+      await this.quarantine(id, MISSING_FILE_REASON);
+      if (folders.isAway(id)) throw blobErrors('not-found', { blob: id });
+      throw blobErrors('damaged', { blob: id, reason: MISSING_FILE_REASON }, { cause: error });
     }
-  }
-
-  private bitmapPath(id: BlobId): string {
-    return join(this.options.folder, 'partial', `${id}.chunks`);
   }
 
   private track<T>(work: Promise<T>): Promise<T> {

@@ -1,6 +1,7 @@
 /** Public types for blobs: immutable files identified by the hash of their manifest. */
 import type { Stats } from 'node:fs';
 import type { LifecycleService } from '../runtime/lifecycle.js';
+import type { StorageFolders } from './storage-folders.js';
 
 /** A blob's content address: the base32 CIDv1 of its manifest, with the raw codec and BLAKE3 (0x1e). */
 export type BlobId = string;
@@ -92,11 +93,14 @@ export type BlobHashedCallback = (ref: BlobRef) => void;
 export type BlobVerificationPurpose = 'job' | 'reader';
 
 export interface BlobStore extends LifecycleService {
+  /** Only available on a node. */
+  readonly folders?: StorageFolders;
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
   /**
    * Returns the absolute path of the blob's file. Never hard-link it into a writable location, or change its mode or
-   * owner. It is read-only (0444), unless it is a hard link to another program's file.
+   * owner. It is read-only (0444), unless it is a hard link to another program's file. The file may move to another
+   * storage folder, so open it at once; only the paths given to a job stay valid (surplus-files.ts).
    * @throws `blobs/not-found`
    */
   path(id: BlobId): string;

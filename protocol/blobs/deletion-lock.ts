@@ -53,6 +53,11 @@ export class BlobDeletionLock {
     };
   }
 
+  /** Whether deletions are suspended. */
+  get isHeld(): boolean {
+    return this.holds > 0;
+  }
+
   isRemoving(id: BlobId): boolean {
     return this.removals.has(id);
   }

@@ -1,10 +1,17 @@
 /** The blob store's disk operations into which tests inject faults. All others use node:fs directly. */
 import { statfsSync } from 'node:fs';
-import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { type FileHandle, open, stat, statfs, unlink } from 'node:fs/promises';
 import { isDomainError } from '../runtime/errors.js';
 import { fsyncPath } from '../runtime/folders.js';
 import type { BufferOrBuffers } from './blob.js';
 import { blobErrors } from './errors.js';
+
+export interface DiskMeasurement {
+  /** Identifies the file system. */
+  device: number;
+  sizeBytes: number;
+  freeBytes: number;
+}
 
 export interface DiskOperations {
   /** Bytes that this process may still write into the file system of `folder`. */
@@ -22,6 +29,13 @@ export interface DiskOperations {
   link?(file: string, name: string): Promise<void>;
   /** Creates a file that shares the blocks of another until one is written. Defaults to the system call. */
   clone?(file: string, name: string): Promise<void>;
+  /** Measures a storage folder's file system without blocking. Defaults to `measureDisk`. */
+  measure?(folder: string): Promise<DiskMeasurement>;
+}
+
+export async function measureDisk(folder: string): Promise<DiskMeasurement> {
+  const { blocks, bavail, bsize } = await statfs(folder);
+  return { device: (await stat(folder)).dev, sizeBytes: blocks * bsize, freeBytes: bavail * bsize };
 }
 
 export const systemDisk: DiskOperations & Required<Pick<DiskOperations, 'create'>> = {

@@ -7,12 +7,14 @@
  */
 import { closeSync, constants, fstatSync, openSync, readlinkSync, readSync, type Stats } from 'node:fs';
 import { copyFile, type FileHandle, link, open, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { ForeignFile, ForeignFileMethod, ForeignFileOptions, StoredForeignFile } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError, READ_ONLY_FILE_MODE } from './disk.js';
 import { blobErrors } from './errors.js';
+import type { StorageFolderSet } from './folder-set.js';
 import type { FileAndStreamBlobWriter } from './intake.js';
 import { computeBlobId, hashSmallBlob } from './manifest.js';
 import { getFileStamp, ManifestHasher } from './manifest-hasher.js';
@@ -27,12 +29,15 @@ export interface ForeignFileWriterDeps {
   shelf: Pick<BlobCommitter, 'place' | 'tempFile'>;
   intake: Pick<FileAndStreamBlobWriter, 'writeAside'>;
   space: Pick<DiskSpaceTracker, 'room'>;
+  /** Without it, `shelf` and `space` describe the only folder. */
+  folders?: StorageFolderSet;
   disk: Pick<DiskOperations, 'link' | 'clone'>;
   files: Pick<SmallFileIo, 'either'>;
 }
 
 export class ForeignFileWriter {
-  private readonly unclonableDevices = new Set<number>();
+  /** Each file system's device, with the temporary folder into which its files cannot be cloned. */
+  private readonly unclonableDevices = new Map<number, string>();
 
   constructor(private readonly deps: ForeignFileWriterDeps) {}
 
@@ -40,15 +45,22 @@ export class ForeignFileWriter {
     options.signal.throwIfAborted();
     try {
       if (file.stats.size <= SMALL_BLOB_BYTES_MAX) return await this.storeSmall(file, options);
-      return await this.withTempFile(file, async (source, aside) => {
-        const method = await this.share(file, source, aside, options.mayLink);
-        const hashed = await (method === 'copy'
-          ? this.copy(file, source, aside, options)
-          : hashSharedFile(file, aside, method, options));
-        assertUnchanged(file, await source.stat().catch(rethrowAsUnreadable(file)));
-        const blob = computeBlobId(hashed.manifest);
-        await this.deps.shelf.place({ blob, file: aside, ...hashed });
-        return { blob, size: hashed.size, method };
+      return await this.withTempFile(file, async (source, near) => {
+        const method = await this.share(file, source, near, options.mayLink);
+        const several = this.deps.folders?.hasSeveral ? this.deps.folders : undefined;
+        const into = method === 'copy' ? await several?.choose({ size: file.stats.size }) : undefined;
+        const aside = into?.tempFile() ?? near;
+        try {
+          const hashed = await (method === 'copy'
+            ? this.copy(file, source, aside, options)
+            : hashSharedFile(file, aside, method, options));
+          assertUnchanged(file, await source.stat().catch(rethrowAsUnreadable(file)));
+          const blob = computeBlobId(hashed.manifest);
+          await this.deps.shelf.place({ blob, file: aside, ...hashed });
+          return { blob, size: hashed.size, method };
+        } finally {
+          if (aside !== near) await rm(aside, { force: true });
+        }
       });
     } catch (error) {
       throw mapDiskFullError(error, file.stats.size);
@@ -79,11 +91,15 @@ export class ForeignFileWriter {
 
   private async withTempFile<T>(file: ForeignFile, work: (source: FileHandle, aside: string) => Promise<T>) {
     const source = await open(file.path, SAFE_READ_OPEN_FLAGS).catch(rethrowAsUnreadable(file));
-    const aside = this.deps.shelf.tempFile();
+    // Only a folder on the file's own file system can share its blocks.
+    const folder = this.deps.folders?.onDevice(file.stats.dev);
+    const aside = (folder ?? this.deps.shelf).tempFile();
+    const reservation = folder?.space.reserve(0, 'own');
     try {
       assertUnchanged(file, await source.stat().catch(rethrowAsUnreadable(file)), readOpenedPath(source.fd));
       return await work(source, aside);
     } finally {
+      reservation?.release();
       await Promise.all([source.close(), rm(aside, { force: true })]);
     }
   }
@@ -96,13 +112,14 @@ export class ForeignFileWriter {
     mayLink: boolean,
   ): Promise<ForeignFileMethod> {
     const { disk } = this.deps;
-    if (!this.unclonableDevices.has(stats.dev)) {
+    if (this.unclonableDevices.get(stats.dev) !== dirname(aside)) {
       try {
         // The descriptor names the file that was checked, even if its path has been replaced since.
         await (disk.clone ?? clone)(process.platform === 'linux' ? getDescriptorPath(source.fd) : path, aside);
         return 'clone';
       } catch (error) {
-        if (UNCLONABLE_DEVICE_CODES.includes(getErrnoCode(error) ?? '')) this.unclonableDevices.add(stats.dev);
+        if (UNCLONABLE_DEVICE_CODES.includes(getErrnoCode(error) ?? ''))
+          this.unclonableDevices.set(stats.dev, dirname(aside));
       }
     }
     if (!mayLink) return 'copy';
@@ -113,7 +130,8 @@ export class ForeignFileWriter {
   }
 
   private copy(file: ForeignFile, source: FileHandle, aside: string, options: ForeignFileOptions): Promise<HashedFile> {
-    if (file.stats.size > this.deps.space.room()) throw blobErrors('no-space', { needed: file.stats.size });
+    const { space } = this.deps.folders?.containing(aside) ?? this.deps;
+    if (file.stats.size > space.room()) throw blobErrors('no-space', { needed: file.stats.size });
     return this.deps.intake.writeAside(aside, readChunks(file, source, options));
   }
 }

@@ -14,17 +14,22 @@ import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { makeIterableAbortable, splitIntoChunks } from './chunker.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError } from './disk.js';
 import { blobErrors } from './errors.js';
+import type { FileToPlace } from './folder-choice.js';
+import type { StorageFolderSet } from './folder-set.js';
 import { computeBlobId, encodeBlobManifest, hashSmallBlob } from './manifest.js';
 import { getFileStamp } from './manifest-hasher.js';
 import { type HashedFile, hashFileHandle, PackedHashBuffer, readFully } from './recover.js';
 import { SAFE_READ_OPEN_FLAGS, type SmallFileIo } from './small-files.js';
 import type { DiskSpaceReservation, DiskSpaceTracker } from './space.js';
+import type { StorageFolder } from './storage-folder.js';
 
 const READ_BYTES = 256 * 1024;
 
 export interface FileAndStreamBlobWriterDeps {
   shelf: Pick<BlobCommitter, 'place' | 'tempFile'>;
   space: Pick<DiskSpaceTracker, 'reserve' | 'room'>;
+  /** Without it, `shelf` and `space` describe the only folder. */
+  folders?: StorageFolderSet;
   disk: Pick<DiskOperations, 'write'>;
   files: Pick<SmallFileIo, 'lstat' | 'realpath' | 'read' | 'unlink'>;
   /** Limits the number of single-chunk files that are open concurrently. */
@@ -51,10 +56,14 @@ export class FileAndStreamBlobWriter {
   async put(
     source: AsyncIterable<Uint8Array>,
     { sizeMax = Number.POSITIVE_INFINITY, signal }: { sizeMax?: number; signal?: AbortSignal } = {},
+    into?: StorageFolder,
   ): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
-    const file = this.deps.shelf.tempFile();
-    const reservation = this.deps.space.reserve(0, 'own');
+    // The size is not known yet, so the folder with the most space is chosen.
+    const folder = into ?? (this.deps.folders?.hasSeveral ? await this.choose({ size: BLOB_CHUNK_BYTES }) : undefined);
+    if (this.stopped) throw blobErrors('stopped');
+    const file = (folder ?? this.deps.shelf).tempFile();
+    const reservation = (folder ?? this.deps).space.reserve(0, 'own');
     const upload = new AbortController();
     const onAbort = () => upload.abort(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });
@@ -89,14 +98,23 @@ export class FileAndStreamBlobWriter {
 
   async copyAside(from: FileHandle, to: string, signal: AbortSignal): Promise<HashedFile> {
     const { size } = await from.stat();
-    if (size > this.deps.space.room()) throw blobErrors('no-space', { needed: size });
+    if (size > this.spaceAt(to).room()) throw blobErrors('no-space', { needed: size });
     return this.writeAside(to, splitIntoChunks(makeIterableAbortable(readContent(from), signal)));
   }
 
   /** Writes chunks, of which only the last may be short, to a new synced file within the free space limit. */
   async writeAside(to: string, chunks: AsyncIterable<Uint8Array>): Promise<HashedFile> {
-    const reservation = this.deps.space.reserve(0, 'own');
+    const reservation = this.spaceAt(to).reserve(0, 'own');
     return this.writeTemp(to, chunks, reservation).finally(() => reservation.release());
+  }
+
+  private spaceAt(file: string): FileAndStreamBlobWriterDeps['space'] {
+    return (this.deps.folders?.containing(file) ?? this.deps).space;
+  }
+
+  /** Returns the folder for a file, or undefined if there is only one. */
+  private async choose(file: FileToPlace): Promise<StorageFolder | undefined> {
+    return this.deps.folders?.hasSeveral ? this.deps.folders.choose(file) : undefined;
   }
 
   /**
@@ -150,7 +168,8 @@ export class FileAndStreamBlobWriter {
     const file = resolve(path);
     const found = await this.statRegularFile(file);
     this.realFolder ??= await realpath(this.folder);
-    if ((await this.deps.files.realpath(file)).startsWith(this.realFolder + sep)) {
+    const real = await this.deps.files.realpath(file);
+    if (real.startsWith(this.realFolder + sep) || this.deps.folders?.containing(real).isFirst === false) {
       throw blobErrors('not-a-file', { file, reason: 'it is inside the blob store' });
     }
     if (found.size > SMALL_BLOB_BYTES_MAX) return this.adoptLarge(file, own, signal, onHashed);
@@ -205,12 +224,11 @@ export class FileAndStreamBlobWriter {
     const handle = await open(file, SAFE_READ_OPEN_FLAGS);
     try {
       const before = await handle.stat();
-      const moved = await this.moveIntoStore(file, handle, own, signal, onHashed);
+      const into = await this.choose({ size: before.size, device: before.dev });
+      const isNear = into === undefined || into.disk?.device === before.dev;
+      const moved = isNear ? await this.moveIntoStore(file, handle, { ...own, into }, signal, onHashed) : undefined;
       if (moved?.placed) return moved.ref;
-      // Check the free space before copying anything.
-      if (moved === undefined && before.size > this.deps.space.room())
-        throw blobErrors('no-space', { needed: before.size });
-      const ref = moved?.ref ?? (await this.put(readContent(handle)));
+      const ref = moved?.ref ?? (await this.copyIntoStore(handle, before.size));
       const after = await handle.stat();
       if (after.size !== before.size || after.mtimeMs !== before.mtimeMs) throw blobErrors('changed', { file });
       if (moved === undefined) onHashed?.(ref);
@@ -221,6 +239,20 @@ export class FileAndStreamBlobWriter {
     }
   }
 
+  private async copyIntoStore(handle: FileHandle, size: number): Promise<BlobRef> {
+    const into = await this.choose({ size });
+    // Check the free space before copying anything.
+    if (size > (into ?? this.deps).space.room()) throw blobErrors('no-space', { needed: size });
+    try {
+      return await this.put(readContent(handle), {}, into);
+    } catch (error) {
+      // The source is untouched, so the loss of a disk during the copy only means that another is chosen.
+      await into?.check();
+      if (into === undefined || into.isWritable) throw error;
+      return this.copyIntoStore(handle, size);
+    }
+  }
+
   /**
    * Moves a file into the store by renaming it. Returns undefined if it has another owner, is on another file system,
    * or has an unknown hard link through which it could be modified.
@@ -228,7 +260,7 @@ export class FileAndStreamBlobWriter {
   private async moveIntoStore(
     file: string,
     handle: FileHandle,
-    { hashed, otherName }: OwnFileFacts,
+    { hashed, otherName, into }: OwnFileFacts & { into: StorageFolder | undefined },
     signal?: AbortSignal,
     onHashed?: BlobHashedCallback,
   ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
@@ -252,7 +284,9 @@ export class FileAndStreamBlobWriter {
       }
       const blob = computeBlobId(manifest);
       onHashed?.({ blob, size });
-      const placed = await this.deps.shelf.place({ blob, size, file, manifest });
+      // The folder may have been emptied while the file was hashed.
+      if (into?.isFirst === false && !into.takesFiles) return undefined;
+      const placed = await this.deps.shelf.place({ blob, size, file, manifest, into });
       return { ref: { blob, size }, placed };
     } catch (error) {
       await handle.chmod(before.mode & 0o7777).catch(() => {});

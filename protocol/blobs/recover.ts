@@ -22,25 +22,48 @@ import { computeBlobId, encodeBlobManifest, hashSmallBlob, isBlobId } from './ma
 /** Age after which an abandoned partial fetch is deleted. */
 const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
 
+export const MISSING_FILE_REASON = 'its file is missing';
+
 export interface BlobStoreCrashRecoveryDeps {
   /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
   offsite?: RemoteBlobStorage | undefined;
   index: BlobIndex;
   shelf: BlobCommitter;
   backlog?: Pick<SmallBlobFsyncQueue, 'recover'>;
+  /** Takes the blobs of the added storage folders out of those that the first folder lacks. */
+  findElsewhere?: ((missing: Set<BlobId>) => Promise<void>) | undefined;
   clock: Clock;
   log: Logger;
 }
 
 /** Recovers the blob folder after a crash. Returns the recorded blobs that have no local file. */
 export async function recoverBlobStore(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
-  for (const name of await readdir(join(folder, 'tmp'))) await rm(join(folder, 'tmp', name), { force: true });
+  await cleanWorkFolders(deps, folder);
   await deps.backlog?.recover();
-  await dropStalePartials(deps, join(folder, 'partial'));
   return compareWithRecords(deps, folder);
 }
 
-async function dropStalePartials(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<void> {
+type CleaningDeps = Pick<BlobStoreCrashRecoveryDeps, 'index' | 'clock'>;
+
+/** Deletes temporary files, and the partial fetches that are old or no longer needed. */
+export async function cleanWorkFolders(deps: CleaningDeps, folder: string): Promise<void> {
+  for (const name of await readdir(join(folder, 'tmp'))) await rm(join(folder, 'tmp', name), { force: true });
+  await dropStalePartials(deps, join(folder, 'partial'));
+}
+
+/** Lists the data files of the partial fetches in a folder that are not in use, oldest first. */
+export async function listIdlePartials(root: string, isInUse: (id: BlobId) => boolean): Promise<string[]> {
+  const folder = join(root, 'partial');
+  const idle: { file: string; mtimeMs: number }[] = [];
+  for (const name of await readdir(folder)) {
+    if (!name.endsWith('.data') || isInUse(name.slice(0, -'.data'.length))) continue;
+    const { mtimeMs } = await stat(join(folder, name));
+    idle.push({ file: join(folder, name), mtimeMs });
+  }
+  return idle.sort((a, b) => a.mtimeMs - b.mtimeMs).map(({ file }) => file);
+}
+
+async function dropStalePartials(deps: CleaningDeps, folder: string): Promise<void> {
   const names = new Set(await readdir(folder));
   for (const name of names) {
     const file = join(folder, name);
@@ -69,8 +92,9 @@ async function compareWithRecords(deps: BlobStoreCrashRecoveryDeps, folder: stri
     }
   }
   if (deps.offsite !== undefined) return missing;
+  await deps.findElsewhere?.(missing);
   for (const id of missing) {
-    deps.index.noteDamage({ id, size: deps.index.size(id) ?? 0, reason: 'its file is missing' });
+    deps.index.noteDamage({ id, size: deps.index.size(id) ?? 0, reason: MISSING_FILE_REASON });
   }
   if (missing.size > 0) {
     const [example] = missing;
@@ -123,7 +147,7 @@ export async function restoreBlobIfIntact(
     return 'whole';
   }
   let found: BlobRecheckResult = 'unreadable';
-  for (const file of [shelf.path(id), shelf.quarantinePath(id)]) {
+  for (const file of shelf.listPossiblePaths(id)) {
     const hashed = await hashFile(file).catch(() => undefined);
     if (hashed === undefined) continue;
     found = 'wrong';

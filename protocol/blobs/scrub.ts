@@ -17,6 +17,7 @@ import type { LoopProgress, NextPass } from '../runtime/waiting/supervised-loop.
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobRefWithLastKeptTime, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
+import { FOLDER_AWAY_REASON } from './folder-set.js';
 import { verifyBlobContent } from './integrity.js';
 
 export interface BlobScrubStatus {
@@ -129,7 +130,8 @@ export class BlobScrubber implements LifecycleService {
   }
 
   status(): BlobScrubStatus {
-    const damaged = this.deps.blobs.damaged();
+    // The files of a missing storage folder are reported with that folder.
+    const damaged = this.deps.blobs.damaged().filter(({ reason }) => reason !== FOLDER_AWAY_REASON);
     const { checkedAt } = this.round;
     return {
       damaged: { objects: damaged.length, bytes: damaged.reduce((sum, { size }) => sum + size, 0) },

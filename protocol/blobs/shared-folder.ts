@@ -5,65 +5,27 @@
  * one, and lets files be moved when the option changes. An interrupted move resumes at the next start, towards the
  * location configured then. A file is removed from its old location only once it is durable in the new one.
  */
-import {
-  copyFile,
-  link,
-  mkdir,
-  readdir,
-  readFile,
-  realpath,
-  rename,
-  rm,
-  rmdir,
-  stat,
-  writeFile,
-} from 'node:fs/promises';
+import { copyFile, link, mkdir, readdir, realpath, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
-import { z } from 'zod';
-import { writeDurably } from '../runtime/data-folder.js';
-import { defineErrors, describeError, isDomainError } from '../runtime/errors.js';
+import { describeError, isDomainError } from '../runtime/errors.js';
 import { createFoldersDurably, fsyncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { BlobCommitter } from './blob-committer.js';
 import { getErrnoCode } from './disk.js';
-
-export const sharedBlobFolderErrors = defineErrors('shared-folder', {
-  missing: {
-    kind: 'unavailable',
-    say: 'The shared folder {folder} does not exist or is not a folder.',
-    mend: 'Mount its file system, create the folder, or correct storage.sharedFolder.',
-  },
-  'files-away': {
-    kind: 'unavailable',
-    say: "The folder {folder}, which holds this node's files, does not exist.",
-    mend: 'Mount its file system. If the files are permanently lost, create an empty folder there; files that other nodes hold will be fetched again.',
-  },
-  'in-data-folder': {
-    kind: 'bad-request',
-    say: "The shared folder {folder} is inside this node's data folder.",
-    mend: 'Set storage.sharedFolder to a folder outside the data folder.',
-  },
-  'bad-note': {
-    kind: 'corrupt',
-    say: "Cannot read {file}, which records where this node's files are stored.",
-    mend: "Set storage.sharedFolder to the shared folder that holds this node's files, then delete the unreadable file.",
-  },
-  unusable: {
-    kind: 'unavailable',
-    say: "Cannot store this node's files in {folder}: {reason}.",
-    mend: "No data was lost. Make sure that the folder has free space and is writable by the node's system user, then start the node again.",
-  },
-});
+import {
+  getStorageRoot,
+  LOCATION_FILE,
+  readBlobLocations,
+  sharedBlobFolderErrors,
+  updateBlobLocations,
+} from './location-file.js';
 
 /** Name prefix of the nodes' subfolders in the shared folder. Other entries are ignored. */
 export const NODE_BLOB_SUBFOLDER_PREFIX = 'node-';
 export const BLOB_MANIFESTS_FOLDER_NAME = 'manifests';
-const NOTE = 'shared-folder.json';
 
-export { NOTE as SHARE_NOTE };
-
-const locationSchema = z.object({ folders: z.array(z.string().min(1)).max(100) });
+export { LOCATION_FILE as SHARE_NOTE, sharedBlobFolderErrors };
 
 export interface BlobFolderOptions {
   dataFolder: string;
@@ -85,10 +47,10 @@ export async function prepareBlobFolder(
   { dataFolder, sharedFolder, peerId }: BlobFolderOptions,
 ): Promise<string> {
   const local = resolve(dataFolder, 'blobs');
-  const recorded = await readLocationFile(join(dataFolder, NOTE));
+  const recorded = readBlobLocations(dataFolder).folders;
   if (sharedFolder === null && recorded.length === 0) return local;
   const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`);
-  const save = (folders: string[]) => writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders })}\n`);
+  const save = (folders: string[]) => updateBlobLocations(dataFolder, { folders });
   try {
     // Detect a share that is mounted under a new path, or a subfolder that the operator has moved.
     const isRenamed = wanted !== local && !recorded.includes(wanted) && (await isFolder(wanted));
@@ -120,8 +82,8 @@ export async function prepareBlobFolder(
  * Returns the external folders that hold a data folder's blobs.
  * @throws `shared-folder/bad-note`
  */
-export function readExternalBlobFolders(dataFolder: string): Promise<string[]> {
-  return readLocationFile(join(dataFolder, NOTE));
+export async function readExternalBlobFolders(dataFolder: string): Promise<string[]> {
+  return readBlobLocations(dataFolder).folders;
 }
 
 /**
@@ -129,23 +91,14 @@ export function readExternalBlobFolders(dataFolder: string): Promise<string[]> {
  * @throws `shared-folder/files-away`
  */
 export async function listBlobFolders(dataFolder: string): Promise<string[]> {
-  const recorded = await readLocationFile(join(dataFolder, NOTE));
+  const { folders: recorded, added = [] } = readBlobLocations(dataFolder);
   for (const folder of recorded) if (!(await isFolder(folder))) throw sharedBlobFolderErrors('files-away', { folder });
-  return [...recorded, resolve(dataFolder, 'blobs')];
+  return [...recorded, resolve(dataFolder, 'blobs'), ...added.map(getStorageRoot)];
 }
 
 /** Records in a new data folder that its blobs are already stored in `folder`. */
 export function recordBlobFolder(dataFolder: string, folder: string): void {
-  writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders: [folder] })}\n`);
-}
-
-async function readLocationFile(file: string): Promise<string[]> {
-  try {
-    return locationSchema.parse(JSON.parse(await readFile(file, 'utf8'))).folders;
-  } catch (cause) {
-    if (getErrnoCode(cause) === 'ENOENT') return [];
-    throw sharedBlobFolderErrors('bad-note', { file }, { cause });
-  }
+  updateBlobLocations(dataFolder, { folders: [folder] });
 }
 
 /** Validates the shared folder. Never creates it, which would fill the disk beneath an unmounted mount point. */

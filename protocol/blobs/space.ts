@@ -17,6 +17,8 @@ export interface DiskSpaceOptions {
 export interface DiskSpaceDeps {
   freeBytes(): number;
   storedBytes(): number;
+  /** Called with the reserved bytes that have been written, for a `freeBytes` that does not see them yet. */
+  onWritten?(bytes: number): void;
 }
 
 export interface DiskSpaceReservation {
@@ -33,11 +35,21 @@ export interface DiskSpaceReservation {
 
 export class DiskSpaceTracker {
   private reservedBytes = 0;
+  private reservations = 0;
 
   constructor(
     private readonly deps: DiskSpaceDeps,
     private readonly options: DiskSpaceOptions,
   ) {}
+
+  get reserved(): number {
+    return this.reservedBytes;
+  }
+
+  /** Whether every reservation has been released. */
+  get isIdle(): boolean {
+    return this.reservations === 0;
+  }
 
   /** Returns the number of bytes that can still be written on this node. */
   room(): number {
@@ -71,11 +83,16 @@ export class DiskSpaceTracker {
       this.reservedBytes -= taken;
     };
     grow(bytes);
+    this.reservations += 1;
     return {
       grow,
-      used: shrink,
+      used: (written) => {
+        shrink(written);
+        this.deps.onWritten?.(written);
+      },
       release: () => {
         shrink(held);
+        if (!released) this.reservations -= 1;
         released = true;
       },
     };

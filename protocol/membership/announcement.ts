@@ -38,6 +38,8 @@ const announcementSchema = z.object({
   freeBytes: count,
   /** Cores that the member can lend besides its own slots. Absent if there are none, and in versions up to 0.3.0. */
   spareCores: count.optional(),
+  /** When the member last lost files with a disk. Peers then audit it. Absent if never, and in versions up to 0.3.0. */
+  lostAt: count.max(Number.MAX_SAFE_INTEGER).optional(),
   version: z.string().min(1).max(64),
   /** The member's up-to-date log partners, whose copies readers trust while it is down. Absent before 0.3.0. */
   followers: z.array(peerIdSchema).max(ANNOUNCED_ACCOUNT_LOG_PARTNERS_MAX).optional(),

@@ -20,7 +20,7 @@ export const importFileErrors = defineErrors('import-files', {
   'cannot-link': {
     kind: 'conflict',
     say: 'Files such as {file} cannot be adopted in place, because this node cannot create a hard link to them.',
-    mend: "Put the node's data folder on the same mount as Galaxy's files, stop the node if it runs as a service, and give its user write permission for the files.",
+    mend: "Put the node's data folder on the same mount as Galaxy's files or add a folder there with `galaxy-node storage add`, stop the node if it runs as a service, and give its user write permission for the files.",
   },
   'no-space': {
     kind: 'no-space',

@@ -107,7 +107,9 @@ class ObjectStoreFileSource implements GalaxyFileSource {
     const copied = samples.find(({ method }) => method === 'copy');
     if (obstacle !== undefined) warnings.push(describeError(obstacle));
     else if (this.options.isInPlace && copied !== undefined)
-      warnings.push(`Some files cannot be adopted in place and will be copied, such as ${copied.file.shown}.`);
+      warnings.push(
+        `Some files cannot be adopted in place and will be copied, such as ${copied.file.shown}. If they are on another disk, first add a folder on it with \`galaxy-node storage add\`.`,
+      );
     return {
       // Only a dry run estimates the time.
       bytesPerSecond: this.options.isDryRun ? await measureReadRate(this.deps, samples) : undefined,

@@ -38,7 +38,7 @@ import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../queu
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { relocateBatchRun } from '../run-folder/shared-run.js';
-import type { JobExecutor, JobRunResourceLimits } from '../run-spec.js';
+import type { JobExecutor, JobRunResourceLimits, JobRunSpec } from '../run-spec.js';
 import { findJobTool } from '../submit/conversions.js';
 import {
   type DispatchedJobCallbacks,
@@ -126,6 +126,8 @@ export class JobDispatcher {
   private readonly held = new DispatchedJobs((item) => this.slots.release(item));
   private readonly runEnd: FinishedJobFinalizer;
   private readonly afterRun: JobRunCompletionHandler;
+  /** The specification of each held job's current run, once it has one. */
+  private readonly specs = new WeakMap<TrackedJob, JobRunSpec>();
   private stopped = false;
 
   constructor(
@@ -195,6 +197,7 @@ export class JobDispatcher {
     Object.assign(item, { lane: spec.batch ? 'batch' : 'local', cost: spec.batch ? spec.cores : spec.slots });
     this.slots.occupy(item);
     item.takenAt = givenAt;
+    this.specs.set(item, spec);
     // Recovery counted this attempt as a crash because it has no outcome. Undo that, since the run still exists.
     item.crashes = Math.max(0, item.crashes - 1);
     this.events.moved(item, spec.batch ? 'starting' : 'running', 'recovered after a restart of this node');
@@ -208,6 +211,14 @@ export class JobDispatcher {
 
   running(): TrackedJob[] {
     return this.held.list();
+  }
+
+  /** Lists the runs that may open this node's files. One without `spec` is still being prepared. */
+  listRuns(): { spec: JobRunSpec | undefined; takenAt: number }[] {
+    return this.held
+      .list()
+      .filter((item) => !this.delegated.has(item) && (this.specs.has(item) || item.phase !== 'ending'))
+      .map((item) => ({ spec: this.specs.get(item), takenAt: item.takenAt ?? 0 }));
   }
 
   /** Number of further jobs that this node may have in batch systems. */
@@ -271,6 +282,7 @@ export class JobDispatcher {
   private hold(item: TrackedJob, accepted?: Promise<boolean>): void {
     this.held.add(item);
     item.takenAt = this.deps.clock.now();
+    this.specs.delete(item);
     this.deps.background.run('starting a job', () => this.begin(item, accepted));
   }
 
@@ -383,6 +395,7 @@ export class JobDispatcher {
       ...(item.note.request === undefined ? {} : { request: item.note.request }),
       facts: { commandLine, inputBlobs, digests, programs, epoch, environment: item.destination?.environment },
     };
+    this.specs.set(item, spec);
     this.events.moved(item, 'starting', why);
     const events = this.afterRun.eventsOf(item, { ...ready, spec });
     try {

@@ -54,6 +54,8 @@ export interface JobIsolationDeps {
   executor: Pick<JobExecutor, 'isolationSupport'>;
   /** The peer id of this network's coordinator. */
   coordinator(): string | undefined;
+  /** The added storage folders, which change while the node runs. */
+  storageFolders?(): readonly string[];
   clock: Clock;
   log: Pick<Logger, 'warn'>;
 }
@@ -159,7 +161,7 @@ export class JobIsolation implements LifecycleService {
       rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargetPaths(dataFolder)),
       rulesFor('read', added.read),
       rulesFor('write', added.write),
-      rulesFor('hidden', added.hidden, [dataFolder]),
+      rulesFor('hidden', added.hidden, [dataFolder], this.deps.storageFolders?.() ?? []),
     ].flat();
     const isProtected = (folder: string) =>
       rules.some(({ path, access }) => access !== 'write' && `${folder}/`.startsWith(`${path}/`));

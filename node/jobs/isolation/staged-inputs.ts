@@ -1,11 +1,13 @@
 /**
  * Stages the inputs of an isolated job. Many inputs share a single mount: a folder of hard links that replaces the blob
- * folder. It is created inside the blob folder, because hard links cannot cross file systems.
+ * folder. It is created inside the blob folder, because hard links cannot cross file systems. Each storage folder
+ * therefore has its own.
  */
-import { constants } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { getJobRunStateFilePath, getStagedInputsFolderName, STAGED_INPUTS_LINK } from '../run-folder/run-state.js';
+import { STORAGE_SUBFOLDER_PREFIX } from '../../../protocol/blobs/location-file.js';
+import { getJobRunStateFilePath, getStagedInputsFolderName, getStagedInputsLinkName } from '../run-folder/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
@@ -46,6 +48,41 @@ export function getInputStagingFolders(
   return { blobFolder, folder: join(blobFolder, getStagedInputsFolderName(run)) };
 }
 
+export interface StagedInputGroup {
+  blobFolder: string;
+  folder: string;
+  blobs: string[];
+}
+
+/** Groups the inputs by their blob folder, and returns the groups that are staged and the inputs that are not. */
+export function planInputStaging(
+  run: string,
+  blobs: readonly string[],
+): { groups: StagedInputGroup[]; single: string[] } {
+  const byFolder = new Map<string, string[]>();
+  for (const blob of blobs) {
+    const group = byFolder.get(dirname(dirname(blob))) ?? [];
+    byFolder.set(dirname(dirname(blob)), group);
+    group.push(blob);
+  }
+  const groups = [...byFolder.values()].flatMap((group) => {
+    const staging = getInputStagingFolders(run, group);
+    return staging && canStageIn(staging.blobFolder) ? [{ ...staging, blobs: group }] : [];
+  });
+  const staged = new Set(groups.map(({ blobFolder }) => blobFolder));
+  return { groups, single: blobs.filter((blob) => !staged.has(dirname(dirname(blob)))) };
+}
+
+/** An added storage folder may be read-only or unmounted. */
+function canStageIn(blobFolder: string): boolean {
+  try {
+    if (basename(blobFolder).startsWith(STORAGE_SUBFOLDER_PREFIX)) accessSync(blobFolder, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 export async function stageInputs(
   run: string,
   blobs: readonly string[],
@@ -56,13 +93,19 @@ export async function stageInputs(
     await copyFile(blob, getStagedJobInputPath(run, blob), constants.COPYFILE_FICLONE);
     await chmod(getStagedJobInputPath(run, blob), 0o644);
   }
-  const staging = getInputStagingFolders(run, blobs);
-  if (staging === undefined) return;
+  for (const [index, group] of planInputStaging(run, blobs).groups.entries()) {
+    // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.
+    await symlink(group.folder, getJobRunStateFilePath(run, getStagedInputsLinkName(index)));
+    await stageGroup(group, signal);
+  }
+}
+
+async function stageGroup({ blobs, ...staging }: StagedInputGroup, signal: AbortSignal): Promise<void> {
   const staged = (path: string) => join(staging.folder, relative(staging.blobFolder, path));
-  // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.
-  await symlink(staging.folder, getJobRunStateFilePath(run, STAGED_INPUTS_LINK));
   await rm(staging.folder, { recursive: true, force: true });
-  for (const folder of new Set(blobs.map(dirname))) await mkdir(staged(folder), { recursive: true, mode: 0o700 });
+  // Parents are not created, which would write beneath the mount point of a disk that has just gone.
+  for (const folder of [staging.blobFolder, ...new Set(blobs.map(dirname))])
+    await mkdir(staged(folder), { mode: 0o700 });
   for (let first = 0; first < blobs.length; first += LINK_CONCURRENCY) {
     signal.throwIfAborted();
     await Promise.all(blobs.slice(first, first + LINK_CONCURRENCY).map((blob) => linkOrCopy(blob, staged(blob))));

@@ -6,7 +6,7 @@
  *
  * Written by the handler:
  * - `run.json`, `run.sh`, `id`: the specification, the supervisor script and the runner's id for the run.
- * - `inputs`: a link to the staged inputs of an isolated run.
+ * - `inputs`, `inputs.N`: links to the staged inputs of an isolated run.
  * - `collect.N.BOOT`, `moves`: output collection started during that boot of the machine.
  * - `left.N`: output collection was interrupted by a clean shutdown.
  * - `result.json`: the collected result.
@@ -31,7 +31,7 @@
  * read by one listing, which is also the fastest way to see them on NFS. The markers are not fsynced, because a power
  * failure kills the run anyway.
  */
-import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, lstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
@@ -44,6 +44,11 @@ const SUFFIX = '.run';
 export const STAGED_INPUTS_LINK = 'inputs';
 export const WANTED_RUN_FILE = 'wanted';
 export const UNISOLATED_RUN_FILE = 'unisolated';
+
+/** Names the link to the staged inputs in the first, second … of a run's blob folders. */
+export function getStagedInputsLinkName(index: number): string {
+  return index === 0 ? STAGED_INPUTS_LINK : `${STAGED_INPUTS_LINK}.${index}`;
+}
 
 export function getStagedInputsFolderName(folder: string): string {
   return buildUniqueJobRunName(`inputs-${basename(folder)}`, folder);
@@ -223,11 +228,25 @@ export async function removeSharedRun(localPath: string): Promise<void> {
 }
 
 export async function removeStagedInputs(folder: string): Promise<void> {
-  const link = getJobRunStateFilePath(folder, STAGED_INPUTS_LINK);
-  if (!existsSync(link)) return;
-  const staged = await readlink(link);
-  // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.
-  if (basename(staged) === getStagedInputsFolderName(folder)) await removeAll(staged);
+  for (let index = 0; ; index++) {
+    const link = getJobRunStateFilePath(folder, getStagedInputsLinkName(index));
+    if (!isSymbolicLink(link)) return;
+    const staged = await readlink(link);
+    // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.
+    if (basename(staged) !== getStagedInputsFolderName(folder)) continue;
+    // A storage folder that cannot be written now is tidied when it returns.
+    await removeAll(staged).catch((error: unknown) => {
+      if (!['EROFS', 'EIO', 'ESTALE'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    });
+  }
+}
+
+function isSymbolicLink(path: string): boolean {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true;
+  } catch {
+    return false;
+  }
 }
 
 /** Removes a folder that mostly holds files and empty folders, with half the system calls of a recursive `rm`. */

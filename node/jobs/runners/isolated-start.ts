@@ -8,7 +8,7 @@ import { ensureJavaPerfDataFolder } from '../isolation/machine-paths.js';
 import { buildBubblewrapMountArguments, type UnresolvedSandboxPathRule } from '../isolation/mount-plan.js';
 import { createPathResolver } from '../isolation/path-resolver.js';
 import { createPrivateFolders } from '../isolation/private-folders.js';
-import { getInputStagingFolders, getStagedJobInputPath } from '../isolation/staged-inputs.js';
+import { getStagedJobInputPath, planInputStaging } from '../isolation/staged-inputs.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import {
   getJobRunFolderPaths,
@@ -82,12 +82,13 @@ export function createTooManyMountsError(): Error {
 
 export function listIsolationRules(folder: string, isolation: JobIsolationPaths): UnresolvedSandboxPathRule[] {
   const { stdout, stderr } = getJobRunFolderPaths(folder);
-  const staging = getInputStagingFolders(folder, isolation.blobs);
-  const inputs = staging
-    ? [{ path: staging.blobFolder, source: staging.folder }]
-    : isolation.blobs.map((path) =>
-        isolation.copied?.includes(path) ? { path, source: getStagedJobInputPath(folder, path) } : { path },
-      );
+  const { groups, single } = planInputStaging(folder, isolation.blobs);
+  const inputs = [
+    ...groups.map((group) => ({ path: group.blobFolder, source: group.folder })),
+    ...single.map((path) =>
+      isolation.copied?.includes(path) ? { path, source: getStagedJobInputPath(folder, path) } : { path },
+    ),
+  ];
   const privateFolders = createPrivateFolders(folder, isolation.privateFolders ?? []);
   const counters = isolation.privateFolders?.includes('/tmp') ? undefined : ensureJavaPerfDataFolder();
   return [

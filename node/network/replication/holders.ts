@@ -27,6 +27,8 @@ export interface ReplicaHolder {
   reachable?: boolean;
   /** The holder's boot number, which increases with each start. */
   boot?: number | undefined;
+  /** When the holder last lost files with a disk, by its own clock. */
+  lostAt?: number | undefined;
   /** The kind of the holder's absence, if it is offline (see holder-watch.ts). */
   absence?: HolderAbsence | undefined;
 }

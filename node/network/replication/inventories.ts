@@ -2,12 +2,13 @@
  * Audits each holder's confirmed blobs once a day, because a disk can lose files without losing its store. Missing
  * blobs lose their confirmation in the ledger, and the replicator repairs them. Unresponsive holders are left to
  * holder-watch.ts.
- * A holder whose boot number goes back is audited at once: a copy of its folder may have answered in its place.
+ * A holder whose boot number goes back is audited at once: a copy of its folder may have answered in its place. So is
+ * one that announces the loss of a disk.
  * Each holder has its own time of day, and one is audited at a time. Progress is saved after each query, so the audit
  * also completes on a node that restarts often.
  * A positive response renews the blob's grace period at the holder. That does not block deletion, because only blobs in
  * the ledger are queried, and unneeded ones are released first (docs/design/decisions/024-deleting-bytes.md).
- * Stored in `ledger.compared`: peer → JSON: since, endedAt, after, boot.
+ * Stored in `ledger.compared`: peer → JSON: since, endedAt, after, boot, lostAt.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -43,6 +44,8 @@ const progressShape = z.object({
   after: z.string().optional(),
   /** The holder's boot number when it was last seen. */
   boot: z.number().optional(),
+  /** The holder's last loss of a disk for which an audit was scheduled. */
+  lostAt: z.number().optional(),
 });
 type Progress = z.output<typeof progressShape>;
 
@@ -142,7 +145,8 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
     for (const peer of this.progress.keys()) if (!peers.has(peer)) changes.set(peer, undefined);
     for (const peer of peers) {
       const known = this.progress.get(peer);
-      const next = this.noteBoot(peer, known === undefined || known.since > now ? { ...known, since: now } : known);
+      const current = known === undefined || known.since > now ? { ...known, since: now } : known;
+      const next = this.noteLoss(peer, this.noteBoot(peer, current));
       if (next !== known) changes.set(peer, next);
     }
     return changes;
@@ -155,6 +159,13 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
     if (known.boot === undefined || boot > known.boot) return { ...known, boot };
     // Keeping the higher number until the holder responds makes its return wake the audit.
     return this.canQuery(peer) ? { since: -this.options.intervalMs, endedAt: known.endedAt, boot } : known;
+  }
+
+  /** Returns the progress as overdue if the holder has announced a further loss of a disk. */
+  private noteLoss(peer: string, known: Progress): Progress {
+    const lostAt = findHolder(this.deps.holders, peer)?.lostAt;
+    if (lostAt === undefined || lostAt === known.lostAt || !this.canQuery(peer)) return known;
+    return { since: -this.options.intervalMs, endedAt: known.endedAt, boot: known.boot, lostAt };
   }
 
   private canQuery(peer: string): boolean {
@@ -180,7 +191,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
       await sleep(clock, this.pauseMs, signal);
     }
     const now = clock.now();
-    await this.save(new Map([[peer, { since: now, endedAt: now, boot: progress.boot }]]));
+    await this.save(new Map([[peer, { since: now, endedAt: now, boot: progress.boot, lostAt: progress.lostAt }]]));
   }
 
   private async save(changes: ReadonlyMap<string, Progress | undefined>): Promise<void> {

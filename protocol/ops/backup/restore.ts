@@ -6,6 +6,7 @@ import { chmod, mkdir, rename, rm, stat, symlink, utimes } from 'node:fs/promise
 import { dirname, join, resolve } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
+import { type AddedFolderRecord, getStorageRoot, updateBlobLocations } from '../../blobs/location-file.js';
 import { NODE_BLOB_SUBFOLDER_PREFIX, recordBlobFolder, sharedBlobFolderErrors } from '../../blobs/shared-folder.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder, dataFolderErrors, writeDurably } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
@@ -31,6 +32,7 @@ import { backupErrors } from './errors.js';
 import { withTaskPool } from './pool.js';
 import { recordBackupTarget, recordRestore } from './record.js';
 import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
+import { createRestoreChooser, prepareRestoredFolders } from './restored-folders.js';
 import { getEncodedBackupRowSize } from './rows.js';
 import { type BackupFileEntry, type BackupSnapshot, getSnapshotRestoreBytes } from './snapshot.js';
 import {
@@ -56,6 +58,8 @@ export interface BackupRestoreOptions {
   snapshot?: number | undefined;
   /** If set, blobs are restored to the node's subfolder of this shared folder instead of the data folder. */
   sharedFolder?: string | undefined;
+  /** Further folders over which a node's blobs are spread. They become its storage folders. */
+  storageFolders?: readonly string[] | undefined;
   /** Do not restore blobs, because the repository's bucket still has them. */
   skipBucket?: boolean | undefined;
   /** Skip and report damaged files. Damage to the store or the keys still fails the restore. */
@@ -138,10 +142,13 @@ class Restore {
 
   async run(): Promise<BackupRestoreResult> {
     const { deps, target, snapshot, folder } = this;
-    const { sharedFolder, skipBucket } = this.options;
+    const { sharedFolder, skipBucket, storageFolders: given = [] } = this.options;
+    const own = [folder.path, target.path, ...(sharedFolder === undefined ? [] : [resolve(sharedFolder)])];
+    const added = await prepareRestoredFolders(deps.random, { given, own, peerId: target.info.peerId });
+    const isElsewhere = skipBucket || sharedFolder !== undefined || added.length > 0;
     // Fail early only if the data clearly cannot fit: the store is compressed, and the file system may compress the
     // rest.
-    const atLeast = snapshot.files.bytes + (skipBucket || sharedFolder !== undefined ? 0 : snapshot.blobs.bytes);
+    const atLeast = snapshot.files.bytes + (isElsewhere ? 0 : snapshot.blobs.bytes);
     if (deps.disk.freeBytes(folder.path) < atLeast / 2) {
       throw backupErrors('no-room', { folder: folder.path, needed: formatBytes(atLeast) });
     }
@@ -149,11 +156,13 @@ class Restore {
     const links = await this.writeFiles();
     if (sharedFolder !== undefined) {
       const subfolder = resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${target.info.peerId}`);
-      await this.writeBlobs(subfolder);
+      await this.writeBlobs(subfolder, added);
       await chownAndSyncTree(subfolder, folder.owner);
       await fsyncPath(sharedFolder);
       recordBlobFolder(folder.staging, subfolder);
-    } else if (!skipBucket) await this.writeBlobs(join(folder.staging, 'blobs'));
+    } else if (!skipBucket) await this.writeBlobs(join(folder.staging, 'blobs'), added);
+    for (const record of added) await chownAndSyncTree(getStorageRoot(record), folder.owner);
+    if (added.length > 0) updateBlobLocations(folder.staging, { added });
     await this.writeLinks(links);
     this.writeIdentity();
     await folder.finish();
@@ -223,17 +232,21 @@ class Restore {
     }
   }
 
-  private async writeBlobs(blobs: string): Promise<void> {
+  private async writeBlobs(first: string, added: readonly AddedFolderRecord[]): Promise<void> {
     const { deps, target, snapshot } = this;
     const lacking = await readBlobsMissingFromBackup(target, snapshot.tables.lacking);
     const onBytes = createProgressCounter(deps, 'restoring user files', snapshot.blobs.bytes);
-    await mkdir(join(blobs, 'tmp'), { recursive: true });
+    await mkdir(join(first, 'tmp'), { recursive: true });
+    const choose = added.length > 0 ? await createRestoreChooser(first, added) : () => first;
     await withTaskPool(deps.signal, async (begin) => {
       for await (const ref of readSnapshotBlobRefs(target, snapshot.tables.blobs)) {
         await begin(async () => {
-          const file = join(blobs, ref.blob.slice(-2), ref.blob);
-          // The blob may already exist in a shared folder that survived the loss of the data folder.
-          if (await fileMatchesBlob(file, ref, deps.signal).catch(() => false)) return onBytes(ref.size);
+          const fileIn = (root: string) => join(root, ref.blob.slice(-2), ref.blob);
+          // The blob may already exist in a shared or added folder that survived the loss of the data folder.
+          for (const root of [first, ...added.map(getStorageRoot)])
+            if (await fileMatchesBlob(fileIn(root), ref, deps.signal).catch(() => false)) return onBytes(ref.size);
+          const blobs = choose(ref);
+          const file = fileIn(blobs);
           const reason = lacking.get(ref.blob);
           // A later backup may have copied a blob that this snapshot lacks.
           if (reason !== undefined && !(await target.hasBlob(ref))) {

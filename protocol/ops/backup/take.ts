@@ -8,6 +8,7 @@ import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getSmallBlobIdFromDbKey, parseBlobRecordRow } from '../../blobs/blob-index.js';
 import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
+import { getStorageRoot, listAddedFolders } from '../../blobs/location-file.js';
 import { listBlobFolders } from '../../blobs/shared-folder.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
@@ -187,13 +188,16 @@ class Backup {
     const { target, source } = this;
     const { folder, skipBucket = false } = this.options;
     if (skipBucket && source.fromBucket === undefined) throw backupErrors('no-bucket');
-    const blobFolders = await listBlobFolders(folder.path);
+    // A missing shared folder fails the backup before any work.
+    await listBlobFolders(folder.path);
     const lastId = (await target.ids()).at(-1) ?? 0;
     const before = await this.loadPrevious(lastId);
     await this.checkStore();
     const { takenAt, entries } = await this.copyFiles(before.entries);
     const { blobs, ...tables } = await this.copyStore(before.storeBytes);
-    const lacking = await this.copyBlobs(tables.list, blobs, blobFolders);
+    // The folders are listed after the records, so that a storage folder which was added meanwhile is included.
+    const lacking = await this.copyBlobs(tables.list, blobs, await listBlobFolders(folder.path));
+    const isDiskAway = lacking.size > 0 && (await this.noteMissingFolders());
     const sizes = [...entries.values()].flatMap((entry) => (entry.is === 'file' ? [entry.size] : []));
     const lists = { lacking: await this.list(lacking), files: await this.list(entries) };
     const snapshot: BackupSnapshot = {
@@ -217,10 +221,20 @@ class Backup {
       snapshot,
       lacking: [...lacking].map(([blob, reason]) => ({ what: `the user's file ${blob}`, reason })),
       // A permanently lost file must not fail every later backup.
-      isGood: [...lacking.keys()].every((blob) => before.lacking.has(blob)),
+      isGood: !isDiskAway && [...lacking.keys()].every((blob) => before.lacking.has(blob)),
       pruned: null,
       notes: this.notes,
     };
+  }
+
+  /** Returns whether a storage folder is missing. Its files are not lost, so no backup without them is good. */
+  private async noteMissingFolders(): Promise<boolean> {
+    const before = this.notes.length;
+    for (const added of listAddedFolders(this.options.folder.path)) {
+      if (added.use !== 'emptied' && !(await stat(getStorageRoot(added)).catch(() => false)))
+        this.notes.push(`The storage folder ${added.path} is missing. Mount its disk, and back up again.`);
+    }
+    return this.notes.length > before;
   }
 
   /** Loads the previous snapshot's entries. They are only an optimisation, so a damaged snapshot is ignored. */

@@ -36,6 +36,7 @@ const OVERRIDE_SOURCES = { flag: 'A flag of the start command', environment: 'An
 const SLOW_MS = 90_000;
 const TOOLS_SHOWN = 25;
 const VOLUNTEER_DOTS = { working: 'good', idle: 'good', suspended: 'bad' };
+const STORAGE_DOTS = { ok: 'good', missing: 'bad', unresponsive: 'bad', 'read-only': 'bad' };
 const NO_VOLUNTEERS =
   "There are none. `galaxy-node pool invite` lets a workstation or cloud machine run this node's jobs.";
 
@@ -47,7 +48,7 @@ export async function drawAdmin({ isAdmin, network }) {
   setVisible('admin', isAdmin);
   if (!isAdmin) return;
   if (inputs.size === 0) initialize();
-  const { health, stop, jobs, switches, volunteers } = await requestJson('/api/node/admin');
+  const { health, stop, jobs, switches, volunteers, storage } = await requestJson('/api/node/admin');
   const worst = { problem: 'bad', notice: 'wait' }[health.concerns[0]?.level] ?? 'good';
   renderIfChanged('health-say', [worst, health.say], () => [createStatusDot(worst), health.say]);
   renderIfChanged('concerns', health.concerns, () =>
@@ -64,6 +65,7 @@ export async function drawAdmin({ isAdmin, network }) {
       createElement('div', [createElement('dt', title), createElement('dd', jobs[state].toLocaleString('en'))]),
     ),
   );
+  drawStorage(storage);
   drawVolunteers(volunteers);
   for (const id of ['copying', 'stop-ask']) setVisible(id, Boolean(network));
   for (const { option, isLocal } of FIELDS) inputs.get(option).box.hidden = !network && !isLocal;
@@ -179,6 +181,21 @@ async function drawMissingTools() {
 function missingToolRow({ id, users, workflows }) {
   const counts = [users, workflows].map((count) => createElement('td', String(count), { className: 'number' }));
   return createElement('tr', [createElement('td', id, { className: 'name' }), ...counts]);
+}
+
+function drawStorage({ folders = [] } = {}) {
+  setVisible('storage', folders.length > 0);
+  renderIfChanged('storage-rows', folders, () => folders.map(storageRow));
+}
+
+function storageRow({ path, state, problem, files, bytes, freeBytes, sizeBytes }) {
+  return createElement('tr', [
+    createElement('td', path, { className: 'name' }),
+    createElement('td', [createStatusDot(STORAGE_DOTS[state] ?? 'wait'), problem ? `${state}: ${problem}` : state]),
+    number(files?.toLocaleString('en') ?? ''),
+    ...[bytes, freeBytes].map((amount) => number(amount === null ? '' : formatBytes(amount))),
+    shareCell(sizeBytes - freeBytes, sizeBytes ?? 0),
+  ]);
 }
 
 function drawVolunteers({ say = NO_VOLUNTEERS, machines = [] } = {}) {

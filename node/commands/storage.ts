@@ -1,0 +1,76 @@
+/** The `storage-…` commands of a running node, or of a stopped node's data folder. */
+import { z } from 'zod';
+import type { StorageFolders } from '../../protocol/blobs/storage-folders.js';
+import type { StorageStatus } from '../../protocol/blobs/storage-status.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
+
+const folderArgs = z.object({
+  folder: z.string().min(1).max(4096),
+  abandon: z.boolean().default(false),
+  wait: z.boolean().default(true),
+});
+
+export interface StorageCommandDeps {
+  folders: StorageFolders;
+  /** Rejects a folder that users could read through a file source. */
+  rejectExposed(folder: string): Promise<void>;
+  /** The number of jobs whose sandbox was set up without knowing a new folder. */
+  countRunningJobs(): number;
+  hasCluster(): boolean;
+}
+
+export interface StorageCommandResult extends StorageStatus {
+  /** The folder that the command changed, and what the administrator should know. */
+  folder?: string;
+  notes?: string[];
+}
+
+export type StorageCommands = Record<`storage-${'list' | 'add' | 'empty' | 'remove'}`, ControlCommandHandler>;
+
+export function createStorageCommands(deps: StorageCommandDeps): StorageCommands {
+  const { folders } = deps;
+  const report = async (
+    folder: string,
+    notes: (string | false | null | undefined)[] = [],
+  ): Promise<StorageCommandResult> => ({
+    ...(await folders.measure()),
+    folder,
+    notes: notes.filter((note) => typeof note === 'string'),
+  });
+  const stateOf = (folder: string) => folders.status().folders.find(({ path }) => path === folder);
+  return {
+    'storage-list': () => folders.measure(),
+    'storage-add': async (args) => {
+      const given = folderArgs.parse(args).folder;
+      await deps.rejectExposed(given);
+      const known = folders.paths;
+      const folder = await folders.add(given);
+      const { sharesDiskWith, isFirst } = stateOf(folder) ?? {};
+      if (isFirst || known.includes(folder)) return report(folder);
+      const jobs = deps.countRunningJobs();
+      return report(folder, [
+        sharesDiskWith &&
+          `It is on the same file system as ${sharesDiskWith}, so it adds no space. Is its disk mounted?`,
+        deps.hasCluster() && "The cluster's machines need it at the same path, because jobs read their inputs there.",
+        jobs > 0 && `Jobs that start from now on cannot see it, but ${pluralise(jobs, 'job')} started earlier can.`,
+      ]);
+    },
+    'storage-empty': async (args, progress, signal) => {
+      const { folder: given, wait } = folderArgs.parse(args);
+      const folder = await folders.beginEmptying(given);
+      if (wait) await folders.untilEmptied(folder, (left) => progress({ ...left }), signal);
+      return report(folder, [
+        wait && folders.isReadOnly(folder) && 'It is read-only, so its old copies could not be deleted. Wipe the disk.',
+      ]);
+    },
+    'storage-remove': async (args) => {
+      const { folder: given, abandon } = folderArgs.parse(args);
+      const folder = await folders.remove(given, { abandon });
+      return report(folder, [
+        abandon &&
+          'Its files were left as they are. Those that other nodes hold are fetched again; `galaxy-node doctor` lists the rest.',
+      ]);
+    },
+  };
+}

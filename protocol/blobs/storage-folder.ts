@@ -1,0 +1,190 @@
+/**
+ * One folder of the blob store: what it holds, and the state of its disk. The first folder is always assumed to work.
+ * An added one changes freely between these states, as its probes report:
+ * - ok: read, and written once it has been scanned;
+ * - read-only: only read;
+ * - missing, unresponsive: its files count as absent.
+ */
+import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import type { Clock } from '../runtime/clock.js';
+import { type Random, randomHex } from '../runtime/random.js';
+import { raceWithAbortSignal, runWithTimeout } from '../runtime/waiting/deadline.js';
+import type { BlobId } from './blob.js';
+import type { DiskMeasurement, DiskOperations } from './disk.js';
+import type { FolderProbe } from './folder-marker.js';
+import type { AddedFolderRecord } from './location-file.js';
+import { type DiskSpaceOptions, DiskSpaceTracker } from './space.js';
+import { storageErrors } from './storage-errors.js';
+
+export const FIRST_FOLDER_ID = 'first';
+/** Time limit for a probe. Generous, because probes share Node's I/O threads with long fsyncs on other disks. */
+export const FOLDER_PROBE_MS = 30_000;
+
+export type FolderHealth = FolderProbe['health'];
+
+/** A file that the store does not read: the old copy of a moved blob, a duplicate, or a deleted blob. */
+export interface SurplusFile {
+  /** The monotonic time until which the file's path may have been given out. */
+  since: number;
+  /** Whether the copy that replaces this one was verified when it was made. */
+  isReplaced?: boolean;
+}
+
+export interface StorageFolderDeps {
+  clock: Clock;
+  random: Random;
+  disk: Pick<DiskOperations, 'freeBytes'>;
+  /** The bytes that count against `capacityBytes`, apart from this folder's reservations. */
+  storedBytes(): number;
+  /** Absent for the first folder. */
+  watch?: { probe(): Promise<FolderProbe | undefined>; onChange(before: FolderHealth): void; signal: AbortSignal };
+}
+
+export class StorageFolder {
+  readonly id: string;
+  /** The path that the administrator knows. */
+  readonly path: string;
+  /** The folder that has the store's layout. */
+  readonly root: string;
+  use: AddedFolderRecord['use'];
+  health: FolderHealth;
+  reason = 'it has not been checked yet';
+  /** Whether the files have been compared with the records since the health last changed. */
+  isScanned: boolean;
+  disk: DiskMeasurement | undefined;
+  /** The size of each blob that is read from here. Empty for the first folder, which has all other blobs. */
+  blobs = new Map<BlobId, number>();
+  bytes = 0;
+  readonly surplus = new Map<BlobId, SurplusFile>();
+  /** When the disk was last lost, in monotonic time, and what it held. */
+  outage: { at: number; blobs: ReadonlyMap<BlobId, number> } | undefined;
+  /** Why emptying does not advance. */
+  obstacle: string | undefined;
+  readonly space: DiskSpaceTracker;
+  /** Bytes written since the last probe began. Asking a hung disk for its free space would block the process. */
+  private writtenBytes = 0;
+  private presence = createPresence();
+  private checking: Promise<void> | undefined;
+  private probing: Promise<FolderProbe | undefined> | undefined;
+
+  constructor(
+    private readonly deps: StorageFolderDeps,
+    { id, path, use, root }: AddedFolderRecord & { root: string },
+    options: DiskSpaceOptions,
+  ) {
+    this.id = id;
+    this.path = path;
+    this.use = use;
+    this.root = root;
+    this.health = this.isFirst ? 'ok' : 'missing';
+    this.isScanned = this.isFirst;
+    this.space = new DiskSpaceTracker(
+      {
+        freeBytes: () => this.freeBytes,
+        storedBytes: deps.storedBytes,
+        onWritten: (bytes) => {
+          this.writtenBytes += bytes;
+        },
+      },
+      options,
+    );
+  }
+
+  get isFirst(): boolean {
+    return this.id === FIRST_FOLDER_ID;
+  }
+
+  get isReadable(): boolean {
+    return this.health === 'ok' || this.health === 'read-only';
+  }
+
+  get isWritable(): boolean {
+    return this.health === 'ok' && this.isScanned;
+  }
+
+  get takesFiles(): boolean {
+    return this.isWritable && this.use === 'open';
+  }
+
+  get freeBytes(): number {
+    if (this.isFirst) return this.deps.disk.freeBytes(this.root);
+    return Math.max(0, (this.disk?.freeBytes ?? 0) - this.writtenBytes);
+  }
+
+  fileOf(id: BlobId): string {
+    return `${this.root}/${id.slice(-2)}/${id}`;
+  }
+
+  quarantineFileOf(id: BlobId): string {
+    return join(this.root, 'quarantine', id);
+  }
+
+  partialFilesOf(id: BlobId): { data: string; bitmap: string } {
+    const base = join(this.root, 'partial', id);
+    return { data: `${base}.data`, bitmap: `${base}.chunks` };
+  }
+
+  /** Returns the files that a blob may leave here besides its own. */
+  remnantsOf(id: BlobId): string[] {
+    const { data, bitmap } = this.partialFilesOf(id);
+    return [bitmap, data, this.quarantineFileOf(id)];
+  }
+
+  tempFile(): string {
+    return join(this.root, 'tmp', randomHex(this.deps.random, 12));
+  }
+
+  /**
+   * Waits for an operation on the disk, but no longer than the disk is present.
+   * @throws `storage/unavailable`
+   */
+  guard<T>(work: Promise<T>): Promise<T> {
+    return this.isFirst ? work : raceWithAbortSignal(work, this.presence.signal);
+  }
+
+  /** Updates the health with a probe that begins after this call. Never rejects. */
+  async check(): Promise<void> {
+    if (this.deps.watch === undefined) return;
+    await this.checking;
+    this.checking ??= this.probe(this.deps.watch).finally(() => {
+      this.checking = undefined;
+    });
+    await this.checking;
+  }
+
+  private async probe({ probe, onChange, signal }: NonNullable<StorageFolderDeps['watch']>): Promise<void> {
+    // A probe of a hung disk occupies an I/O thread, so there is never a second one.
+    if (this.probing !== undefined) return;
+    const written = this.writtenBytes;
+    const probing = probe().finally(() => {
+      this.probing = undefined;
+    });
+    this.probing = probing;
+    const found = await runWithTimeout(this.deps.clock, FOLDER_PROBE_MS, signal, (limit) =>
+      raceWithAbortSignal(probing, limit),
+    ).catch((): FolderProbe => ({ health: 'unresponsive', reason: 'its disk is not responding' }));
+    if (found === undefined || signal.aborted) return;
+    const before = this.health;
+    this.health = found.health;
+    if ('disk' in found) {
+      this.disk = found.disk;
+      this.writtenBytes -= written;
+      this.reason = 'it is read-only for the node';
+      if (this.presence.signal.aborted) this.presence = createPresence();
+    } else {
+      this.reason = found.reason;
+      this.presence.abort(storageErrors('unavailable', { folder: this.path, reason: found.reason }));
+    }
+    if (before === found.health) return;
+    this.isScanned = false;
+    onChange(before);
+  }
+}
+
+/** Every operation on the disk listens to this signal, so Node's listener leak warning is disabled. */
+function createPresence(): AbortController {
+  const presence = new AbortController();
+  setMaxListeners(0, presence.signal);
+  return presence;
+}

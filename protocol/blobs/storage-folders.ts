@@ -1,0 +1,344 @@
+/**
+ * A node's storage folders as its administrator manages them: adding, emptying, removing and reporting. See
+ * docs/design/decisions/115-storage-folders.md. The use of an added folder: open ⇄ emptying → emptied → open, or removed.
+ */
+import { realpath } from 'node:fs/promises';
+import { type Clock, sleep } from '../runtime/clock.js';
+import { describeError, getErrorMessage, isDomainError } from '../runtime/errors.js';
+import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Random } from '../runtime/random.js';
+import { formatBytes } from '../runtime/text/amounts.js';
+import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../runtime/waiting/deadline.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
+import { WakeupSignal } from '../runtime/waiting/wakeup.js';
+import type { BlobId } from './blob.js';
+import type { BlobIndex } from './blob-index.js';
+import { BlobMover, type BlobMoverDeps } from './blob-mover.js';
+import { prepareStorageRoot, rejectFolderOverlap, removeStorageRoot, resolveStoragePath } from './folder-marker.js';
+import type { StorageFolderMonitor } from './folder-monitor.js';
+import { FOLDER_AWAY_REASON } from './folder-set.js';
+import { type AddedFolderRecord, STORAGE_FOLDERS_MAX, updateBlobLocations } from './location-file.js';
+import { storageErrors } from './storage-errors.js';
+import type { StorageFolder } from './storage-folder.js';
+import { describeStorageFolder, type StorageStatus } from './storage-status.js';
+import { type BlobPathUsers, SurplusFileResolver, type SurplusFileResolverDeps } from './surplus-files.js';
+
+const PASS_MS = 3000;
+const PROGRESS_MS = 500;
+/** The pause after moves that failed or freed too little, which may have gone through every blob. */
+const RETRY_MS = 60_000;
+const ADD_MS = 60_000;
+/** The share of the disks' size that background fetches of a missing folder's files leave free. */
+const REFETCH_RESERVE_SHARE = 0.1;
+
+export interface StorageFolderOwner {
+  dataFolder: string;
+  peerId: string;
+}
+
+export type StorageFoldersDeps = BlobMoverDeps &
+  Omit<SurplusFileResolverDeps, 'findPathUsers'> & {
+    monitor: StorageFolderMonitor;
+    index: BlobIndex;
+    random: Random;
+    clock: Clock;
+    log: Logger;
+  };
+
+export interface EmptyingProgress {
+  /** What is left to move. */
+  files: number;
+  bytes: number;
+  /** Old copies that a job, a request or a backup may still read. */
+  oldCopies: number;
+}
+
+export class StorageFolders {
+  private readonly mover: BlobMover;
+  private readonly background: BackgroundTasks;
+  private readonly wakeup: WakeupSignal;
+  private readonly changes = new Semaphore(1);
+  private readonly retryAt = new WeakMap<StorageFolder, number>();
+  private findPathUsers: (() => BlobPathUsers) | undefined;
+  private isMoving = false;
+
+  constructor(
+    private readonly deps: StorageFoldersDeps,
+    private readonly owner: StorageFolderOwner,
+  ) {
+    this.mover = new BlobMover(deps);
+    this.background = new BackgroundTasks({ log: deps.log });
+    this.wakeup = new WakeupSignal(deps.clock);
+  }
+
+  /** The added folders. */
+  get paths(): string[] {
+    return this.deps.folders.added.map(({ path }) => path);
+  }
+
+  /** When blobs last became unavailable with their folder, in Unix milliseconds. */
+  get lostAt(): number | undefined {
+    return this.deps.monitor.lostAt;
+  }
+
+  /** Whether a blob is recorded, and probably in a folder that is missing. */
+  isAway(id: BlobId): boolean {
+    return this.deps.folders.isAway(id);
+  }
+
+  /** Whether a blob of a missing folder may be fetched in the background, without filling the remaining disks. */
+  hasRoomToRefetch(id: BlobId): boolean {
+    const { folders, index } = this.deps;
+    const sizes = new Map(folders.all.filter((one) => one.takesFiles).map(({ disk }) => [disk?.device, disk]));
+    const total = [...sizes.values()].reduce((sum, disk) => sum + (disk?.sizeBytes ?? 0), 0);
+    const reserve = Math.min(folders.workBytes, total * REFETCH_RESERVE_SHARE);
+    return folders.room() - (index.damage(id)?.size ?? 0) >= reserve;
+  }
+
+  isReadOnly(path: string): boolean {
+    return this.deps.folders.added.some((folder) => folder.path === path && folder.health === 'read-only');
+  }
+
+  /** Returns the status if the node has added folders. */
+  statusOfSeveral(): StorageStatus | undefined {
+    return this.deps.folders.hasSeveral ? this.status() : undefined;
+  }
+
+  /** Returns the status with fresh figures, as far as the disks respond. */
+  async measure(): Promise<StorageStatus> {
+    const { folders, monitor, clock } = this.deps;
+    await monitor.measureFirst();
+    await waitAtMost(clock, PASS_MS, Promise.all(folders.added.map((folder) => folder.check())));
+    return this.status();
+  }
+
+  status(): StorageStatus {
+    const { folders, index } = this.deps;
+    const away = index.damaged().filter(({ reason }) => reason === FOLDER_AWAY_REASON);
+    return {
+      folders: folders.all.map((folder) => describeStorageFolder(folder, folders)),
+      unavailable: { files: away.length, bytes: away.reduce((sum, { size }) => sum + size, 0) },
+    };
+  }
+
+  /** Returns the service that moves files and deletes old copies. Start it once the running jobs are known. */
+  createMovingService(findPathUsers: () => BlobPathUsers): LifecycleService {
+    return {
+      start: async () => {
+        this.findPathUsers = findPathUsers;
+        this.beginMoving();
+      },
+      stop: () => this.background.stop(),
+    };
+  }
+
+  /**
+   * Adds a folder, puts one that was being emptied back into use, or follows a disk to its new mount point.
+   * @returns The folder's real path
+   * @throws `storage/…`
+   */
+  add(given: string): Promise<string> {
+    return this.changes.run(async () => {
+      const { folders, monitor } = this.deps;
+      const known = await this.lookUp(given);
+      if (known !== undefined) {
+        await this.requireReadable(known);
+        this.setUse(known, 'open');
+        return known.path;
+      }
+      const record = await this.prepare(given);
+      const former = folders.added.find(({ id }) => id === record.id);
+      await former?.check();
+      if (former?.isReadable) throw storageErrors('overlaps', { folder: record.path, other: former.path });
+      this.save([...folders.added.filter((one) => one !== former), record]);
+      const folder = await monitor.attach(record, this.owner.peerId);
+      if (former !== undefined) monitor.detach(former);
+      monitor.watch();
+      this.beginMoving();
+      await this.requireReadable(folder);
+      await monitor.rescan(folder);
+      this.deps.log.info({ folder: folder.path }, 'added a storage folder');
+      return folder.path;
+    });
+  }
+
+  /**
+   * Begins to empty a folder, which continues after restarts.
+   * @throws `storage/unknown`, `storage/unavailable`, `storage/no-room`
+   */
+  beginEmptying(given: string): Promise<string> {
+    return this.changes.run(async () => {
+      const { folders } = this.deps;
+      const folder = await this.find(given);
+      if (folder.use === 'emptied') return folder.path;
+      await Promise.all(folders.added.map((one) => one.check()));
+      await this.requireReadable(folder);
+      const others = folders.all.filter((one) => one !== folder && one.takesFiles);
+      const leaving = folders.all.filter((one) => one === folder || one.use === 'emptying');
+      const needed = leaving
+        .filter(({ disk }) => !others.some((other) => other.disk?.device === disk?.device))
+        .reduce((sum, one) => sum + folders.contentOf(one).bytes, 0);
+      const free = others.length === 0 ? 0 : folders.room((one) => one !== folder);
+      if (needed > free || (others.length === 0 && folder.isFirst))
+        throw storageErrors('no-room', { folder: folder.path, needed: formatBytes(needed), free: formatBytes(free) });
+      this.setUse(folder, 'emptying');
+      return folder.path;
+    });
+  }
+
+  /**
+   * Waits until a folder is empty.
+   * @throws `storage/stuck`, `storage/unavailable`, `storage/cancelled`
+   */
+  async untilEmptied(given: string, onProgress: (progress: EmptyingProgress) => void, signal: AbortSignal) {
+    const { folders, clock } = this.deps;
+    const folder = await this.find(given);
+    for (; folder.use !== 'emptied'; await sleep(clock, PROGRESS_MS, signal)) {
+      const left = { ...folders.contentOf(folder), oldCopies: folder.surplus.size };
+      if (folder.use === 'open') throw storageErrors('cancelled', { folder: folder.path });
+      if (folder.obstacle !== undefined) throw storageErrors('stuck', { folder: folder.path, reason: folder.obstacle });
+      if (!folder.isReadable) throw storageErrors('unavailable', { folder: folder.path, reason: folder.reason });
+      if (folder.isFirst && left.files + left.oldCopies === 0) return;
+      onProgress(left);
+    }
+  }
+
+  /**
+   * Stops using an emptied folder. With `abandon`, any folder is dropped, and its files are left as they are.
+   * @throws `storage/unknown`, `storage/first`, `storage/not-emptied`
+   */
+  remove(given: string, { abandon = false } = {}): Promise<string> {
+    return this.changes.run(async () => {
+      const { folders, monitor, log } = this.deps;
+      const folder = await this.find(given);
+      if (folder.isFirst) throw storageErrors('first', { folder: folder.path });
+      await folder.check();
+      if (!abandon && folder.use !== 'emptied') await this.closeIfEmpty(folder);
+      const isEmptied = folder.use === 'emptied';
+      if (!abandon && !isEmptied) throw storageErrors('not-emptied', { folder: folder.path });
+      const isPresent = folder.isWritable;
+      this.save(folders.added.filter((one) => one !== folder));
+      monitor.detach(folder);
+      if (!folders.hasSeveral) folders.first.use = 'open';
+      log.info({ folder: folder.path, isEmptied }, 'removed a storage folder');
+      if (isEmptied && isPresent) {
+        await folder
+          .guard(removeStorageRoot(folder.root))
+          .catch((error: unknown) => log.warn({ reason: describeError(error) }, 'failed to tidy a storage folder'));
+      }
+      return folder.path;
+    });
+  }
+
+  private async prepare(given: string): Promise<AddedFolderRecord> {
+    const { folders, clock, random } = this.deps;
+    const work = async (): Promise<AddedFolderRecord> => {
+      const path = await resolveStoragePath(given);
+      const own = await Promise.all([this.owner.dataFolder, folders.first.root].map((one) => realpath(one)));
+      rejectFolderOverlap(path, [...own, ...this.paths]);
+      if (folders.added.length >= STORAGE_FOLDERS_MAX) throw storageErrors('too-many', { max: STORAGE_FOLDERS_MAX });
+      return { id: await prepareStorageRoot(random, path, this.owner.peerId), path, use: 'open' };
+    };
+    return runWithTimeout(clock, ADD_MS, undefined, (limit) => raceWithAbortSignal(work(), limit)).catch((cause) => {
+      throw isDomainError(cause) ? cause : storageErrors('unwritable', { folder: given, reason: describeError(cause) });
+    });
+  }
+
+  private async lookUp(given: string): Promise<StorageFolder | undefined> {
+    const { folders, clock } = this.deps;
+    const named = (path: string | undefined) =>
+      path === this.owner.dataFolder ? folders.first : folders.all.find((one) => one.path === path);
+    const resolve = (limit: AbortSignal) => raceWithAbortSignal(realpath(given), limit);
+    return named(given) ?? named(await runWithTimeout(clock, ADD_MS, undefined, resolve).catch(() => undefined));
+  }
+
+  private async find(given: string): Promise<StorageFolder> {
+    const folder = await this.lookUp(given);
+    if (folder === undefined) throw storageErrors('unknown', { folder: given });
+    return folder;
+  }
+
+  private async requireReadable(folder: StorageFolder): Promise<void> {
+    await folder.check();
+    if (!folder.isReadable) throw storageErrors('unavailable', { folder: folder.path, reason: folder.reason });
+  }
+
+  private save(added: readonly AddedFolderRecord[], isFirstEmptying = this.deps.folders.first.use !== 'open'): void {
+    const records = added.map(({ id, path, use }) => ({ id, path, use }));
+    updateBlobLocations(this.owner.dataFolder, { added: records, isFirstEmptying });
+  }
+
+  private setUse(folder: StorageFolder, use: AddedFolderRecord['use']): void {
+    const { added, first } = this.deps.folders;
+    const records = added.map((one) => ({ id: one.id, path: one.path, use: one === folder ? use : one.use }));
+    if (added.length > 0) this.save(records, (folder === first ? use : first.use) !== 'open');
+    folder.use = use;
+    folder.obstacle = undefined;
+    for (const one of this.deps.folders.all) this.retryAt.delete(one);
+    this.wakeup.wake();
+  }
+
+  private async closeIfEmpty(folder: StorageFolder): Promise<void> {
+    const { use } = folder;
+    const isEmpty = await this.mover.isEmpty(folder, (id) => this.deps.monitor.recordFile(folder, id));
+    // A read-only disk keeps its old copies, which do not matter once every blob is read from elsewhere.
+    const isUnneeded =
+      folder.health === 'read-only' &&
+      folder.isScanned &&
+      folder.blobs.size === 0 &&
+      this.surplus?.isDispensable(folder) === true;
+    if (!(isEmpty || isUnneeded) || folder.use !== use) return;
+    this.setUse(folder, 'emptied');
+    this.deps.log.info({ folder: folder.path }, 'a storage folder is empty');
+  }
+
+  private get surplus(): SurplusFileResolver | undefined {
+    const { findPathUsers } = this;
+    return findPathUsers && new SurplusFileResolver({ ...this.deps, findPathUsers });
+  }
+
+  private beginMoving(): void {
+    const { folders, clock } = this.deps;
+    const { surplus } = this;
+    if (this.isMoving || surplus === undefined || !folders.hasSeveral) return;
+    this.isMoving = true;
+    this.background.repeat('move files between storage folders', {
+      clock,
+      wakeup: this.wakeup,
+      pass: async (signal) => {
+        for (const folder of folders.all) await this.moveDue(folder, signal);
+        return PASS_MS;
+      },
+    });
+    this.background.repeat('delete surplus files', {
+      clock,
+      pass: async (signal) => {
+        await surplus.resolveAll(signal);
+        return PASS_MS;
+      },
+    });
+  }
+
+  private async moveDue(folder: StorageFolder, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.deps;
+    if (!folder.isReadable || !folder.isScanned || clock.monotonic() < (this.retryAt.get(folder) ?? 0)) return;
+    try {
+      if (folder.use === 'emptying') {
+        await this.mover.empty(folder, signal);
+        if (!folder.isFirst && folder.use === 'emptying') await this.closeIfEmpty(folder);
+        if (folder.surplus.size === 0) folder.obstacle = undefined;
+      } else if (folder.isFirst) {
+        const wanted = this.mover.countCrowdingBytes();
+        const bytes = wanted > 0 ? await this.mover.relieve(wanted, signal) : 0;
+        if (bytes > 0) log.info({ bytes }, 'moved files off the first disk, to keep space for uploads and jobs');
+        if (bytes < wanted) this.retryAt.set(folder, clock.monotonic() + RETRY_MS);
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      folder.obstacle = getErrorMessage(error);
+      this.retryAt.set(folder, clock.monotonic() + RETRY_MS);
+      log.warn({ folder: folder.path, reason: folder.obstacle }, 'failed to move files; will retry');
+    }
+  }
+}

@@ -1,0 +1,58 @@
+/** The state of a node's storage folders, as commands, pages and metrics report it. */
+import type { StorageFolderSet } from './folder-set.js';
+import type { StorageFolder } from './storage-folder.js';
+
+export const STORAGE_FOLDER_STATES = [
+  'ok',
+  'full',
+  'emptying',
+  'emptied',
+  'scanning',
+  'read-only',
+  'missing',
+  'unresponsive',
+] as const;
+
+export interface StorageFolderStatus {
+  path: string;
+  state: (typeof STORAGE_FOLDER_STATES)[number];
+  isFirst: boolean;
+  /** What is wrong with the disk, or why emptying does not advance. */
+  problem: string | null;
+  /** The figures are null while the folder cannot be read. */
+  files: number | null;
+  bytes: number | null;
+  freeBytes: number | null;
+  sizeBytes: number | null;
+  /** An earlier folder on the same file system, whose free space is therefore the same. */
+  sharesDiskWith: string | null;
+}
+
+export interface StorageStatus {
+  folders: StorageFolderStatus[];
+  /** The files of missing folders that have not been fetched again. */
+  unavailable: { files: number; bytes: number };
+}
+
+export function describeStorageFolder(folder: StorageFolder, folders: StorageFolderSet): StorageFolderStatus {
+  const { path, isFirst, isReadable, disk } = folder;
+  const content = isReadable ? folders.contentOf(folder) : { files: null, bytes: null };
+  const twin = folders.all.find((one) => isReadable && one.isReadable && one.disk?.device === disk?.device);
+  const state = getFolderState(folder, content.files);
+  const fault = folder.health === 'ok' || state === 'emptied' ? undefined : folder.reason;
+  return {
+    ...{ path, state, isFirst, problem: fault ?? (state === 'emptying' ? folder.obstacle : undefined) ?? null },
+    ...content,
+    freeBytes: isReadable ? folder.freeBytes : null,
+    sizeBytes: isReadable ? (disk?.sizeBytes ?? null) : null,
+    sharesDiskWith: twin === undefined || twin === folder ? null : twin.path,
+  };
+}
+
+function getFolderState(folder: StorageFolder, files: number | null): StorageFolderStatus['state'] {
+  if (folder.use === 'emptied') return 'emptied';
+  if (folder.health !== 'ok') return folder.health;
+  if (!folder.isScanned) return 'scanning';
+  if (folder.use === 'open') return folder.space.room() > 0 ? 'ok' : 'full';
+  return folder.isFirst && files === 0 && folder.surplus.size === 0 ? 'emptied' : 'emptying';
+}
