@@ -84,6 +84,7 @@ export const NETWORK_E2E_FILES = [
   'provenance',
   'recent-changes',
   'relays',
+  'storage-folders',
   'reload-and-logs',
   'second-client',
   'tool-credentials',
