@@ -68,6 +68,18 @@ groups:
           action: >-
             Enlarge the disk, set quotas, or lower capacityBytes to accept fewer copies from other nodes.
 
+      - alert: GalaxyStorageFolderDown
+        expr: galaxy_storage_folder_state{state=~"missing|unresponsive|read-only"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The storage folder {{ $labels.path }} of {{ $labels.instance }} is {{ $labels.state }}"
+          description: >-
+            An added disk takes no new files. Unless it is read-only, its files are available only from other holders.
+          action: >-
+            Mount or repair the disk. If it is permanently lost, use `galaxy-node storage remove --abandon`.
+
       - alert: GalaxyFilesDamaged
         expr: galaxy_scrub_damaged_files + galaxy_scrub_unreadable_files > 0
         for: 30m

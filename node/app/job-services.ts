@@ -56,7 +56,7 @@ export async function createJobManager(
       {
         executor: pool,
         coordinator: () => membership.record?.coordinator,
-        storageFolders: () => blobs.folders?.paths ?? [],
+        storageFolders: () => blobs.folders?.hiddenPaths ?? [],
         clock,
         log: logger,
       },

@@ -89,7 +89,7 @@ export class BlobMover {
   countCrowdingBytes(): number {
     const { folders, index } = this.deps;
     let room = folders.first.space.room();
-    if (room >= folders.workBytes / 2) return 0;
+    if (!folders.hasSeveral || room >= folders.workBytes / 2) return 0;
     for (const id of folders.first.surplus.keys()) room += index.size(id) ?? 0;
     const wanted = room >= folders.workBytes / 2 ? 0 : folders.workBytes - room;
     // Taking at most half of the other disks' space keeps them from filling up in place of the first.

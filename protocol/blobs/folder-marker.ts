@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:fs';
 import { access, mkdir, open, readdir, readFile, realpath, rm, rmdir, stat } from 'node:fs/promises';
-import { join, sep } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { fsyncPath } from '../runtime/folders.js';
@@ -23,7 +23,7 @@ export type FolderMarker = z.output<typeof markerSchema>;
 
 export type FolderProbe =
   | { health: 'ok' | 'read-only'; disk: DiskMeasurement }
-  | { health: 'missing' | 'unresponsive'; reason: string };
+  | { health: 'missing' | 'unresponsive'; reason: string; mountPoint?: string | undefined };
 
 /** Checks the marker and measures the disk. Returns undefined if that was impossible for a reason other than the disk. */
 export async function probeStorageRoot(
@@ -45,10 +45,18 @@ export async function probeStorageRoot(
   } catch (error) {
     const code = getErrnoCode(error) ?? describeError(error);
     if (PROCESS_ERROR_CODES.includes(code)) return undefined;
-    const isAbsent = code === 'ENOENT' || code === 'ENOTDIR';
-    const reason = isAbsent ? 'its disk is not mounted, or another disk is' : `its disk cannot be read (${code})`;
-    return { health: 'missing', reason };
+    if (code !== 'ENOENT') return { health: 'missing', reason: `its disk cannot be read (${code})` };
+    const mountPoint = await findEmptyParent(dirname(root));
+    return { health: 'missing', reason: 'its disk is not mounted there', mountPoint };
   }
+}
+
+/** Returns the nearest existing parent of a path, if that is empty. */
+async function findEmptyParent(path: string): Promise<string | undefined> {
+  const parent = dirname(path);
+  const names = await readdir(parent).catch(() => undefined);
+  if (names === undefined && parent !== path) return findEmptyParent(parent);
+  return names?.length === 0 ? parent : undefined;
 }
 
 /**

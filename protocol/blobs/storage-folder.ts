@@ -53,6 +53,8 @@ export class StorageFolder {
   /** Whether the files have been compared with the records since the health last changed. */
   isScanned: boolean;
   disk: DiskMeasurement | undefined;
+  /** The empty folder above a `path` that does not exist. */
+  mountPoint: string | undefined;
   /** The size of each blob that is read from here. Empty for the first folder, which has all other blobs. */
   blobs = new Map<BlobId, number>();
   bytes = 0;
@@ -167,6 +169,7 @@ export class StorageFolder {
     if (found === undefined || signal.aborted) return;
     const before = this.health;
     this.health = found.health;
+    this.mountPoint = 'disk' in found ? undefined : found.mountPoint;
     if ('disk' in found) {
       this.disk = found.disk;
       this.writtenBytes -= written;

@@ -26,11 +26,10 @@ import { type BlobPathUsers, SurplusFileResolver, type SurplusFileResolverDeps }
 
 const PASS_MS = 3000;
 const PROGRESS_MS = 500;
-/** The pause after moves that failed or freed too little, which may have gone through every blob. */
 const RETRY_MS = 60_000;
+/** The pause after too little could be moved off the first disk, which took a look at every blob there. */
+const RELIEF_RETRY_MS = 600_000;
 const ADD_MS = 60_000;
-/** The share of the disks' size that background fetches of a missing folder's files leave free. */
-const REFETCH_RESERVE_SHARE = 0.1;
 
 export interface StorageFolderOwner {
   dataFolder: string;
@@ -59,7 +58,7 @@ export class StorageFolders {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly changes = new Semaphore(1);
-  private readonly retryAt = new WeakMap<StorageFolder, number>();
+  private readonly retryAt = new Map<StorageFolder, number>();
   private findPathUsers: (() => BlobPathUsers) | undefined;
   private isMoving = false;
 
@@ -77,6 +76,11 @@ export class StorageFolders {
     return this.deps.folders.added.map(({ path }) => path);
   }
 
+  /** What jobs may not see: the added folders, and the empty mount points on which missing ones may return. */
+  get hiddenPaths(): string[] {
+    return this.deps.folders.added.flatMap(({ path, mountPoint }) => (mountPoint ? [path, mountPoint] : [path]));
+  }
+
   /** When blobs last became unavailable with their folder, in Unix milliseconds. */
   get lostAt(): number | undefined {
     return this.deps.monitor.lostAt;
@@ -90,10 +94,7 @@ export class StorageFolders {
   /** Whether a blob of a missing folder may be fetched in the background, without filling the remaining disks. */
   hasRoomToRefetch(id: BlobId): boolean {
     const { folders, index } = this.deps;
-    const sizes = new Map(folders.all.filter((one) => one.takesFiles).map(({ disk }) => [disk?.device, disk]));
-    const total = [...sizes.values()].reduce((sum, disk) => sum + (disk?.sizeBytes ?? 0), 0);
-    const reserve = Math.min(folders.workBytes, total * REFETCH_RESERVE_SHARE);
-    return folders.room() - (index.damage(id)?.size ?? 0) >= reserve;
+    return folders.room() - (index.damage(id)?.size ?? 0) >= folders.workBytes;
   }
 
   isReadOnly(path: string): boolean {
@@ -158,6 +159,7 @@ export class StorageFolders {
       this.beginMoving();
       await this.requireReadable(folder);
       await monitor.rescan(folder);
+      this.retryNow();
       this.deps.log.info({ folder: folder.path }, 'added a storage folder');
       return folder.path;
     });
@@ -275,7 +277,11 @@ export class StorageFolders {
     if (added.length > 0) this.save(records, (folder === first ? use : first.use) !== 'open');
     folder.use = use;
     folder.obstacle = undefined;
-    for (const one of this.deps.folders.all) this.retryAt.delete(one);
+    this.retryNow();
+  }
+
+  private retryNow(): void {
+    this.retryAt.clear();
     this.wakeup.wake();
   }
 
@@ -332,7 +338,7 @@ export class StorageFolders {
         const wanted = this.mover.countCrowdingBytes();
         const bytes = wanted > 0 ? await this.mover.relieve(wanted, signal) : 0;
         if (bytes > 0) log.info({ bytes }, 'moved files off the first disk, to keep space for uploads and jobs');
-        if (bytes < wanted) this.retryAt.set(folder, clock.monotonic() + RETRY_MS);
+        if (bytes < wanted) this.retryAt.set(folder, clock.monotonic() + RELIEF_RETRY_MS);
       }
     } catch (error) {
       signal.throwIfAborted();

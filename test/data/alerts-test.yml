@@ -60,6 +60,8 @@ tests:
     input_series:
       - { series: 'galaxy_copies_at_risk_age_seconds{instance="risky"}', values: 90000+60x70 }
       - { series: 'galaxy_copies_at_risk_age_seconds{instance="repaired"}', values: 90000+60x40 0x30 }
+      - { series: 'galaxy_storage_folder_state{instance="unplugged",path="/b",state="missing"}', values: 1x70 }
+      - { series: 'galaxy_storage_folder_state{instance="steady",path="/b",state="missing"}', values: 0x70 }
       - { series: 'galaxy_scrub_damaged_files{instance="rotten"}', values: 2x70 }
       - { series: 'galaxy_scrub_unreadable_files{instance="rotten"}', values: 0x70 }
       - { series: 'galaxy_http_requests_total{instance="failing",route="gateway",status="5xx"}', values: 0+10x70 }
@@ -83,6 +85,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="GalaxyCopiesAtRisk",instance="risky"}', value: 1 }
           - { labels: '{alertname="GalaxyFilesDamaged",instance="rotten"}', value: 1 }
+          - { labels: '{alertname="GalaxyStorageFolderDown",instance="unplugged"}', value: 1 }
           - { labels: '{alertname="GalaxyFilesLost",instance="bereft"}', value: 1 }
           - { labels: '{alertname="GalaxyRequestsFailing",instance="failing"}', value: 1 }
           - { labels: '{alertname="GalaxyJobsFailing",instance="broken"}', value: 1 }

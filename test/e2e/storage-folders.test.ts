@@ -129,7 +129,8 @@ describe.skipIf(!canRun)('a standalone node with several disks', () => {
   it('reports an unmounted disk, writes nothing under its mount point, and resumes when it returns', async () => {
     const last = files.at(-1) as (typeof files)[number];
     unplug('b');
-    await expect(visitor.download(last.id)).rejects.toThrow(/disk that holds it is not available/);
+    const refused = await visitor.fetch(`/api/datasets/${last.id}/display?to_ext=data`);
+    expect([refused.status, refused.body.toString()]).toEqual([503, expect.stringContaining('disk that holds it')]);
     const out = await submit('head -c 10 "$1" >"$out"', [last.id]);
     await visitor.waitForDataset((await visitor.paste(history, 'meanwhile\n')).id);
     const { health } = (await sendControlCommand(data, 'overview', {})) as NodeAdminOverviewReport;

@@ -297,6 +297,8 @@ export abstract class SimMachine {
       write: (...given) => write(() => systemDisk.write(...given)),
       create: (...given) => write(() => systemDisk.create(...given)),
       syncFolder: (folder) => orDie(() => systemDisk.syncFolder(folder)),
+      // An added storage folder is always full, because the checks look for files in the data folder.
+      measure: async (folder) => ({ device: Number(folder.startsWith(`${this.folder}/`)), sizeBytes: 0, freeBytes: 0 }),
     };
   }
 

@@ -1,6 +1,6 @@
 /** Makes every background task of a simulated network fail, and checks that each is reported and resumes. */
 
-import { readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ROOT, readProjectFile } from '../../fixtures/docs/markdown.js';
@@ -105,6 +105,8 @@ it('every background task is reported when it keeps failing, and then resumes an
   failEveryTask(volunteer);
   await world.until(volunteer.start());
   await world.until(volunteer.running.connected);
+  mkdirSync(`${fourth.folder}-disk`);
+  await world.until(fourth.command('storage-add', { folder: `${fourth.folder}-disk` }));
   await world.until(local.getReady(first));
   await world.until(first.command('user-local-only', { login: local.name, localOnly: true }));
   local.isLocalOnly = true;

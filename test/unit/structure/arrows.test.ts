@@ -375,6 +375,8 @@ const FOREGROUND_LOOPS = [
   'protocol/blobs/read-through.ts',
   'protocol/blobs/scrub.ts',
   'protocol/blobs/small-gets.ts',
+  // A command waits in this loop, and gets its error.
+  'protocol/blobs/storage-folders.ts',
   'protocol/ops/backup/lock.ts',
   'protocol/ops/usage/collector.ts',
 ];

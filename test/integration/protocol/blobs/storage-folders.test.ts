@@ -222,6 +222,13 @@ describe('a missing folder', () => {
     expect([isOn('data', refetched), isOn('b', kept), fixture.blobs.has(erased)]).toEqual([true, true, false]);
   });
 
+  it('has its mount point hidden from the jobs that start meanwhile', async () => {
+    await add('b/galaxy');
+    await unmount('b');
+    await folders().measure();
+    expect(folders().hiddenPaths).toEqual([at('b/galaxy'), at('b')]);
+  });
+
   it('includes one that does not respond', async () => {
     await add('b');
     const blob = await put(1);

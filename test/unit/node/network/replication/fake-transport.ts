@@ -19,6 +19,7 @@ export class FakeHolder {
   connected = true;
   freeBytes = 1e12;
   boot = 1;
+  lostAt: number | undefined;
   /** Whether every call to this holder fails. */
   failing = false;
   /** If set, calls to this holder block until the promise resolves. */
@@ -35,8 +36,8 @@ export class FakeHolder {
   }
 
   get holder(): ReplicaHolder {
-    const { peer, domain, kind, freeBytes, serving, connected, boot } = this;
-    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected, boot };
+    const { peer, domain, kind, freeBytes, serving, connected, boot, lostAt } = this;
+    return { peer, domain, kind, capacityBytes: 1e12, freeBytes, serving, connected, boot, lostAt };
   }
 }
 

@@ -104,6 +104,19 @@ describe('holder audits', () => {
     expect([askedOf('a'), askedOf('b')]).toEqual([[], ['x']]);
   });
 
+  it('run at once, and once, when a holder announces the loss of a disk', async () => {
+    const { start, pass, askedOf, copies, holders } = await createFixture({ ab: ['x'] });
+    await start();
+    holders.of('b').blobs.delete('x');
+    Object.assign(holders.of('b'), { lostAt: 5 });
+    Object.assign(holders.of('a'), { lostAt: 7 });
+    for (let times = 0; times < 3; times++) {
+      holders.changed();
+      await pass(1);
+    }
+    expect([await copies('x'), askedOf('a')]).toEqual(['a', ['x']]);
+  });
+
   it('resume where they stopped after a restart', async () => {
     const blobs = Array.from({ length: 1500 }, (_, n) => `blob ${n}`);
     const { start, until, askedOf, lane, clock } = await createFixture({ a: blobs });
