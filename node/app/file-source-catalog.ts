@@ -1,6 +1,7 @@
 /** Builds the catalogue of file sources, and keeps it current with a node's options. Part of the composition root. */
 import { isAnonymousAccount } from '../../protocol/account/kinds/account.js';
 import type { AccountRecord } from '../../protocol/account/records.js';
+import { listAddedFolders } from '../../protocol/blobs/location-file.js';
 import { needsEmailVerification } from '../accounts/admission/policy.js';
 import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../data/file-sources/catalog.js';
 import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
@@ -38,7 +39,8 @@ function getCurrentNames({ accounts }: CoreParts, record: AccountRecord | undefi
 
 /** Returns the folders in which a node stores its own data. */
 export function listOwnFolders(options: NodeOptions): string[] {
-  return [options.dataFolder, options['storage.sharedFolder'] ?? []].flat();
+  const added = listAddedFolders(options.dataFolder).map(({ path }) => path);
+  return [options.dataFolder, options['storage.sharedFolder'] ?? [], added].flat();
 }
 
 /** Returns undefined if neither option is set. */

@@ -5,6 +5,7 @@ import { rejectDataFolderOverlap } from '../data/file-sources/source-folder.js';
 import type { JobManager } from '../jobs/manager.js';
 import { listPersistedJobRunStates } from '../jobs/run-folder/run-state.js';
 import type { NodeCore } from './core.js';
+import { readFileSourceConf } from './file-source-catalog.js';
 
 /** Adds the service that moves files. It must start after the jobs, whose inputs it may not delete. */
 export function addFileMoving({ blobs, folder, lifecycle, runtime }: NodeCore, jobs?: Pick<JobManager, 'listRuns'>) {
@@ -29,7 +30,14 @@ export function createNodeStorageCommands(
   if (blobs.folders === undefined) return undefined;
   return createStorageCommands({
     folders: blobs.folders,
-    rejectExposed: (path) => rejectDataFolderOverlap(options['uploads.fileSources'], path),
+    async rejectExposed(path) {
+      // A stopped node has not read the file, and a running one may have an earlier version of it.
+      const conf = await readFileSourceConf({ ...options, dataFolder: folder.path });
+      const configured = [...(conf?.sources ?? []), ...core.fileSourceCatalog.conf.sources].flatMap((source) =>
+        source.folder === undefined ? [] : [{ ...source.identity, folder: source.folder }],
+      );
+      await rejectDataFolderOverlap([...options['uploads.fileSources'], ...configured], path);
+    },
     countRunningJobs: () =>
       (jobs?.listRuns() ?? listPersistedJobRunStates(folder.file('jobs'))).filter(
         ({ spec }) => spec?.work.kind === 'command',
