@@ -105,6 +105,11 @@ export class LoginVerifier {
     return record !== undefined && this.passwords.verify(record.passwordHash, password);
   }
 
+  /** Counts a wrong password whose attempt ends with another error. */
+  countFailure(login: string, from: string): void {
+    this.attempts.failed(login, from);
+  }
+
   /** Runs the check of a password under the limits on attempts. Calls must not be nested. */
   withThrottle<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
     return this.guesses.run(this.attempts.allowances(login, from), async () => {

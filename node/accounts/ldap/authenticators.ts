@@ -46,7 +46,10 @@ export class LdapAuthenticators implements AuthenticatorChain {
     return false;
   }
 
-  async signIn({ login, password }: PasswordAttempt, owner: LoginOwner | undefined): Promise<SignInResult | undefined> {
+  async signIn(
+    { login, password, from }: PasswordAttempt,
+    owner: LoginOwner | undefined,
+  ): Promise<SignInResult | undefined> {
     const { accounts } = this.deps;
     const names = getNames(login, owner);
     const local =
@@ -54,24 +57,28 @@ export class LdapAuthenticators implements AuthenticatorChain {
     const isHeldPassword = async () =>
       local !== undefined && accounts.isHome(local.account) && accounts.logins.matchesHeld(local.account, password);
     let failure: DomainError | undefined;
-    let isListed = false;
+    let isRejected = false;
     for (const { kind, directory } of selectAuthenticators(this.authenticators, names)) {
       if (kind === 'local' && (await isHeldPassword())) return undefined;
       if (directory === undefined) continue;
       try {
         const person = await new LdapDirectory(this.deps, directory).authenticate(names, password);
         if (typeof person !== 'string') return await this.admit(person);
-        isListed ||= person === 'rejected';
+        isRejected ||= person === 'rejected';
       } catch (error) {
         if (!isDomainError(error)) throw error;
         if (error.code.startsWith('ldap/')) this.deps.log.warn({ reason: error.message }, 'a directory sign-in failed');
         failure ??= error;
-        isListed = true;
       }
     }
+    const isListed = isRejected || failure !== undefined;
     if (local !== undefined && (!isListed || this.isSurelyLocal(login, local) || (await isHeldPassword())))
       return undefined;
-    if (failure !== undefined) throw failure;
+    if (failure !== undefined) {
+      // Otherwise one directory's outage would allow unlimited guesses at every other password.
+      if (isRejected || local !== undefined) accounts.logins.countFailure(login, from);
+      throw failure;
+    }
     await accounts.logins.verifyNobody();
     throw accountErrors('wrong-login');
   }

@@ -57,6 +57,9 @@ export interface PasswordRulesDeps extends Pick<AccountsDeps, 'institutions' | '
   logins: Pick<LoginVerifier, 'verifyNobody'>;
 }
 
+/** Asks the other members for an account while the coordinator is down. */
+type OwnerSearch = () => Promise<BlobOwnerAccount | undefined>;
+
 const SITES_NAMED_MAX = 3;
 
 export class PasswordRules {
@@ -104,19 +107,10 @@ export class PasswordRules {
     }
   }
 
-  /**
-   * Whether a request with this login's password may be passed on to the account's home. `search` finds an account of
-   * which this node has no log while the coordinator is down.
-   */
-  async mayForward(
-    login: string,
-    isRelayed: boolean,
-    search: () => Promise<BlobOwnerAccount | undefined>,
-  ): Promise<boolean> {
+  /** Whether a request with this login's password may be passed on to the account's home. */
+  async mayForward(login: string, isRelayed: boolean, search: OwnerSearch): Promise<boolean> {
     if (!this.isInUse) return true;
-    let owner = await this.findOwner(login);
-    const found = owner === undefined ? await search() : undefined;
-    if (found !== undefined) owner = await this.describe({ ...found, email: '', username: '' });
+    const owner = await this.searchOwner(login, search);
     if (owner === undefined || owner.isVouched) return false;
     return isRelayed || !this.chain?.hasDirectory || !(await this.chain.isListed(login, owner));
   }
@@ -141,8 +135,15 @@ export class PasswordRules {
     if (rights === 'use' && use === 'change') throw vouchingErrors('fixed-password');
   }
 
+  /** Finds the account with this login, even if only other members have its log and the coordinator is down. */
+  async searchOwner(login: string, search: OwnerSearch): Promise<LoginOwner | undefined> {
+    const owner = await this.findOwner(login);
+    const found = owner === undefined ? await search() : undefined;
+    return found === undefined ? owner : this.describe({ ...found, email: '', username: '' });
+  }
+
   /** Finds the account with this address or public name. While the coordinator is down, only local logs are searched. */
-  async findOwner(login: string, onOutage?: (error: unknown) => void): Promise<LoginOwner | undefined> {
+  private async findOwner(login: string, onOutage?: (error: unknown) => void): Promise<LoginOwner | undefined> {
     const { accounts, accountLog } = this.deps;
     const known = await accounts.byLogin(login).catch(async (error: unknown) => {
       if (!isDomainError(error, 'directory/away')) throw error;

@@ -12,7 +12,7 @@ const query = z.object({ login: z.string().min(1).max(2048) });
 /** Enough for a course behind one address. */
 const LOOKUPS_PER_CLIENT_MINUTE = 200;
 
-export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, options, clock }) => {
+export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, options, clock, server }) => {
   const quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
   app.get('/user/sign_in_site', SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
@@ -21,7 +21,9 @@ export const signInSiteRoutes: ApiRouteModuleInstaller = (app, { accounts, optio
     reply.header('cache-control', 'no-store');
     if (passwordRules.sites().length === 0) return { url: null, is_unknown: false };
     if (!quota.take(getClientIpOrSubnet(request.clientAddress), clock.monotonic())) throw accountErrors('busy');
-    const owner = await passwordRules.findOwner(login);
+    const owner = await passwordRules.searchOwner(login, async () =>
+      server.detour?.()?.routes?.searchOwner({ login }, request.clientAddress),
+    );
     const isSite = vouched.isOffered && !isRelayedRequest(request);
     // Another institution's public name may also be a login of this one.
     const staysHere = isSite && (owner?.isOwn || !login.includes('@'));

@@ -121,6 +121,8 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     await use(server.authenticator(), LOCAL_AUTHENTICATOR);
     await expectCause(/ECONNREFUSED/);
     expect(await signIn('lo', 'local password')).toBe(local.account);
+    for (let n = 0; n < 10; n += 1) await signIn('lo', 'guess');
+    expect(await signIn('lo', 'guess')).toBe('accounts/too-many-attempts');
     expect(await access()).toEqual([true, true]);
   });
 
