@@ -46,6 +46,7 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     options['jobs.conf'],
     options['jobs.tpv'],
     catalog?.conf.secretFiles,
+    options['accounts.authConf'],
     findSecretFiles(options),
     listSystemPathsHiddenFromJobs(process.env),
   ];

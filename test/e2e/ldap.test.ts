@@ -1,12 +1,12 @@
 /** A directory's user in a network: sign-in from other addresses, a move, removal, and the institution's last node. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { type LdapServer, LOCAL_AUTHENTICATOR, startLdapServer, writeAuthConf } from '../support/ldap-server.js';
-import { killAllPrograms, runJsonCommand, scratchFolder } from '../support/processes.js';
+import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms, programPath } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
@@ -119,6 +119,18 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     expect((await useKey()).status).toBe(401);
     await ada.open(`${network.networkUrl}/network/go?to=/`);
     expect((await ada.api<{ username: string } | null>('/api/whoami'))?.username).toBeUndefined();
+  });
+
+  it('fetches the key while the coordinator is down, as ordinary users do', async () => {
+    await network.coordinator?.killGroup();
+    await eventually(
+      'Uppsala reaches the home',
+      async () => (await fetchKey(urlOf('uppsala'), 'bo')).status === 200,
+      60_000,
+    );
+    expect((await fetchKey(urlOf('uppsala'), 'fritz@example.org', getTestPassword('fritz'))).status).toBe(200);
+    expect((await fetchKey(urlOf('freiburg'), 'bo')).status).toBe(401);
+    await network.startCoordinator();
   });
 
   it("gets a password from the host's administrator once the institution's last node is gone", async () => {

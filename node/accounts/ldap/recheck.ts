@@ -78,7 +78,7 @@ async function findUsers(
   signal: AbortSignal,
 ): Promise<Map<VouchedUser, Finding>> {
   const findings = new Map<VouchedUser, Finding>();
-  if (source === ANY_LDAP_SOURCE && users.length === 0) return findings;
+  if (users.length === 0) return findings;
   for (const directory of chain.listDirectories()) {
     if (source !== ANY_LDAP_SOURCE && (source !== directory.settings.source || !directory.settings.isCheckable))
       continue;

@@ -1,6 +1,6 @@
 /**
- * Sends users whose institution has its own login to a node of that institution, before they type the password. The
- * password field of Galaxy's form stays locked until the node has looked the name up.
+ * Sends users whose institution has its own login to a node of that institution, before they type the password. Galaxy's
+ * form is not sent until the node has looked the name up.
  */
 (() => {
   const PANEL_ID = 'galaxy-sign-in-sites';
@@ -13,7 +13,7 @@
   }
 
   function createPanel(notice) {
-    const panel = create('div', { id: PANEL_ID, className: 'card card-body mb-3' });
+    const panel = create('div', { id: PANEL_ID, className: 'border-bottom mb-3 pb-2' });
     panel.append(create('p', { textContent: "To use your institution's password, sign in at its own Galaxy:" }));
     const list = create('div', { style: 'max-height:12rem;overflow-y:auto' });
     for (const { institution, url } of sites) {
@@ -37,17 +37,18 @@
 
   function guard(form, name, password) {
     const notice = create('p', { role: 'status', className: 'mb-0 font-weight-bold' });
-    form.before(createPanel(notice));
+    form.prepend(createPanel(notice));
     let cleared;
     const check = async () => {
       const login = name.value.trim();
-      if (login === '' || login === cleared) return login !== '';
-      password.readOnly = true;
-      const obstacle = await lookUp(login);
+      if (login === '') return false;
+      // The field stays open during the short wait, or a fast typist would lose characters.
+      const obstacle = login === cleared ? '' : await lookUp(login);
       if (login !== name.value.trim()) return false;
       notice.textContent = obstacle;
       password.readOnly = obstacle !== '';
       if (obstacle === '') cleared = login;
+      else password.value = '';
       return obstacle === '';
     };
     name.addEventListener('change', check);

@@ -15,6 +15,8 @@ import { CoordinatorPair } from '../../sim/standby/pair.js';
 import { RARE_JOB_TASKS } from '../../sim/task-faults.js';
 import { SimUserPopulation } from '../../sim/user-population.js';
 import { SimCluster } from '../../sim/world.js';
+import { LOCAL_AUTHENTICATOR, writeAuthConf } from '../../support/ldap-server.js';
+import { scratchFolder } from '../../support/processes.js';
 
 /** The tasks that no scripted scenario runs. This list may only shrink: extend the scenario for a new task. */
 const NOT_SIMULATED = [
@@ -47,6 +49,10 @@ const SIBLING = { ...TOOLS, institution: 'Uppsala' };
 /** One institution has three nodes, so that it can have a local-only account. */
 const SETUPS = { Uppsala: SIBLING, Freiburg: SIBLING, Lyon: SIBLING, Delft: TOOLS, Porto: TOOLS };
 
+/** A directory that applies to no user, so the simulated node never connects to it. */
+const UNUSED_DIRECTORY = `<authenticator><type>ldap</type><filter>False</filter><options><server>ldaps://127.0.0.1:1</server>
+  <bind-user>uid={username}</bind-user><bind-password>{password}</bind-password></options></authenticator>`;
+
 /** Lists the names that the source passes to `BackgroundTasks.repeat` and `retry`, their wrappers, and supervised timers. */
 function listTaskNames(): string[] {
   const files = ['coordinator', 'node', 'protocol'].flatMap((folder) =>
@@ -61,10 +67,14 @@ function listTaskNames(): string[] {
 }
 
 it('every background task is reported when it keeps failing, and then resumes and does its work', async () => {
+  const scratch = scratchFolder();
+  onTestFinished(() => scratch.remove());
+  const authConf = writeAuthConf(join(scratch.path, 'auth_conf.xml'), UNUSED_DIRECTORY, LOCAL_AUTHENTICATOR);
+  const options = { 'accounts.authConf': authConf, 'accounts.recheckSeconds': 30 };
   const world = await SimCluster.create({
     seed: SEED,
     nodes: 5,
-    setups: SETUPS,
+    setups: { ...SETUPS, Delft: { ...TOOLS, options } },
     successorOf: () => TOOLS,
     nodeOptions: {
       ...COMMON_OPTIONS.nodeOptions,

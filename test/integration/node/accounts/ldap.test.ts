@@ -1,4 +1,5 @@
 /** Sign-in through a real OpenLDAP server, at a node in this process. */
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { LdapService } from '../../../../node/accounts/ldap/ldap.js';
@@ -8,6 +9,7 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 import { openAccountHarness } from '../../../fixtures/node/import/account-harness.js';
+import { createSetupFixture } from '../../../fixtures/node/import/setup-fixture.js';
 import {
   getLdapGroupDn,
   LDAP_PEOPLE,
@@ -222,6 +224,16 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     expect(await ownerOfKey('a'.repeat(32))).toBe(accountOf(2));
     expect(await ldap.check()).toMatchObject({ revoked: [accountOf(2)], problems: [] });
     expect(await ownerOfKey('a'.repeat(32))).toBeUndefined();
+  });
+
+  it('is still used after an import, when the old server is gone', async () => {
+    const text = `<auth>${server.authenticator({ 'max-retries': '3' })}</auth>`;
+    const { apply, readOptions, removeOldServer } = await createSetupFixture({ 'old/config/auth_conf.xml': text });
+    const { findings } = await apply();
+    expect(findings).toContainEqual(expect.objectContaining({ detail: expect.stringContaining('max-retries') }));
+    removeOldServer();
+    const copy = readOptions()['accounts.authConf'] ?? '';
+    expect([readFileSync(copy, 'utf8'), statSync(copy).mode & 0o777]).toEqual([text, 0o600]);
   });
 
   it('gives an erased user a new account', async () => {
