@@ -51,6 +51,7 @@
       else password.value = '';
       return obstacle === '';
     };
+    name.addEventListener('input', () => password.removeAttribute('readonly'));
     name.addEventListener('change', check);
     password.addEventListener('focus', check);
     // A password manager fills both fields without entering either.
