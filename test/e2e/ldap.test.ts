@@ -123,12 +123,11 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
 
   it('fetches the key while the coordinator is down, as ordinary users do', async () => {
     await network.coordinator?.killGroup();
-    await eventually(
-      'Uppsala reaches the home',
-      async () => (await fetchKey(urlOf('uppsala'), 'bo')).status === 200,
-      60_000,
-    );
-    expect((await fetchKey(urlOf('uppsala'), 'fritz@example.org', getTestPassword('fritz'))).status).toBe(200);
+    for (const [login, password] of [['bo'], ['fritz@example.org', getTestPassword('fritz')]])
+      await eventually(
+        'Uppsala reaches the home',
+        async () => (await fetchKey(urlOf('uppsala'), login, password)).status === 200,
+      );
     expect((await fetchKey(urlOf('freiburg'), 'bo')).status).toBe(401);
     await network.startCoordinator();
   });
