@@ -70,9 +70,9 @@ async function startServers(): Promise<void> {
 async function addSource(url: string): Promise<void> {
   const { page } = browser;
   await page.goto(`${url}/user`);
-  await page.click('#manage-file-sources');
+  await page.getByText('Manage Your Repositories').click();
   await page.click('#create-button-my-repositories');
-  await page.click('[data-source-option-card-id=webdav] a[href$="/new"]');
+  await page.locator('[data-source-option-card-id=webdav]').getByText('Select', { exact: true }).click();
   const texts = {
     _meta_name: 'My cloud',
     url: webDav.connection.url,
@@ -86,7 +86,7 @@ async function addSource(url: string): Promise<void> {
   await browser.screenshot('1-wrong-password');
   await field('password').locator('input').fill(FILE_SERVER_LOGIN.password);
   await page.click('#submit');
-  await page.getByRole('cell', { name: 'My cloud' }).waitFor();
+  await page.locator('table', { hasText: 'My cloud' }).waitFor();
   await browser.screenshot('2-added');
 }
 
@@ -120,7 +120,7 @@ async function exportRun(url: string, invocation: string, name: string): Promise
   await browser.answerTo(/remote_files$/, 'GET', () => dialog().getByText('results', { exact: true }).click());
   await confirmDialog();
   await next();
-  await page.locator('.invocation-export-wizard input[type=text]').fill(name);
+  await page.fill('#exported-file-name', name);
   const response = await browser.answerTo(/write_store$/, 'POST', next);
   expect([response.status(), new URL(response.url()).origin]).toEqual([200, url]);
   await page.getByText('Export to remote source is complete!').waitFor();
