@@ -47,6 +47,7 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     options['jobs.tpv'],
     catalog?.conf.secretFiles,
     options['accounts.authConf'],
+    options['uploads.fileSourceTemplates'],
     findSecretFiles(options),
     listSystemPathsHiddenFromJobs(process.env),
   ];

@@ -46,6 +46,8 @@ export async function createUserSourceServices(core: NodeCore) {
       logConfigProblems(logger, loaded?.problems ?? []);
       fromFile = loaded?.templates ?? [];
       offerTemplates();
+      // Jobs must not see the templates' folders.
+      live.recompute();
       return registerKnownUsers(core);
     };
   };

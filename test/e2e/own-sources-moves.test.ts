@@ -82,7 +82,7 @@ async function addSource(url: string): Promise<void> {
   for (const [name, text] of Object.entries(texts)) await field(name).locator('input').fill(text);
   for (const name of ['writable', 'follow_account']) await field(name).locator('label.custom-control-label').click();
   await page.click('#submit');
-  await page.locator('.alert-danger', { hasText: /password|credentials/ }).waitFor();
+  await page.locator('.alert-danger', { hasText: /password|credentials/ }).scrollIntoViewIfNeeded();
   await browser.screenshot('1-wrong-password');
   await field('password').locator('input').fill(FILE_SERVER_LOGIN.password);
   await page.click('#submit');
@@ -115,12 +115,12 @@ async function exportRun(url: string, invocation: string, name: string): Promise
   await next();
   await page.click('[data-invocation-export-destination="remote-source"]');
   await next();
-  await page.click('#directory');
+  await page.getByPlaceholder('Click to select directory').click();
   await dialog().getByText('My cloud').click();
   await browser.answerTo(/remote_files$/, 'GET', () => dialog().getByText('results', { exact: true }).click());
   await confirmDialog();
   await next();
-  await page.fill('#exported-file-name', name);
+  await page.locator('.invocation-export-wizard input[type=text]').fill(name);
   const response = await browser.answerTo(/write_store$/, 'POST', next);
   expect([response.status(), new URL(response.url()).origin]).toEqual([200, url]);
   await page.getByText('Export to remote source is complete!').waitFor();

@@ -61,7 +61,7 @@ export const EMPTY_SOURCE_CONF: FileSourceConf = { sources: [], templates: [], s
 export interface UserFileSourceProvider {
   /** Whether users can have own sources at this node. */
   isInUse(): boolean;
-  readonly templates?: readonly Pick<FileSourceTemplate, 'trustsNames'>[];
+  readonly templates?: readonly Pick<FileSourceTemplate, 'trustsNames' | 'folder'>[];
   /** Returns a source that cannot be used as an `UnavailableFileSource`, so that it does not hide the others. */
   sourcesFor(account: string): Promise<OfferedFileSource[]>;
 }
@@ -120,7 +120,8 @@ export class FileSourceCatalog {
 
   /** Every local folder that a source exposes. */
   get exposedFolders(): string[] {
-    return [...this.conf.sources, ...this.options.sources].flatMap((one) => ('folder' in one && one.folder) || []);
+    const all = [...this.conf.sources, ...this.options.sources, ...(this.provider?.templates ?? [])];
+    return all.flatMap((one) => ('folder' in one && one.folder) || []);
   }
 
   /** Whether users' addresses or public names decide what they can reach. */

@@ -124,7 +124,7 @@ export class UserSourceResolver implements UserFileSourceProvider {
       // Users may be able to create symbolic links in the folders that they can name.
       if (!`${folder}${sep}`.startsWith(`${root}${sep}`)) throw new Error('outside the fixed folder');
       for (const own of this.deps.ownFolders()) await rejectDataFolderOverlap([{ ...source, folder }], own);
-      return { ...source, folder };
+      return { ...source, folder, isRealPath: true };
     };
     // One message for all causes reveals neither a path nor what exists outside the fixed folder.
     const located = locate().catch(() => 'its folder does not exist, or is outside what the template offers');

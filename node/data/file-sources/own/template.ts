@@ -53,6 +53,8 @@ export class FileSourceTemplate {
   readonly portable: TemplateDefinition | undefined;
   /** Whether a user's address or public name selects among the administrator's folders or accounts. */
   readonly trustsNames: boolean;
+  /** The local folder that contains the folders of all users. */
+  readonly folder: string | undefined;
   private readonly settings = new Map<string, TemplatePart[]>();
 
   /**
@@ -80,7 +82,7 @@ export class FileSourceTemplate {
       throw badTemplateError(
         'it would send values of its environment, or a fixed password, to a host that users choose',
       );
-    if (this.type === 'posix') this.fixedFolder({ username: 'name', email: 'name', id: 'name' });
+    if (this.type === 'posix') this.folder = this.requireBaseFolder();
     else this.checkShownSettings();
     this.portable = hasAdminSecrets || this.type === 'posix' ? undefined : this.toPortable();
     const hasNames = [...this.settings.values()].some((parts) => reads(parts, /^user\.(email|username)$/));
@@ -102,16 +104,21 @@ export class FileSourceTemplate {
 
   /** Returns the folder that a user's values must not lead out of: what precedes the first of them. */
   fixedFolder(user: TemplateInputs['user']): string {
+    return resolve(this.renderRootBefore(FROM_FORM, user));
+  }
+
+  private requireBaseFolder(): string {
+    const folder = this.renderRootBefore(FROM_USER, { username: '', email: '', id: '' });
+    if (isAbsolute(folder) && resolve(folder) !== '/') return resolve(folder);
+    throw badTemplateError('its root must begin with a fixed folder, such as /data/');
+  }
+
+  private renderRootBefore(scopes: RegExp, user: TemplateInputs['user']): string {
     const parts = this.settings.get('root') ?? [];
+    const at = parts.findIndex((part) => reads([part], scopes));
     const scope = this.scopeOf({ variables: {}, secrets: {}, user });
-    const before = (scopes: RegExp) => {
-      const at = parts.findIndex((part) => reads([part], scopes));
-      const text = renderTemplateText(at < 0 ? parts : parts.slice(0, at), scope);
-      return at < 0 ? text : text.slice(0, text.lastIndexOf('/') + 1);
-    };
-    if (!isAbsolute(before(FROM_USER)) || resolve(before(FROM_USER)) === '/')
-      throw badTemplateError('its root must begin with a fixed folder, such as /data/');
-    return resolve(before(FROM_FORM));
+    const text = renderTemplateText(at < 0 ? parts : parts.slice(0, at), scope);
+    return at < 0 ? text : text.slice(0, text.lastIndexOf('/') + 1);
   }
 
   private scopeOf({ variables, secrets, user }: TemplateInputs): TemplateScope {

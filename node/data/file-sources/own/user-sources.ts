@@ -13,7 +13,7 @@ import { describeError, isDomainError } from '../../../../protocol/runtime/error
 import { REDACTED } from '../../../../protocol/runtime/logging/redaction.js';
 import { type Random, randomHex } from '../../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
-import type { FileSource } from '../file-sources.js';
+import { type FileSource, USER_SOURCE_SCHEME } from '../file-sources.js';
 import { invalidSettingsError, userSourceErrors } from './errors.js';
 import {
   getSftpAddress,
@@ -200,7 +200,10 @@ export class UserSources {
       if (!isDomainError(error)) throw error;
       // A server may quote what it was sent.
       const message = secrets.reduce((text, secret) => text.replaceAll(secret, REDACTED), describeError(error));
-      return { stage: error.code === 'user-sources/unknown-template' ? 'template' : stage, message };
+      return {
+        stage: error.code === 'user-sources/unknown-template' ? 'template' : stage,
+        message: message.replaceAll(USER_SOURCE_SCHEME + names.uuid, () => `"${names.name}"`),
+      };
     }
   }
 

@@ -155,7 +155,8 @@ describe("a user's values", () => {
     const configuration = { type: 'posix', root, template_start: '@=', template_end: '=@' };
     const written = { id: 'one', variables: [{ name: 'x', type: 'path_component', validators }], configuration };
     expect(await build(written, { x: 'abc' })).toMatchObject({ folder: '/data/ada/abc' });
-    expect((await load(written)).fixedFolder(USER)).toBe('/data/ada');
+    const template = await load(written);
+    expect([template.folder, template.fixedFolder(USER)]).toEqual(['/data', '/data/ada']);
     await expect(build(written, { x: 'a1' })).rejects.toThrow('Use letters');
     await expect(build(written, { x: 'abcd' })).rejects.toThrow('length');
     await expect(build(written, { x: 'a/b' })).rejects.toThrow('single name');
