@@ -99,7 +99,7 @@ export class BucketWriter implements FileSourceWriter {
     const { text } = await this.send(path, { method: 'POST', key, query: { uploads: '' }, signal });
     const uploadId = findElementText(text, 'UploadId');
     if (!uploadId) throw this.error(path, 'its server does not support multipart uploads');
-    await this.record.update({ path, uploadId });
+    await this.record.update({ uploadId });
     return uploadId;
   }
 

@@ -75,11 +75,9 @@ export function getKeyFingerprint(key: string): string {
 }
 
 export function hostKeyChangedError({ source, uri, hostKey }: SshServer, expected: string): Error {
-  const remedy = source.uriRoot?.startsWith(USER_SOURCE_SCHEME)
-    ? 'add the source again'
-    : hostKey || source.hasUserHost
-      ? 'update the host key in the settings of the file source'
-      : `the administrator can run \`galaxy-node file-source forget-key ${source.id}\``;
+  let remedy = `the administrator can run \`galaxy-node file-source forget-key ${source.id}\``;
+  if (hostKey) remedy = "the administrator must update the source's host key";
+  if (source.uriRoot?.startsWith(USER_SOURCE_SCHEME)) remedy = 'remove this file source and add it again';
   return fileSourceErrors('host-key-changed', { uri, expected, remedy });
 }
 

@@ -1,6 +1,5 @@
-/** Decides which paths may be passed to a file source, and names partial and numbered files. No I/O. */
+/** Decides which paths may be passed to a file source, and names partial files. No I/O. */
 import { createHash } from 'node:crypto';
-import { posix } from 'node:path';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
 
@@ -31,12 +30,6 @@ export function getParentPath(path: string): string {
 
 export function joinSourcePath(...parts: string[]): string {
   return parts.filter((part) => part !== '').join('/');
-}
-
-/** Inserts a number before the endings, so that `a/reads.fastq.gz` becomes `a/reads (2).fastq.gz`. */
-export function getNumberedPath(path: string, number: number): string {
-  const [, stem, endings = ''] = /^(.+?)((?:\.[a-z][a-z0-9]{0,15}){0,2})$/is.exec(posix.basename(path)) ?? [];
-  return joinSourcePath(getParentPath(path), `${stem} (${number})${endings}`);
 }
 
 /**

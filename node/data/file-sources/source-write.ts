@@ -1,4 +1,4 @@
-/** Writes one file through any driver: chooses its name, stages it, verifies its size and then commits it. */
+/** Writes one file through any driver: stages it, verifies its size and then commits it. */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
@@ -6,28 +6,22 @@ import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
 import { IdleDeadline } from './idle-deadline.js';
 import type { FileSourceContent, FileSourceDeps, FileSourceWriter, MeteredContent } from './source-access.js';
-import { checkSourcePath, getNumberedPath } from './source-paths.js';
 import type { TransferRecord } from './transfer-record.js';
 
 /** Long, because some servers assemble or scan a large file before they respond. */
 export const WRITE_IDLE_MS = 5 * 60_000;
 const DISCARD_MS = 15_000;
 const SETTLE_MS = 3000;
-const NUMBER_MAX = 200;
 const FILE_CHUNK_BYTES = 2 ** 20;
 
 export interface FileSourceWriteOptions {
   /** Must be the same when a transfer is repeated, and differ between transfers. It may cover several paths. */
   transferId: string;
   signal: AbortSignal;
-  /** If the name is taken: throw `file-sources/exists` (the default), or write `name (2).ext`. Nothing is replaced. */
-  ifExists?: 'fail' | 'number' | undefined;
   onProgress?: ((sent: number, size: number | undefined) => void) | undefined;
 }
 
 export interface WrittenSourceFile {
-  /** Differs from the requested path if the name was numbered. */
-  path: string;
   size: number;
 }
 
@@ -39,46 +33,39 @@ export class FileSourceWrite {
   ) {}
 
   async run(content: FileSourceContent): Promise<WrittenSourceFile> {
-    const finished = await this.findFinished();
-    if (finished !== undefined) return finished;
-    const { source, path: wanted } = this.location;
-    const numberMax = this.options.ifExists === 'number' ? NUMBER_MAX : 1;
-    for (let number = 1; number <= numberMax; number++) {
-      const path = number === 1 ? wanted : getNumberedPath(wanted, number);
-      checkSourcePath({ source, path }, 'write');
-      if (await this.watch((signal) => this.deps.writer.stat(path, signal))) continue;
-      const size = await this.writeAs(path, content).catch(async (error: unknown) => {
-        await this.cleanUp(path);
-        throw error;
-      });
-      if (size !== undefined) return { path, size };
-      await this.deps.record.update({ path, size: undefined });
-      await this.cleanUp(path);
+    const finishedSize = await this.findFinishedSize();
+    if (finishedSize !== undefined) return { size: finishedSize };
+    if (await this.watch((signal) => this.deps.writer.stat(this.location.path, signal)))
+      throw fileSourceErrors('exists', { uri: this.uri });
+    try {
+      return { size: await this.transfer(content) };
+    } catch (error) {
+      await this.cleanUp();
+      throw error;
     }
-    throw fileSourceErrors('exists', { uri: this.uri });
   }
 
   private get uri(): string {
     return formatFileSourceUri(this.location.source, this.location.path);
   }
 
-  /** Returns the file if an earlier attempt has committed it, and otherwise removes what that attempt left behind. */
-  private async findFinished(): Promise<WrittenSourceFile | undefined> {
+  /** Returns the size if an earlier attempt has committed the file, and otherwise removes that attempt's leftover. */
+  private async findFinishedSize(): Promise<number | undefined> {
     const { writer, record } = this.deps;
     const earlier = await record.read();
     if (earlier === undefined) return undefined;
-    const { path, size } = earlier;
+    const [{ path }, { size }] = [this.location, earlier];
     const isUncommitted = await this.watch((signal) => writer.discard(path, signal));
     if (!isUncommitted && size !== undefined) {
       const found = await this.watch((signal) => writer.stat(path, signal));
-      if (found?.isFolder === false && found.size === size) return { path, size };
+      if (found?.isFolder === false && found.size === size) return size;
     }
     await record.clear();
     return undefined;
   }
 
-  /** Returns the size, or undefined if the name was taken during the transfer. */
-  private async writeAs(path: string, content: FileSourceContent): Promise<number | undefined> {
+  private async transfer(content: FileSourceContent): Promise<number> {
+    const { path } = this.location;
     const { writer, record } = this.deps;
     const size = await this.watch(async (signal, idle) => {
       const metered = await meterContent(content, idle, this.options.onProgress);
@@ -89,17 +76,21 @@ export class FileSourceWrite {
         sent === undefined ? 'the transfer ended early' : `${stored} bytes were stored instead of ${sent} bytes`;
       throw fileSourceErrors('failed', { uri: this.uri, reason });
     });
-    await record.update({ path, size });
-    if (!(await this.watch((signal) => writer.commit(path, signal)))) return undefined;
+    await record.update({ size });
+    if (!(await this.watch((signal) => writer.commit(path, signal)))) {
+      // A repeat must not take the other file for its own.
+      await record.update({ size: undefined });
+      throw fileSourceErrors('exists', { uri: this.uri });
+    }
     this.options.onProgress?.(size, size);
     return size;
   }
 
   /** Runs even after a cancellation. If it fails, the next attempt removes the leftover. */
-  private async cleanUp(path: string): Promise<void> {
+  private async cleanUp(): Promise<void> {
     const { clock, writer, record, idleMs = DISCARD_MS } = this.deps;
     await runWithTimeout(clock, Math.min(idleMs, DISCARD_MS), undefined, async (signal) => {
-      const isUncommitted = await raceWithAbortSignal(writer.discard(path, signal), signal);
+      const isUncommitted = await raceWithAbortSignal(writer.discard(this.location.path, signal), signal);
       if (isUncommitted || (await record.read())?.size === undefined) await record.clear();
     }).catch(() => {});
   }
@@ -126,13 +117,15 @@ async function meterContent(
   onProgress: FileSourceWriteOptions['onProgress'],
 ): Promise<MeteredContent & { getCompleteSize(): number | undefined }> {
   const size = 'file' in content ? (await stat(content.file)).size : content.size;
-  let completeSize = size;
+  let completeSize = 'file' in content ? size : undefined;
   const report: MeteredContent['report'] = (progress) => {
     idle.restart();
     if (progress !== undefined) onProgress?.(progress.sent, progress.size);
   };
   async function* read() {
     let bytes = 0;
+    // A server finishes when it has the announced size, but the stream can still fail after its last byte.
+    const heldBack: Uint8Array[] = [];
     const stream: AsyncIterable<Uint8Array> =
       'file' in content ? createReadStream(content.file, { highWaterMark: FILE_CHUNK_BYTES }) : content.open();
     const chunks = stream[Symbol.asyncIterator]();
@@ -144,7 +137,8 @@ async function meterContent(
         bytes += next.value.length;
         if (size !== undefined && bytes > size) throw new Error(`The data to export is longer than ${size} bytes.`);
         report({ sent: bytes, size });
-        yield next.value;
+        if (bytes === size) heldBack.push(next.value);
+        else yield next.value;
       }
     } finally {
       // A stream that hangs cannot be closed until it continues.
@@ -154,6 +148,7 @@ async function meterContent(
     if (size !== undefined && bytes < size)
       throw new Error(`The data to export ended after ${bytes} of ${size} bytes.`);
     completeSize = bytes;
+    yield* heldBack;
   }
   const file = 'file' in content ? content.file : undefined;
   return { size, file, read, report, getCompleteSize: () => completeSize };

@@ -13,7 +13,6 @@ const KEPT_MS = 14 * DAY_MS;
 const SWEEP_MARK = 'swept';
 
 const stateSchema = z.object({
-  path: z.string(),
   /** S3's id of an unfinished multipart upload. */
   uploadId: z.string().optional(),
   /** Set once the content is complete, just before it gets its name. */

@@ -20,7 +20,7 @@ const DEPTH_MAX = 32;
 
 const entrySchema = z.object({ Path: z.string(), Size: z.number(), ModTime: z.string(), IsDir: z.boolean() });
 
-type CommandOptions = Pick<RcloneCommand, 'signal' | 'settings'> & { idleMs?: number };
+type CommandOptions = Pick<RcloneCommand, 'signal' | 'settings' | 'onSuccess'> & { idleMs?: number };
 
 /** Runs a short command, and returns its output. */
 export async function callRclone(
@@ -119,22 +119,24 @@ export async function* readRemoteFile(
 
 /**
  * Rejects a path with a symbolic link in it, if the link could lead out of an SFTP source. rclone cannot tell where a
- * link leads, so a link is a name that exists although a listing without links omits it.
+ * link leads, so a link is a name that exists although a listing without links omits it. Also tells if that listing
+ * has shown the path to be missing.
  */
 export async function rejectRemoteLinks(
   deps: FileSourceDeps,
   location: RemoteLocation,
   signal: AbortSignal | undefined,
-): Promise<void> {
+): Promise<{ isMissing: boolean }> {
   const { source, path } = location;
-  if (!hidesLinks(location) || path === '') return;
+  if (!hidesLinks(location) || path === '') return { isMissing: false };
   const steps = path.split('/').map((_, index, names) => names.slice(0, index + 1).join('/'));
   const escaped = steps.map((step) => step.replace(/[*?[\]{}]/g, '\\$&'));
   const filters = [...escaped.map((step) => `+ /${step}/`), `+ /${escaped.at(-1)}`, '- **'];
   const args = [`--max-depth=${steps.length}`, ...filters.map((rule) => `--filter=${rule}`)];
   const found = await listEntries(deps, location, [...args, formatRemotePath(source, '')], signal).catch(ignoreMissing);
   const omitted = steps.find((step) => !found?.some(({ Path }) => Path === step));
-  if (omitted === undefined || (await statRemotePath(deps, location, signal, omitted)) === undefined) return;
+  if (omitted === undefined) return { isMissing: false };
+  if ((await statRemotePath(deps, location, signal, omitted)) === undefined) return { isMissing: true };
   const reason = 'it leads through a symbolic link';
   throw fileSourceErrors('bad-path', { uri: formatFileSourceUri(source, path), reason });
 }

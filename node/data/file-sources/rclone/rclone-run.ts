@@ -48,6 +48,8 @@ export interface RcloneCommand {
   input?: number | AsyncIterable<Uint8Array>;
   settings?: RemoteSettings;
   onBytes?: (bytes: number) => void;
+  /** Gets rclone's last messages, which may contain secrets. */
+  onSuccess?: (messages: readonly string[]) => void;
 }
 
 /** Yields the command's output, and throws if it fails. Errors name `location`. */
@@ -105,7 +107,9 @@ class RcloneRun {
   }
 
   awaitTurn({ kind, queueMs, signal }: RcloneCommand): Promise<() => void> {
-    const userSource = this.source.hasUserHost ? this.source.id : undefined;
+    const { id, hasUserHost, connection } = this.source;
+    // A source that is filled in from users' preferences has the same id for all of them.
+    const userSource = hasUserHost ? `${id} ${'user' in connection ? connection.user : ''}` : undefined;
     return runWithTimeout(this.deps.clock, queueMs, signal, (limit) =>
       awaitRcloneTurn({ kind, userSource }, limit),
     ).catch(() => {
@@ -130,6 +134,7 @@ class RcloneRun {
       const child = startRclone(this.program, [...args, ...timeouts], { cwd, env, stdin, onBytes });
       idle.signal.addEventListener('abort', child.kill);
       let inputFailure: { error: unknown } | undefined;
+      let inputEnded: Promise<unknown> = Promise.resolve();
       if (typeof input === 'object' && child.stdin !== null) {
         const guarded = async function* () {
           try {
@@ -145,7 +150,7 @@ class RcloneRun {
           }
         };
         // If rclone stops reading, its status says why.
-        pipeline(guarded, child.stdin).catch(() => {});
+        inputEnded = pipeline(guarded, child.stdin).catch(() => {});
       }
       try {
         for await (const chunk of child.stdout) {
@@ -153,7 +158,8 @@ class RcloneRun {
           yield chunk;
           idle.restart();
         }
-        await child.ended;
+        // With an empty file, rclone can finish before its input does.
+        if ((await child.ended).code === 0) await inputEnded;
       } catch (error) {
         if (inputFailure === undefined && !idle.signal.aborted) throw error;
       } finally {
@@ -165,6 +171,7 @@ class RcloneRun {
       if (inputFailure !== undefined) throw inputFailure.error;
       const ended = await child.ended;
       if (ended.code !== 0) throw await this.explain(ended, secrets);
+      command.onSuccess?.(ended.messages);
     } finally {
       idle.close();
     }

@@ -29,7 +29,7 @@ export class RcloneWriter implements FileSourceWriter {
   ) {}
 
   async stat(path: string, signal: AbortSignal): Promise<FileSourceStat | undefined> {
-    await rejectRemoteLinks(this.deps, this.locate(path), signal);
+    if ((await rejectRemoteLinks(this.deps, this.locate(path), signal)).isMissing) return undefined;
     const found = await statRemotePath(this.deps, this.locate(path), signal);
     if (!found?.isFolder || this.source.connection.type !== 'rclone') return found;
     // Object stores report every free name as an empty folder.
@@ -58,10 +58,20 @@ export class RcloneWriter implements FileSourceWriter {
   commit(path: string, signal: AbortSignal): Promise<boolean> {
     const target = formatRemotePath(this.source, path);
     return commits.take(`${this.source.id} ${target}`, async () => {
-      const args = ['moveto', '--ignore-existing', formatRemotePath(this.source, this.getPartialPath(path)), target];
-      await callRclone(this.deps, this.locate(path), args, { signal, idleMs: WRITE_IDLE_MS });
+      const args = [
+        'moveto',
+        '-v',
+        '--ignore-existing',
+        formatRemotePath(this.source, this.getPartialPath(path)),
+        target,
+      ];
+      let isMoved = false;
+      const onSuccess = (messages: readonly string[]) => {
+        isMoved = messages.some((message) => message.startsWith('Moved (server-side)'));
+      };
+      await callRclone(this.deps, this.locate(path), args, { signal, onSuccess, idleMs: WRITE_IDLE_MS });
       // rclone also succeeds if it has skipped the file.
-      return (await this.statPartial(path, signal)) === undefined;
+      return isMoved || (await this.statPartial(path, signal)) === undefined;
     });
   }
 

@@ -1,7 +1,8 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { DatasetCollectionService } from '../../../../node/data/collections/collections.js';
 import { getComputedDatasetState } from '../../../../node/data/datasets/item-info.js';
 import type { JobHandlerProcessPool } from '../../../../node/jobs/handler/handler-pool.js';
@@ -25,6 +26,8 @@ import {
   nextId,
   removeJobFixtures,
 } from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { buildRemoteSource, startWebDavServer } from '../../../support/file-servers/file-servers.js';
+import { itWithPrograms } from '../../../support/programs.js';
 import { createHandlerPool } from './real-handlers.js';
 
 const FASTA = '>one\nACGT\n>two\nTTTT\n';
@@ -206,6 +209,29 @@ describe('the job subsystem with real handlers and tools', () => {
     expect(state).toBe('error');
     expect(message).toContain('is no longer available in its original form');
   });
+
+  itWithPrograms('rclone')(
+    "imports from a user's WebDAV server through a handler, and stores no password",
+    async () => {
+      const server = await startWebDavServer(join(fixture.folder, 'shared'));
+      onTestFinished(() => server.stop());
+      writeFileSync(join(server.folder, 'a.fa'), FASTA);
+      await fixture.close();
+      fixture.options = {
+        fileSources: [buildRemoteSource(server, { hasUserHost: true })],
+        privateHosts: ['127.0.0.1'],
+      };
+      await fixture.open();
+      const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+        history: JOB_HISTORY_ID,
+        tool: '__DATA_FETCH__',
+        items: [{ ...UPLOAD_DEFAULTS, name: 'a.fa', source: { kind: 'url', url: 'gxfiles://lab/a.fa' } }],
+      });
+      expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
+      expect((await fixture.bytes(outputs.output0 ?? '')).toString()).toBe(FASTA);
+      expect(spawnSync('grep', ['-rlF', 'w0rd', fixture.folder]).status).toBe(1);
+    },
+  );
 
   it('checks the parameters against deferred data once it is fetched', async () => {
     const source = { kind: 'url', url: `base64://${btoa('1\t2\n')}` } as const;

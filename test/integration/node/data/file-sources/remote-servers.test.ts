@@ -13,6 +13,7 @@ import {
   stopAfterTest,
   streamOf,
 } from '../../../../fixtures/node/data/source-client.js';
+import { createTestAuthority, startTinyproxy } from '../../../../fixtures/node/remote/campus.js';
 import { FULL_FAULT, STUCK_FAULT, startFaultyFront } from '../../../../support/file-servers/faulty-front.js';
 import {
   buildRemoteSource,
@@ -78,7 +79,7 @@ describe.each(Object.entries(SERVERS))('%s', (_, start) => {
       ),
     ).rejects.toThrow('lost');
     expect(readdirSync(server.folder)).toEqual([]);
-    expect(await client.write('a', streamOf(half, half))).toEqual({ path: 'a', size: 6_000_000 });
+    expect(await client.write('a', streamOf(half, half))).toEqual({ size: 6_000_000 });
     expect(readFileSync(join(server.folder, 'a')).equals(Buffer.concat([half, half]))).toBe(true);
   });
 
@@ -120,13 +121,25 @@ describe('a WebDAV server', () => {
     await expectFailure(client.read('b'), 'down');
   });
 
+  it('gets no file from a stream that fails after its announced size', async () => {
+    const server = await stopAfterTest(startWebDavServer(createTestFolder()));
+    const client = new SourceClient(buildRemoteSource(server));
+    const failLate = async () => {
+      await client.list();
+      throw new Error('wrong checksum');
+    };
+    for (const text of ['12', ''])
+      await expect(client.write('a', { ...streamOf(text, failLate), size: text.length })).rejects.toThrow('checksum');
+    expect(readdirSync(server.folder)).toEqual([]);
+  });
+
   it('keeps a file that appears during the transfer', async () => {
     const server = await stopAfterTest(startWebDavServer(createTestFolder()));
     const client = new SourceClient(buildRemoteSource(server));
     const rival = streamOf('mine', () => writeFileSync(join(server.folder, 'a.txt'), 'hers'));
-    expect((await client.write('a.txt', rival, { ifExists: 'number' })).path).toBe('a (2).txt');
+    await expectFailure(client.write('a.txt', rival), 'exists');
     const texts = readdirSync(server.folder).map((name) => readFileSync(join(server.folder, name), 'utf8'));
-    expect(texts).toEqual(['mine', 'hers']);
+    expect(texts).toEqual(['hers']);
   });
 
   it("of a user cannot redirect to a private address, and its name is resolved only by the node's check", async () => {
@@ -228,5 +241,26 @@ describe('an SFTP server', () => {
     await expectFailure(client.list('in/out'), 'bad-path');
     await expectFailure(client.write('in/out/new/a', 'x'), 'bad-path');
     expect(readdirSync(outside)).toEqual(['secret']);
+  });
+});
+
+describe('a site with a forward proxy and a private authority', () => {
+  itWithPrograms(
+    'rclone',
+    'tinyproxy',
+    'openssl',
+  )('sends WebDAV and FTP through the proxy', async () => {
+    const [proxy, authority] = [await startTinyproxy(), createTestAuthority()];
+    const flags = [`--cert=${authority}`, `--key=${authority}`];
+    const plain = await stopAfterTest(startWebDavServer(createTestFolder(), { flags }));
+    const secure = { connection: { ...plain.connection, url: `https://127.0.0.1:${plain.port}` } };
+    await expectFailure(new SourceClient(buildRemoteSource(secure)).check(), 'failed', 'certificate');
+    const environment = { PATH: process.env.PATH, https_proxy: proxy.url, NODE_EXTRA_CA_CERTS: authority };
+    await new SourceClient(buildRemoteSource(secure, OWN), { environment, ...LOOPBACK }).check();
+    // The server names an address for data connections where nothing listens.
+    const ftp = await stopAfterTest(startFtpServer(createTestFolder(), { passiveHost: '127.0.0.2' }));
+    await new SourceClient(buildRemoteSource(ftp), { environment }).check();
+    for (const { port } of [plain, ftp])
+      await eventually('the proxy has logged', () => proxy.log().includes(`:${port}`));
   });
 });

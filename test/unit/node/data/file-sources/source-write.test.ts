@@ -32,7 +32,6 @@ it('shows a file only when it is complete, and reports progress', async () => {
   };
   const onProgress = (sent: number) => progress.push(sent);
   expect(await client.write('a/b/c.txt', streamOf('12', midway, '345'), { onProgress })).toEqual({
-    path: 'a/b/c.txt',
     size: 5,
   });
   expect(progress).toEqual([2, 5, 5]);
@@ -73,8 +72,7 @@ it('never replaces a file, even one that appears during the transfer', async () 
   const rival = streamOf('mine', () => writeFileSync(join(folder, 'r.fastq.gz'), 'hers'));
   await expectFailure(client.write('r.fastq.gz', rival, { transferId: 'same' }), 'exists');
   await expectFailure(client.write('r.fastq.gz', 'mine', { transferId: 'same' }), 'exists');
-  expect((await client.write('r.fastq.gz', 'mine', { ifExists: 'number' })).path).toBe('r (2).fastq.gz');
-  expect(readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))).toEqual(['mine', 'hers']);
+  expect(readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))).toEqual(['hers']);
 });
 
 it('repeats a transfer whose process ended before or after the rename', async () => {
@@ -84,8 +82,7 @@ it('repeats a transfer whose process ended before or after the rename', async ()
   await stalled.ended;
   expect(readdirSync(folder)).toHaveLength(1);
   for (const _ of [1, 2])
-    expect(await client.write('a', 'whole', { transferId: 'same', ifExists: 'number' })).toEqual({
-      path: 'a',
+    expect(await client.write('a', 'whole', { transferId: 'same' })).toEqual({
       size: 5,
     });
   expect(readdirSync(folder)).toEqual(['a']);
