@@ -200,6 +200,8 @@ class RcloneRun {
       settings.host_key_algorithms = listKeyAlgorithms(this.hostKeys).join(' ');
     }
     if (connection.type === 'sftp' || connection.type === 'ftp') settings.socks_proxy = proxy;
+    // Old versions cannot create nested folders on servers that answer MLSD of a missing folder with 501.
+    if (connection.type === 'ftp' && !(await this.hasFlag(PROXY_FLAGS.ftp))) settings.disable_mlsd = 'true';
     const bundle = readCertificateBundle(this.environment);
     const authorities = bundle === undefined ? this.environment.SSL_CERT_FILE : await store('authorities.pem', bundle);
     const env = {
