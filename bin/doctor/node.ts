@@ -47,6 +47,7 @@ import { assessPooling, assessVolunteers } from './pooling.js';
 import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
 import { checkStorageFolders } from './storage.js';
+import { checkRclone } from './rclone.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);
@@ -106,6 +107,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
       return assessToolRequirements(tools, problems.length);
     },
     Mercurial: checkMercurial,
+    rclone: () => checkRclone(effective),
     'web client': () => checkClient(options['client.folder'], folder.path),
     ...checklist,
   };

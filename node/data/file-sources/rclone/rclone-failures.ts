@@ -44,6 +44,14 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
     'full',
     'its server accepts no file of this size',
   ],
+  // SFTP has no status for a full disk, and WebDAV servers written in Go give these two for any failure to write.
+  [/Update .*SSH_FX_FAILURE/, 'full', 'its server stopped accepting data, so its disk or quota is probably full'],
+  [/update failed.*\b405 Method/, 'full', 'its server rejected the data with status 405, so it is full or read-only'],
+  [
+    /update failed.*\b404 Not Found/,
+    'access-denied',
+    'its server did not create the file, so it is probably read-only',
+  ],
   [/\b403 Forbidden|\b405 Method Not Allowed/, 'access-denied'],
   [/permission denied|not enough privileges|read.only file system/i, 'access-denied', 'its server does not permit it'],
   // rclone does not recognise this reply to the listing of a missing folder (RFC 3659, 7.2.1).
@@ -53,6 +61,7 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   [/connection refused/, 'down', 'it refused the connection'],
   [/no such host|server misbehaving/, 'down', 'its name could not be looked up'],
   [/no route to host|network is unreachable/, 'down'],
+  [/(update stor|\bPut ").*(connection reset|broken pipe)/, 'down', 'it broke off the upload, and may be full'],
   [/connection (reset|lost)|broken pipe|\bEOF\b|closed network connection/, 'down', 'it closed the connection'],
   [/\b(423 Locked|429 Too Many Requests|502 Bad Gateway|503 Service Unavailable|504 Gateway Time-?out)/, 'down'],
   [/\b500 Internal Server Error|(^|: )42[156] [^\n]*/m, 'down'],

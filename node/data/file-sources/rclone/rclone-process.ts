@@ -19,6 +19,8 @@ const COMMON_FLAGS = [
   ...['--config=', '--use-json-log', '--stats=500ms', '--stats-log-level=NOTICE', '--stats-one-line'],
   ...['--retries=1', '--low-level-retries=2', '--multi-thread-streams=0'],
 ];
+/** The flag that shows whether rclone can send all connections of a protocol through a proxy. */
+export const PROXY_FLAGS = { webdav: '--http-proxy', sftp: '--sftp-socks-proxy', ftp: '--ftp-socks-proxy' };
 
 /** Both describe the machine, not a node, so nodes that share a process share them. */
 const flagsByProgram = new Map<string, Promise<Set<string>>>();

@@ -21,7 +21,7 @@ import { hasParentSegment } from '../source-paths.js';
 import { removeOldEntries } from '../transfer-record.js';
 import { CheckingProxy } from './checking-proxy.js';
 import { classifyRcloneFailure } from './rclone-failures.js';
-import { awaitRcloneTurn, findRcloneProgram, listRcloneFlags, startRclone } from './rclone-process.js';
+import { awaitRcloneTurn, findRcloneProgram, listRcloneFlags, PROXY_FLAGS, startRclone } from './rclone-process.js';
 import {
   buildRemoteSettings,
   listSecretTexts,
@@ -31,8 +31,6 @@ import {
 } from './rclone-settings.js';
 
 const SCRATCH_KEPT_MS = 7 * 24 * 60 * 60_000;
-/** The flag that shows whether rclone can send all connections of a protocol through a proxy. */
-export const PROXY_FLAGS = { webdav: '--http-proxy', sftp: '--sftp-socks-proxy', ftp: '--ftp-socks-proxy' };
 
 export type RemoteLocation = FileSourceLocation<RemoteFileSource>;
 

@@ -1,7 +1,6 @@
 /** Writes to a remote file source: uploads under a partial name, and then renames on the server. */
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isDomainError } from '../../../../protocol/runtime/errors.js';
 import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
 import { formatFileSourceUri, type RemoteFileSource } from '../file-sources.js';
@@ -15,8 +14,6 @@ import { formatRemotePath } from './rclone-settings.js';
 /** Shorter than the idle deadline of the write, so that the error names the queue. */
 const WRITE_QUEUE_MS = WRITE_IDLE_MS - 30_000;
 const SPACE_CHECK_BYTES = 32 * 2 ** 20;
-/** Below this free space, a failure without a reason is attributed to a full disk. */
-const FULL_BELOW_BYTES = 2 ** 20;
 
 /** rclone checks a name and then renames, so two transfers of this process must not do so at once. */
 const commits = new KeyedMutex();
@@ -91,20 +88,7 @@ export class RcloneWriter implements FileSourceWriter {
     const args = ['rcat', ...(size === undefined ? [] : [`--size=${size}`]), target];
     // The idle deadline of the write passes first, because it can tell whether the content or the server is late.
     const limits = { queueMs: WRITE_QUEUE_MS, idleMs: (this.deps.idleMs ?? WRITE_IDLE_MS) + 1000 };
-    try {
-      for await (const _ of runRclone(this.deps, this.locate(path), { ...more, ...limits, args, kind: 'transfer' }));
-    } catch (error) {
-      if (isDomainError(error, 'file-sources/failed') && (await this.isFull(path, more.signal)))
-        throw this.error('full', path, 'the disk on its server is full');
-      throw error;
-    }
-  }
-
-  /** SFTP has no status for a full disk, but OpenSSH reports its free space. */
-  private async isFull(path: string, signal: AbortSignal): Promise<boolean> {
-    const args = ['about', '--json', formatRemotePath(this.source, '')];
-    const usage = await callRclone(this.deps, this.locate(path), args, { signal }).catch(() => '');
-    return Number(/"free":\s*(\d+)/.exec(usage)?.[1]) < FULL_BELOW_BYTES;
+    for await (const _ of runRclone(this.deps, this.locate(path), { ...more, ...limits, args, kind: 'transfer' }));
   }
 
   /** Opens a local file, which rclone then reads without this process. WebDAV needs one if the size is unknown. */

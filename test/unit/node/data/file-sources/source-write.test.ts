@@ -131,6 +131,14 @@ it("says when rclone is missing, or too old to check a user's host", async () =>
   await expectFailure(client.list(), 'needs-rclone', 'too old');
 });
 
+it.each([
+  ['Update ReadFrom failed: sftp: "Failure" (SSH_FX_FAILURE)', 'full'],
+  ['unchunked simple update failed: Method Not Allowed: 405 Method Not Allowed', 'full'],
+  ['unchunked simple update failed: Not Found: 404 Not Found', 'access-denied'],
+])('takes %j from a full or read-only server for %s', (message, name) => {
+  expect(classifyRcloneFailure({ code: 1, messages: [message] }, { path: 'a', secrets: [] }).name).toBe(name);
+});
+
 it("removes secrets from rclone's messages, and does not take a file's name for the cause", () => {
   const connection = { type: 'webdav', url: 'https://dav.test', user: 'ada', password: 's3 cret' } as const;
   const secrets = listSecretTexts(connection, buildRemoteSettings(connection));
