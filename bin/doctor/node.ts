@@ -46,8 +46,8 @@ import { checkOutgoingVariables } from './outgoing.js';
 import { assessPooling, assessVolunteers } from './pooling.js';
 import { assessProxyTrust } from './proxy.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicNodeChecklistInput } from './public-checklist.js';
-import { checkStorageFolders } from './storage.js';
 import { checkRclone } from './rclone.js';
+import { checkStorageFolders } from './storage.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
   const probe = new DoctorServerProbe(folder.path);

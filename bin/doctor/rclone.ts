@@ -1,4 +1,6 @@
 /** Checks that rclone is installed if a file source needs it. */
+import { readFileSourceConf } from '../../node/app/file-source-catalog.js';
+import { SAMPLE_NAMES } from '../../node/data/file-sources/configured/conf-entry.js';
 import { findRcloneProgram, listRcloneFlags, PROXY_FLAGS } from '../../node/data/file-sources/rclone/rclone-process.js';
 import type { NodeOptions } from '../../node/options.js';
 import { createDoctorFailure, createDoctorOkResult, createDoctorWarning, type DoctorCheckResult } from './findings.js';
@@ -27,5 +29,12 @@ export async function checkRclone(
 }
 
 async function findRcloneUses(options: NodeOptions): Promise<{ sourceIds: string[]; hasUserServers: boolean }> {
-  return { sourceIds: [], hasUserServers: options['uploads.fileSourceTemplates'] !== null };
+  const { sources = [], templates = [] } = (await readFileSourceConf(options)) ?? {};
+  const usable = sources.filter(({ problem }) => problem === undefined).map((source) => source.build(SAMPLE_NAMES));
+  const remote = usable.filter((source) => 'connection' in source);
+  const hasTemplates = templates.length > 0 || options['uploads.fileSourceTemplates'] !== null;
+  return {
+    sourceIds: remote.map(({ id }) => id),
+    hasUserServers: hasTemplates || remote.some(({ hasUserHost }) => hasUserHost),
+  };
 }

@@ -36,7 +36,7 @@ const FLAG_KEYS = ['writable', 'browsable', 'disable_templating', 'anon', 'tls',
 const COMMON_KEYS = ['type', 'id', 'label', 'doc', 'writable', 'browsable', 'disable_templating', ...RULE_KEYS];
 /** Ignoring a misspelt restriction would open the source to everyone. */
 const RULE_LOOKALIKE = /^(?:requi.*(?:role|group).*|roles?|groups?)$/i;
-const SAMPLE_NAMES: SourceUserNames = { id: '0', email: 'name@example.org', username: 'name' };
+export const SAMPLE_NAMES: SourceUserNames = { id: '0', email: 'name@example.org', username: 'name' };
 
 /** Returns what users may know about an entry, and who they are. A rule that cannot be read admits nobody. */
 export function describeConfEntry(entry: ConfEntry): Pick<ConfiguredSource, 'identity' | 'admits' | 'isOpen'> {
