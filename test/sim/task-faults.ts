@@ -17,6 +17,7 @@ export const RARE_JOB_TASKS = {
   loan: ['delivering a job outcome'],
   refusedLoan: ['releasing a job', 'reporting an abandoned job'],
   reconnection: ['resending delivered job outcomes'],
+  export: ['exporting to a file source'],
   cancellation: ['finding the lender of a cancelled job'],
 } as const;
 

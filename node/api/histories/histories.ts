@@ -281,7 +281,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const { purge_history: purge, archive_export_id: exportId } = parseRequestInput(archiving, request.body);
     if (exportId) {
       const record = await archiveWithExport(deps, caller.view, history, { exportId, purge: purge ?? false });
-      const shown = JSON.parse(String(await respond(reply, caller.view, record))) as object;
+      const [shown] = await allDetailed(request, caller.view, [record]);
       return { ...shown, ...serializeArchiveExport(caller.view, record) };
     }
     if (purge) {

@@ -98,7 +98,7 @@ export class ArchiveExports implements LifecycleService {
   /** Resumes unfinished exports. Call this once the node knows for which accounts it is the home node. */
   open(): void {
     this.isOpen = true;
-    this.background.run('resuming exports', async (signal) => {
+    this.resume(async (signal) => {
       for await (const account of this.deps.log.census.where((has) => (has.openExports ?? 0) > 0)) {
         signal.throwIfAborted();
         this.adopt(account);
@@ -114,7 +114,8 @@ export class ArchiveExports implements LifecycleService {
   /** Resumes an account's unfinished exports, after this node became its home. */
   adopt(account: string): void {
     if (!this.isOpen || !this.isHome(account)) return;
-    this.background.run('adopting exports', async () => {
+    this.resume(async () => {
+      if (!this.isHome(account)) return;
       for (const { id, outcome, origin } of (await this.deps.log.view(account)).list('export')) {
         if (outcome || (this.isTemporaryHome(account) && origin !== this.options.origin)) continue;
         // The account may have returned before the transfer that its departure stopped has ended.
@@ -166,6 +167,10 @@ export class ArchiveExports implements LifecycleService {
     return createDraftEntry('export.requested', { ...wanted, id: ids.next(), createdAt: clock.now(), origin });
   }
 
+  private resume(attempt: (signal: AbortSignal) => Promise<void>): void {
+    this.background.retry('resuming exports', { clock: this.deps.clock, attempt });
+  }
+
   private isHome(account: string): boolean {
     return this.deps.leases.current(account) !== undefined;
   }
@@ -184,7 +189,7 @@ export class ArchiveExports implements LifecycleService {
     const { ended, end } = createDeferred();
     const one: ActiveExport = { account, stop: new AbortController(), wakeup: new WakeupSignal(clock), ended };
     this.active.set(id, one);
-    this.background.repeat('exporting an archive', {
+    this.background.repeat('exporting to a file source', {
       clock,
       wakeup: one.wakeup,
       until: one.stop.signal,

@@ -73,7 +73,7 @@ export class ExportJobs {
     const stop = new AbortController();
     this.running.set(item.job, stop);
     let run: ExportRun | undefined;
-    background.repeat('running an export job', {
+    background.repeat('exporting to a file source', {
       clock,
       until: stop.signal,
       details: { job: item.job },

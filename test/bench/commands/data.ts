@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander';
 import { benchSecondHolderWait } from '../bench-confirm.js';
 import { benchDownload } from '../bench-download.js';
+import { benchExport } from '../bench-export.js';
 import { benchIngest, type IngestBenchOptions } from '../bench-ingest.js';
 import { benchReplicationInterference } from '../bench-interfere.js';
 import { benchTransfer } from '../bench-transfer.js';
@@ -101,6 +102,17 @@ export function addDataBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const rows = await benchDownload({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'download', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'export')
+    .description('Measure exports to a WebDAV server; compare with rclone copy. Needs rclone.')
+    .option('--large-mib <size>', 'size of the larger dataset; the smaller has a quarter of it', parseCount, 1024)
+    .option('--gzip', 'also measure the format tar.gz')
+    .addHelpText('after', '\nExample:\n  npm run bench -- export --large-mib 256')
+    .action(async (options: CommonOptions & { largeMib: number; gzip?: boolean }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchExport({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'export', machine, rows }, options);
     });
 
   addBenchmark(program, 'wan')

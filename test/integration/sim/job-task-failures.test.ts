@@ -49,6 +49,18 @@ it('jobs at their home end although the tasks that handle them fail', () =>
         handOver.mockReturnValueOnce(false);
         return succeed();
       });
+      await failDuring(scene, RARE_JOB_TASKS.export, async () => {
+        const { log } = uppsala.parts;
+        const view = await scene.world.until(log.view(anna.account));
+        const draft = uppsala.services.domain.archiveExports.draft({
+          ...{ of: 'dataset', item: input, uri: 'gxfiles://lab/reads.tar', format: 'tar' },
+          ...{ includeFiles: true, includeDeleted: false, includeHidden: false },
+        });
+        await scene.world.until(log.append(anna.account, () => [draft]));
+        const getOutcome = () => view.get('export', String(draft.payload.id))?.outcome;
+        await scene.world.pass(RESUMES_WITHIN_MS, () => getOutcome() !== undefined);
+        expect(getOutcome()?.message).toContain('read-only');
+      });
       await failDuring(scene, RARE_JOB_TASKS.failedWrite, async () => {
         const { output } = await run('caller');
         await scene.until('the job runs', () => jobs.counts().running === 1);

@@ -69,6 +69,7 @@ export const NETWORK_E2E_FILES = [
   'coordinator-lost',
   'dashboard',
   'entrances',
+  'exports',
   'fallback-routing',
   'follow-proxied',
   'https',

@@ -31,6 +31,7 @@ export const SLOW_INTEGRATION_FILES = [
   'node/data/file-sources/bucket',
   // Each step of a transfer starts rclone.
   'node/data/file-sources/remote-servers',
+  'node/data/export-faults',
 ];
 
 export function listQuickIntegrationFiles(): string[] {

@@ -335,6 +335,7 @@ const FOREGROUND_LOOPS = [
   'node/commands/user-erase.ts',
   'node/commands/user-erase.ts',
   'node/data/collections/collections.ts',
+  'node/data/exports/transfers.ts',
   'node/data/uploads/upload-handover.ts',
   'node/data/uploads/upload-writer.ts',
   'node/jobs/dispatch/after-run.ts',

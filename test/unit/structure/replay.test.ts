@@ -238,6 +238,7 @@ const UNRELEASED_TOOLS: string[] = [
   'CONVERTER_picard_interval_list_to_bed6',
   'CONVERTER_ref_to_seq_taxomony',
   'CONVERTER_wiggle_to_interval_0',
+  'export_remote',
 ];
 
 it('every bundled tool has a case, and a recorded run that the node accepted', () => {

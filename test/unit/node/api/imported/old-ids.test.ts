@@ -295,9 +295,10 @@ it('knows for every parameter of every route whether it is an id, and of which k
 
 it('knows the kind of every field that is validated as an id', () => {
   /** Path parameters, fields whose kind depends on the route, and ids of what is not imported. */
-  const others = 'ids item_ids history invocation fasta service group key user_credentials_id current_group_id'.split(
-    ' ',
-  );
+  const others =
+    'ids item_ids history invocation fasta service group key user_credentials_id current_group_id archive_export_id'.split(
+      ' ',
+    );
   const names = listApiSources().flatMap((text) =>
     [...text.matchAll(/\b(\w+): [\w.([]*\bentityId(?:Schema)?\b/g)].map(([, name = '']) => name),
   );
