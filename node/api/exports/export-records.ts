@@ -1,9 +1,11 @@
 /** Serialises exports to file sources as Galaxy's export records, tasks and jobs. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { ExportRecord } from '../../../protocol/account/kinds/export.js';
 import { listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, HistoryRecord, JobRecord } from '../../../protocol/account/records.js';
 import { computeHistoryDigest } from '../../data/exports/history-digest.js';
+import { decodeExportId } from '../../data/model-store/exports.js';
 import { EXPORT_HISTORY_TOOL_ID } from '../../data/model-store/import-job.js';
 import type { ApiDeps } from '../http/context.js';
 import type { JobWithAccountAndLiveState } from '../serializers/job.js';
@@ -58,6 +60,35 @@ export async function serializeExportRecords(
       },
     };
   });
+}
+
+/** A download that a user has asked for. It is generated on request, so it is always ready and current. */
+export interface PreparedHistoryDownload {
+  id: string;
+  createdAt: number;
+}
+
+/** How long the client offers a download. Without a duration, it would take it for a copy that allows purging. */
+const DOWNLOAD_SHOWN_SECONDS = 24 * 3600;
+
+/** Serialises a download as the record from which Galaxy's wizard takes its button. */
+export function serializeDownloadRecord({
+  id,
+  createdAt,
+}: PreparedHistoryDownload): Schemas['ObjectExportTaskResponse'][] {
+  const wanted = decodeExportId(id);
+  if (wanted.of !== 'history') return [];
+  const payload = {
+    short_term_storage_request_id: id,
+    duration: DOWNLOAD_SHOWN_SECONDS,
+    model_store_format: wanted.format === 'zip' ? 'rocrate.zip' : wanted.format,
+    include_files: wanted.includeFiles,
+    include_deleted: wanted.includeDeleted,
+    include_hidden: wanted.includeHidden,
+  } as const;
+  const request = { object_id: wanted.history, object_type: 'history', payload } as const;
+  const state = { ready: true, preparing: false, up_to_date: true, create_time: formatGalaxyTime(createdAt) };
+  return [{ id, task_uuid: id, ...state, export_metadata: { request_data: request, result_data: { success: true } } }];
 }
 
 /** Returns `export_record_data` for an archived history that has an export. */

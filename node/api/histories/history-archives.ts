@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import { requireUnpurged } from '../../data/exports/omissions.js';
@@ -14,7 +15,12 @@ import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../..
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';
-import { listItemExports, serializeExportRecords } from '../exports/export-records.js';
+import {
+  listItemExports,
+  type PreparedHistoryDownload,
+  serializeDownloadRecord,
+  serializeExportRecords,
+} from '../exports/export-records.js';
 import { acceptWriteStore, requestExport } from '../exports/export-requests.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -55,6 +61,8 @@ const OMITTED_ITEMS_WARNING =
 /** The media type by which clients ask for the exports to file sources. */
 const EXPORT_RECORDS_TYPE = 'application/vnd.galaxy.task.export+json';
 
+const DOWNLOADS_MAX = 1000;
+
 const requestId = z.object({ id: z.string().regex(/^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$/i, 'must be a UUID') });
 const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
@@ -63,6 +71,8 @@ export const historyExportRoutes: ApiRouteRegistrar<
   InvocationArchiveDepKeys | 'options' | 'identity' | 'archiveExports'
 > = (app, deps) => {
   const { histories } = deps;
+  /** The last download that each history's owner asked for. After a restart, the user asks again. */
+  const downloads = new LruCache<string, PreparedHistoryDownload>(DOWNLOADS_MAX);
 
   /** Finds the account to export from. Shared histories, their collections and shared runs can be exported; other items only by their owner. */
   const findSource = async (request: FastifyRequest, wanted: ArchiveExportRequest) => {
@@ -95,6 +105,7 @@ export const historyExportRoutes: ApiRouteRegistrar<
     const id = entityIdParam(request.params);
     const { view } = await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), id);
     const name = encodeExportId({ of: 'history', history: id, ...parseArchiveExportRequest(request.body) });
+    if (view.account === request.caller.account) downloads.set(id, { id: name, createdAt: deps.clock.now() });
     return { ...toPreparedDownload(name), ...(await warnOfOmittedItems(view, name)) };
   });
 
@@ -173,8 +184,13 @@ export const historyExportRoutes: ApiRouteRegistrar<
     const history = histories.own(view, entityIdParam(request.params));
     if (request.headers.accept?.includes(EXPORT_RECORDS_TYPE)) {
       const { limit, offset = 0 } = parseRequestInput(z.object(pagingQuerySchemas), request.query);
-      const records = listItemExports(view, history.id).reverse().slice(offset);
-      return serializeExportRecords(deps, view, records.slice(0, limit));
+      const download = downloads.get(history.id);
+      const records = [
+        ...(await serializeExportRecords(deps, view, listItemExports(view, history.id))),
+        ...(download ? serializeDownloadRecord(download) : []),
+      ].reverse();
+      records.sort((a, b) => b.create_time.localeCompare(a.create_time));
+      return records.slice(offset).slice(0, limit);
     }
     const last = histories.exports.last(view, history.id);
     return [serializeExport(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];

@@ -8,6 +8,7 @@ import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { serializeCurrentUser } from '../serializers/user.js';
+import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { buildClientConfiguration } from './configuration.js';
 
 export interface ClientBootstrapData {
@@ -31,7 +32,7 @@ export interface ClientBootstrapData {
 export type ClientBootstrapProvider = (request: FastifyRequest, reply: FastifyReply) => ClientBootstrapData;
 
 export function createClientBootstrap(
-  deps: Pick<ApiDeps, 'options' | 'identity' | 'accounts' | 'clock' | 'random'>,
+  deps: Pick<ApiDeps, 'options' | 'identity' | 'accounts' | 'clock' | 'random' | 'fileSourceCatalog'>,
   server: Pick<ApiServerOptions, 'networkUrl' | 'detour'> = {},
 ): ClientBootstrapProvider {
   const startedAt = deps.clock.now();
@@ -57,6 +58,8 @@ export function createClientBootstrap(
         user: serializeCurrentUser(view, deps.accounts),
         config: {
           ...buildClientConfiguration({ ...deps, server }, request.caller, startedAt),
+          // Chooses the page for history exports: the wizard with its records, or the simpler one with a lasting link.
+          enable_celery_tasks: getFileSourceCatalog(deps).hasWritableFor(account),
           active_view: 'analysis',
           show_inactivity_warning: false,
           tool_dynamic_configs: [],

@@ -16,6 +16,7 @@ import type { FileSourceCatalog } from '../file-sources/catalog.js';
 import {
   type FileSourceLocation,
   formatFileSourceUri,
+  type OfferedFileSource,
   parseFileSourceUri,
   USER_SOURCE_SCHEME,
 } from '../file-sources/file-sources.js';
@@ -106,8 +107,10 @@ export class ExportTransfers {
    * @throws `histories/not-writable`, `file-sources/read-only`, `exports/local-only`, and the errors of `parseFileSourceUri`
    */
   async locate(account: string, uri: string, kind: 'file' | 'folder'): Promise<FileSourceLocation> {
-    const sources = await this.deps.catalog.sourcesFor(account);
-    if (!sources.some((source) => source.writable || 'problem' in source)) {
+    const { catalog } = this.deps;
+    const sources = await catalog.sourcesFor(account, [uri]);
+    const mayWrite = (source: OfferedFileSource) => source.writable || 'problem' in source;
+    if (!sources.some(mayWrite) && !(await catalog.sourcesFor(account)).some(mayWrite)) {
       throw historyErrors('not-writable', { place: uri });
     }
     const location = parseFileSourceUri(sources, uri);

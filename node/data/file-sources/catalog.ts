@@ -107,6 +107,12 @@ export class FileSourceCatalog {
     return hasConfigured || this.listPlainSources(account).length > 0 || (this.provider?.isInUse() ?? false);
   }
 
+  /** Whether an account has a writable source, or can add one. */
+  hasWritableFor(account: string | undefined): boolean {
+    const isWritable = this.conf.sources.some((source) => source.identity.writable && this.isShown(source, account));
+    return isWritable || (this.provider?.isInUse() ?? false);
+  }
+
   /** Whether an account has one of Galaxy's stock sources, such as `gxftp://`. */
   hasStockSource(account: string | undefined, uriRoot: string): boolean {
     return this.conf.sources.some((source) => source.identity.uriRoot === uriRoot && this.isShown(source, account));

@@ -90,6 +90,16 @@ it('rejects a target that the user may not write to, and records nothing', async
   expect(await json('/api/exports')).toEqual([]);
 });
 
+it("keeps a local-only account's data from a source that its user added", async () => {
+  const { fileSourceCatalog, placement } = scene.api.core;
+  const own = { id: 'own', label: 'Own', doc: '', folder, writable: true, uriRoot: 'gxuserfiles://own' };
+  fileSourceCatalog.useProvider({ isInUse: () => true, sourcesFor: async () => [own] });
+  expect((await scene.write(scene.historyPath, 'gxuserfiles://own/a')).state).toBe('SUCCESS');
+  vi.spyOn(placement, 'isLocalOnly').mockReturnValue(true);
+  await expect(scene.write(scene.historyPath, 'gxuserfiles://own/b')).rejects.toThrow('local-only');
+  expect((await scene.write(scene.historyPath, `${OUT}/c`)).state).toBe('SUCCESS');
+});
+
 it('never replaces a file, and notifies the user, but accepts a file that another home has finished', async () => {
   await scene.paste('a\n');
   await writeFile(join(folder, 'taken.tar'), 'mine');
@@ -129,6 +139,14 @@ it('exports a dataset and a collection', async () => {
     expect((await scene.write(`${scene.historyPath}/contents/${path}`, `${OUT}/${name}`, tar)).state).toBe('SUCCESS');
     expect(await read(name)).toContain('an element\n');
   }
+});
+
+it('lists a download as a record that expires, so that the client does not purge a history for it', async () => {
+  const prepared = await ana.post(`${scene.historyPath}/prepare_store_download`, { model_store_format: 'rocrate.zip' });
+  const payload = { short_term_storage_request_id: JSON.parse(prepared.text).storage_request_id, duration: 86_400 };
+  expect(await json(`${scene.historyPath}/exports`)).toMatchObject([
+    { ready: true, export_metadata: { request_data: { payload } } },
+  ]);
 });
 
 it('reports an export to directory_uri as a job', async () => {
