@@ -122,6 +122,8 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
   });
 
   it('fetches the key while the coordinator is down, as ordinary users do', async () => {
+    // Only the coordinator can register a new key.
+    await fetchKey(urlOf('freiburg'), 'fritz', getTestPassword('fritz'));
     await network.coordinator?.killGroup();
     for (const [login, password] of [['bo'], ['fritz@example.org', getTestPassword('fritz')]])
       await eventually(
