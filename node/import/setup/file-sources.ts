@@ -47,12 +47,18 @@ export async function planFileSources(context: GalaxySetupContext): Promise<void
     context.propose({ ...change, apply: () => change.apply().then(() => isInUse) });
     options.push(planOption(config, 'uploads.fileSourcesConf', file));
   }
+  proposeSourceOptions(context, SETTING, options);
+}
+
+/** Proposes options that give every user access to files, unless more people can register here than at the old server. */
+export function proposeSourceOptions(context: GalaxySetupContext, setting: string, options: SetupChange[]): void {
+  const { settings, config } = context;
   const { allow_user_creation: mayRegister = true, allow_local_account_creation: isAllowed = mayRegister } =
     settings.written;
   const admitsMore = !isTrue(isAllowed) && readOption(config, 'allowRegistration') === true;
   for (const option of options) {
     if (!admitsMore || option.current === option.wanted) context.propose(option);
-    else context.report('source-withheld', SETTING, option.remedy ?? option.key);
+    else context.report('source-withheld', setting, option.remedy ?? option.key);
   }
 }
 

@@ -5,6 +5,7 @@ import { ConfigProblemCollector, formatConfigProblem } from '../../formats/confi
 import { stringifyYamlWithJsonFallback } from '../../formats/yaml.js';
 import { planFile, planOption } from './changes.js';
 import { readConfigYaml, readEachFile, resolveServerPath } from './config-files.js';
+import { proposeSourceOptions } from './file-sources.js';
 import type { GalaxySetupContext } from './setup-context.js';
 
 const SETTING = 'file_source_templates_config_file';
@@ -32,5 +33,5 @@ export async function planSourceTemplates(context: GalaxySetupContext): Promise<
   const option = planOption(config, 'uploads.fileSourceTemplates', join(dataFolder, path));
   // A running node reads a changed copy at its next reload or start.
   context.propose({ ...change, apply: () => change.apply().then(() => option.current === option.wanted) });
-  context.propose(option);
+  proposeSourceOptions(context, SETTING, [option]);
 }

@@ -2,7 +2,9 @@
 import { statSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { readFileSourceConf } from '../../../../node/app/file-source-catalog.js';
+import { readTemplateFile } from '../../../../node/data/file-sources/own/template-file.js';
 import { createSetupFixture } from '../../../fixtures/node/import/setup-fixture.js';
+import { WEBDAV_TEMPLATE } from '../../../support/source-templates.js';
 
 const NAMES = { id: '1', email: 'ada@example.org', username: 'ada' };
 const toGalaxyYml = (settings: object) => JSON.stringify({ galaxy: settings });
@@ -44,4 +46,19 @@ it('offers the sources of a closed server only once registration is closed here 
   expect(readOptions()['uploads.fileSourcesConf']).toBeNull();
   await config.set('allowRegistration', false);
   expect((await apply()).options).toContain('uploads.fileSourcesConf');
+});
+
+it("brings the templates of users' own sources, which then work without the old server's code", async () => {
+  const { apply, readOptions, removeOldServer } = await createSetupFixture({
+    'old/config/file_source_templates.yml': '- include: lib/webdav.yml\n- include: lib/absent.yml',
+    'old/lib/webdav.yml': JSON.stringify([WEBDAV_TEMPLATE]),
+  });
+  expect((await apply()).findings).toContainEqual(
+    expect.objectContaining({ rule: 'setup-unreadable', detail: expect.stringContaining('absent.yml') }),
+  );
+  removeOldServer();
+  expect(await readTemplateFile(readOptions()['uploads.fileSourceTemplates'] ?? '', {})).toMatchObject({
+    templates: [{ definition: { id: 'webdav' } }],
+    problems: [],
+  });
 });
