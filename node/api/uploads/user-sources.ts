@@ -124,34 +124,39 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) =>
   });
 
   app.get(`${PATH}/:uuid`, async (request) => {
-    const { account, view } = requireSignedInUser(request);
-    return serialize(account, requireUserSource(view, uuidParam(request)));
+    const { owner, record } = requireOwnSource(request);
+    return serialize(owner.account, record);
   });
 
   app.put(`${PATH}/:uuid`, async (request) => {
-    const owner = requireSignedInUser(request);
+    const { owner, record } = requireOwnSource(request);
     const body = parseRequestInput(changeBody, request.body);
-    return serialize(owner.account, await service().update(owner, uuidParam(request), toChange(body), toDetails(body)));
+    return serialize(owner.account, await service().update(owner, record.uuid, toChange(body), toDetails(body)));
   });
 
   app.delete(`${PATH}/:uuid`, async (request, reply) => {
-    await service().purge(requireSignedInUser(request), uuidParam(request));
+    const { owner, record } = requireOwnSource(request);
+    await service().purge(owner, record.uuid);
     return reply.code(204).send();
   });
 
-  app.get(`${PATH}/:uuid/test`, async (request) =>
-    serializeStatus(await service().testChange(requireSignedInUser(request), uuidParam(request), {})),
-  );
+  app.get(`${PATH}/:uuid/test`, async (request) => {
+    const { owner, record } = requireOwnSource(request);
+    return serializeStatus(await service().testChange(owner, record.uuid, {}));
+  });
 
   app.post(`${PATH}/:uuid/test`, async (request) => {
-    const owner = requireSignedInUser(request);
+    const { owner, record } = requireOwnSource(request);
     const change = toChange(parseRequestInput(changeBody, request.body));
-    return serializeStatus(await service().testChange(owner, uuidParam(request), change));
+    return serializeStatus(await service().testChange(owner, record.uuid, change));
   });
 };
 
-function uuidParam(request: FastifyRequest): string {
-  return parseRequestInput(z.object({ uuid: z.string().max(100) }), request.params).uuid.toLowerCase();
+/** Returns the caller and the source in the path, so that another user's is rejected before the body is read. */
+function requireOwnSource(request: FastifyRequest) {
+  const owner = requireSignedInUser(request);
+  const { uuid } = parseRequestInput(z.object({ uuid: z.string().max(100) }), request.params);
+  return { owner, record: requireUserSource(owner.view, uuid.toLowerCase()) };
 }
 
 function toChange(body: z.output<typeof changeBody>): UserSourceChange {
