@@ -6,6 +6,7 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import { runProgramToExit, type SpawnedProgram, spawnProgram } from '../processes.js';
 import { fieldOf, UNFINISHED_JOB_STATES } from '../replay/player.js';
 import type { ReplayStep } from '../replay/steps.js';
+import { writeFolderTemplate } from '../source-templates.js';
 import { buildNodeStartArguments, eventually, getTestPassword, signUpTestUser } from '../stand-alone.js';
 import { SCENARIO_TOOLS } from './secrets.js';
 
@@ -41,6 +42,8 @@ export class ScenarioNode {
       'tools.folders': [tools],
       'tools.userTools': 'everyone',
       'uploads.privateHosts': [host],
+      // Earlier releases lack this option.
+      ...(packageFolder === undefined && { 'uploads.fileSourceTemplates': writeFolderTemplate(folder) }),
     };
     const more = Object.entries(settings).flatMap(([option, value]) => [
       '--set',
