@@ -51,12 +51,13 @@ it('jobs at their home end although the tasks that handle them fail', () =>
       });
       await failDuring(scene, RARE_JOB_TASKS.export, async () => {
         const { log } = uppsala.parts;
-        const view = await scene.world.until(log.view(anna.account));
+        const { account = '' } = anna;
+        const view = await scene.world.until(log.view(account));
         const draft = uppsala.services.domain.archiveExports.draft({
           ...{ of: 'dataset', item: input, uri: 'gxfiles://lab/reads.tar', format: 'tar' },
           ...{ includeFiles: true, includeDeleted: false, includeHidden: false },
         });
-        await scene.world.until(log.append(anna.account, () => [draft]));
+        await scene.world.until(log.append(account, () => [draft]));
         const getOutcome = () => view.get('export', String(draft.payload.id))?.outcome;
         await scene.world.pass(RESUMES_WITHIN_MS, () => getOutcome() !== undefined);
         expect(getOutcome()?.message).toContain('read-only');

@@ -54,6 +54,7 @@ describe('bundled tools', () => {
       ['sra_source', 'source'],
       ['ucsc_table_direct1', 'source'],
       ['upload1', 'internal'],
+      ['export_remote', 'export'],
     ]);
   });
 
@@ -91,6 +92,7 @@ describe('bundled tools', () => {
     const sections = toolbox.sections();
     expect(sections.map(({ name }) => name)).toEqual([
       'Get Data',
+      'Send Data',
       'Collection Operations',
       'Expression Tools',
       'Text Manipulation',
