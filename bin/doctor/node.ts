@@ -140,8 +140,13 @@ async function publicChecks(
   probe: DoctorServerProbe,
   network: PublicNodeChecklistInput['network'],
 ): Promise<DoctorChecks> {
+  const { readFileSourceConf } = await import('../../node/app/file-source-catalog.js');
+  // An unusable file keeps the node from starting, and `config validate` gives the cause.
+  const conf = await readFileSourceConf(options).catch(() => undefined);
+  const open = conf?.sources.filter(({ isOpen, problem, userFields }) => isOpen && !problem && userFields.length === 0);
   const input: PublicNodeChecklistInput = {
     options,
+    openConfSources: open?.map(({ identity }) => identity.id) ?? [],
     isRoot: statSync(folder.path).uid === 0,
     quotaBytes: (await probe.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
     lastBackupAt: readBackupStatus(folder.path).lastBackupAt,

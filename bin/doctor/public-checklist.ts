@@ -15,6 +15,8 @@ import {
 } from './findings.js';
 
 export interface PublicNodeChecklistInput {
+  /** The ids of the unrestricted sources in `uploads.fileSourcesConf` that are the same for all users. */
+  openConfSources?: readonly string[];
   options: NodeOptions;
   /** Whether root owns the data folder. The node runs as the folder's owner. */
   isRoot: boolean;
@@ -109,12 +111,13 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
     options['jobs.walltimeMinutes'] === null
       ? createDoctorWarning('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
       : createDoctorOkResult(`Jobs are limited to ${options['jobs.walltimeMinutes']} minutes by default.`),
-  'file sources'({ options }) {
+  'file sources'({ options, openConfSources = [] }) {
     const open = options['uploads.fileSources'].filter(({ groups }) => groups === undefined).map(({ id }) => id);
+    open.push(...openConfSources);
     return open.length > 0
       ? createDoctorWarning(
           `Every user can read ${open.join(', ')}.`,
-          'Add `groups` to each source whose files are not public.',
+          'Add `groups`, or `requires_groups` in file_sources_conf.yml, to each source whose files are not public.',
         )
       : createDoctorOkResult('No file source is open to all users.');
   },

@@ -77,12 +77,14 @@ const shape = z.object({
   resubmit: z.record(z.string(), jobResubmitRuleSchema).nullish(),
   context: z.record(z.string(), z.unknown()).nullish(),
   scheduling: z
-    .strictObject({
+    .object({
       require: jobRoutingNameListSchema,
       prefer: jobRoutingNameListSchema,
       accept: jobRoutingNameListSchema,
       reject: jobRoutingNameListSchema,
     })
+    // Published files have stray keys without a value here, which say nothing.
+    .catchall(z.null({ error: 'is not one of require, prefer, accept and reject' }))
     .nullish(),
   rules: z.array(z.record(z.string(), z.unknown())).nullish(),
 });

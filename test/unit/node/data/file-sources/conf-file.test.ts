@@ -167,6 +167,14 @@ it("closes a folder that would expose the node's data or the file itself", async
   await expect(load('', { userFolder: join(root, 'node', 'ftp') })).rejects.toThrow('uploads.userFolder');
 });
 
+it('lists the folders and the files with secrets that jobs must not see', async () => {
+  writeFileSync(join(root, 'config', 'other.conf'), '[lab]\ntype = b2\n');
+  const text =
+    '- {type: posix, id: a, root: /srv/home/$user.username/in}\n- {type: rclone, id: b, config_file: other.conf, remote: lab}';
+  const { exposedFolders, conf } = await openCatalog(text, {});
+  expect([exposedFolders, conf.secretFiles]).toEqual([['/srv/home'], [file, join(root, 'config', 'other.conf')]]);
+});
+
 it('offers an entry with preferences as a template whose host is checked', async () => {
   const { templates, sources } = await load(`
 - type: webdav
