@@ -5,14 +5,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import { EventLoopYielder } from '../../protocol/runtime/event-loop-yielder.js';
-import { FILE_SOURCE_SCHEMES } from '../data/file-sources/file-sources.js';
 import { blankPlantedIds, hasItem, listMentionedIds } from '../data/sharing/planted-ids.js';
 import { flattenWorkflowSteps, mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
 import { hasAllDefinitionParts, loadWorkflowDefinition } from './versions.js';
 
 /** A top-level field, so that the mark survives a download and a new upload. */
 const FOREIGN_MARK = 'has_foreign_ids';
-const FILE_SOURCE_URI = new RegExp(`${FILE_SOURCE_SCHEMES.source}[^"]*`, 'gi');
+const FILE_SOURCE_URI = /gx(?:files|userfiles|ftp|import|userimport):\/\/[^"]*/gi;
 
 /** A workflow's definition with the ids under which it is stored, if it is stored yet. */
 export interface AuthoredWorkflow {

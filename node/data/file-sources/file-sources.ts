@@ -125,9 +125,7 @@ export const USER_SOURCE_SCHEME = 'gxuserfiles://';
 export const USER_FOLDER_URI = 'gxftp://';
 export const IMPORT_FOLDER_URI = 'gximport://';
 export const USER_IMPORT_FOLDER_URI = 'gxuserimport://';
-/** Matches the scheme of any file source. */
-export const FILE_SOURCE_SCHEMES = /gx(?:files|userfiles|ftp|import|userimport):\/\//i;
-const URI_START = new RegExp(`^${FILE_SOURCE_SCHEMES.source}`, 'i');
+const URI_START = /^gx(?:files|userfiles|ftp|import|userimport):\/\//i;
 const URI_CHARS_MAX = 10_000;
 
 /** Returns the file sources that a user may use. Requests and upload jobs see only these, so the others stay hidden. */

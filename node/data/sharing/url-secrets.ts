@@ -2,10 +2,10 @@
 
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import { hasUrlSecret } from '../../../protocol/account/url-secrets.js';
-import { FILE_SOURCE_SCHEMES, isFileSourceUri } from '../file-sources/file-sources.js';
+import { isFileSourceUri } from '../file-sources/file-sources.js';
 
 /** A file source's URI is a path, in which `?` and `@` have no special meaning. */
-const URL_IN_TEXT = new RegExp(`\\b(?!${FILE_SOURCE_SCHEMES.source})[a-z][a-z0-9]{1,15}://\\S+`, 'gi');
+const URL_IN_TEXT = /\b(?!gx(?:files|userfiles|ftp|import|userimport):)[a-z][a-z0-9]{1,15}:\/\/\S+/gi;
 const CLOSING_PUNCTUATION = /[.,:;)\]"']{0,3}$/;
 
 /**

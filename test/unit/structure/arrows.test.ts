@@ -258,6 +258,8 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     [
       'node/api/users/favorites.ts',
       'node/data/bulk/changes.ts',
+      'node/data/file-sources/configured/conf-file.ts',
+      'node/data/file-sources/configured/name-registry.ts',
       'node/formats/datatypes/sniffing/sample.ts',
       'node/formats/datatypes/upload-warnings.ts',
       'node/jobs/rules/discovered-format.ts',

@@ -28,10 +28,9 @@ export class ConfEntryError extends Error {
 }
 
 const PLACEHOLDER = /\\\$|\$\{([^}]*)\}|\$([{([]|[A-Za-z_]\w*(?:\.[A-Za-z_]\w*|\[[^\]]*\]|\([^)]*\))*)/g;
-const QUOTED = `\\s*['"]([^'"]*)['"]\\s*`;
-const LOOKUP = `(?:\\[${QUOTED}\\]|\\.get\\(${QUOTED}(?:,${QUOTED})?\\)|\\.(\\w+))`;
-const VARIABLE = new RegExp(`^environ${LOOKUP}$`);
-const PREFERENCE = new RegExp(`^user\\.(?:preferences${LOOKUP}|user_vault\\.read_secret\\(${QUOTED}\\))$`);
+/** A lookup by `['KEY']`, `.get('KEY', 'DEFAULT')`, `.read_secret('KEY')` or `.KEY`. */
+const LOOKUP =
+  /^(environ|user\.preferences|user\.user_vault)(?:(?:\[|\.(?:get|read_secret)\()\s*['"]([^'"]*)['"]\s*(?:,\s*['"]([^'"]*)['"]\s*)?[\])]|\.(\w+))$/;
 
 /** @throws `ConfEntryError` */
 export function parseConfText(key: string, text: string, scope: ConfTextScope): ConfTextPart[] {
@@ -53,15 +52,14 @@ function parseLookup(key: string, expression: string, scope: ConfTextScope): rea
     if (scope.userFolder) return scope.userFolder;
     throw new ConfEntryError("It needs the option uploads.userFolder, which replaces Galaxy's ftp_upload_dir.", 'note');
   }
-  const [isVariable, indexed, got, fallback, dotted] = VARIABLE.exec(expression) ?? [];
-  if (isVariable) {
-    const variable = indexed ?? got ?? dotted ?? '';
+  const [, table, quoted, fallback, dotted] = LOOKUP.exec(expression) ?? [];
+  const variable = quoted ?? dotted ?? '';
+  if (table === 'environ') {
     const value = Object.hasOwn(scope.environment, variable) ? scope.environment[variable] : fallback;
     if (value !== undefined) return [{ variable, value }];
     throw new ConfEntryError(`"${key}" uses the environment variable ${variable}, which is not set.`);
   }
-  const [isPreference, ...names] = PREFERENCE.exec(expression) ?? [];
-  if (isPreference) return [{ preference: names.find(Boolean) ?? '' }];
+  if (table !== undefined) return [{ preference: variable }];
   if (/^config\.\w+$/.test(expression))
     throw new ConfEntryError(`"${key}" uses a setting of galaxy.yml. Write its value instead.`, 'note');
   throw createUnknownPlaceholderError(key);

@@ -88,6 +88,8 @@ it('translates each type', async () => {
   ).toMatchObject({
     ...{ connection: { type: 'sftp', port: 2222 }, root: '/home/ada', isPersonal: true, hasUserHost: false },
   });
+  const fromEnvironment = `type: ftp, host: "$environ.get('UNSET', 'f.test')", passwd: "$environ['SECRET']"`;
+  expect(await buildOne(fromEnvironment)).toMatchObject({ connection: { host: 'f.test', password: 's3cret' } });
   expect(await buildOne('type: dropbox, accessToken: t')).toMatchObject({
     connection: { type: 'rclone', options: { type: 'dropbox', token: '{"access_token":"t"}' } },
   });
