@@ -179,9 +179,11 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/toolbox/user-tool/yaml-source.ts',
       // These files only read YAML that administrators provide.
       'bin/',
+      'node/data/file-sources/configured/conf-file.ts',
       'node/data/tours/tour.ts',
       'node/import/accounts/user-mapping.ts',
       'node/import/files/store-config.ts',
+      'node/import/setup/file-sources.ts',
       'node/import/source/server-settings.ts',
       'node/jobs/routing/source.ts',
       'node/toolbox/shed/tool-list-file.ts',
