@@ -60,7 +60,7 @@ export async function sendBucketRequest(
 
 /** Returns the text of the first element of a name, without decoding entities. */
 export function findElementText(xml: string, name: string): string | undefined {
-  return new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml)?.[1];
+  return xml.split(`<${name}>`, 2)[1]?.split('<', 1)[0];
 }
 
 async function sendOnce(

@@ -18,7 +18,7 @@ const ALGORITHMS_BY_TYPE: Record<string, string[]> = {
   'ssh-rsa': ['rsa-sha2-512', 'rsa-sha2-256', 'ssh-rsa'],
   'ssh-ed25519': ['ssh-ed25519'],
 };
-const PUBLIC_KEY = new RegExp(`(${Object.keys(ALGORITHMS_BY_TYPE).join('|')})\\s+(AAAA[A-Za-z0-9+/]+=*)`, 'g');
+const PUBLIC_KEY = /(ecdsa-sha2-nistp(?:256|384|521)|ssh-rsa|ssh-ed25519)\s+(AAAA[A-Za-z0-9+/]+=*)/g;
 const FINGERPRINT = /SHA256:[A-Za-z0-9+/]{43}/g;
 
 export interface SshServer {

@@ -262,6 +262,10 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
       'node/data/bulk/changes.ts',
       'node/data/file-sources/configured/conf-file.ts',
       'node/data/file-sources/configured/name-registry.ts',
+      // These parse rclone's output and the node's own records.
+      'node/data/file-sources/rclone/rclone-process.ts',
+      'node/data/file-sources/rclone/rclone-reader.ts',
+      'node/data/file-sources/transfer-record.ts',
       'node/formats/datatypes/sniffing/sample.ts',
       'node/formats/datatypes/upload-warnings.ts',
       'node/jobs/rules/discovered-format.ts',
@@ -350,6 +354,7 @@ const FOREGROUND_LOOPS = [
   'node/jobs/run-folder/file-sizes.ts',
   'node/jobs/runners/batch.ts',
   'node/jobs/runners/local-runner.ts',
+  'node/jobs/upload/fetch-run.ts',
   'node/network/away/absence.ts',
   'node/network/away/absence.ts',
   'node/network/drain/bundles.ts',
