@@ -6,7 +6,6 @@ import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
-import ipaddr from 'ipaddr.js';
 import type { OutgoingRoute } from '../../../../protocol/runtime/outgoing/client.js';
 import { getBareHostname, getUrlPort } from '../../../../protocol/runtime/outgoing/proxy-settings.js';
 import { runWithTimeout } from '../../../../protocol/runtime/waiting/deadline.js';
@@ -112,10 +111,10 @@ export class CheckingProxy {
     client.write(Buffer.of(1, SOCKS.succeeded));
     const [, command, , addressType] = await read(4);
     if (command !== SOCKS.connect) throw new Error('expected CONNECT');
-    const host =
-      addressType === SOCKS.name
-        ? (await readField()).toString()
-        : ipaddr.fromByteArray([...(await read(addressType === SOCKS.ipv4 ? 4 : 16))]).toString();
+    let host: string;
+    if (addressType === SOCKS.name) host = (await readField()).toString();
+    else if (addressType === SOCKS.ipv4) host = (await read(4)).join('.');
+    else host = (await read(16)).toString('hex').replace(/.{4}(?!$)/g, '$&:');
     return { host, port: (await read(2)).readUInt16BE() };
   }
 }
