@@ -13,6 +13,7 @@ import { PROXY_SECRET_OPTIONS } from '../protocol/runtime/http/proxy-secret.js';
 import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProvidersSchema } from './accounts/openid/options.js';
+import { proxySignInSchema } from './accounts/vouching/proxy-header.js';
 import { fileSourcesSchema } from './data/file-sources/file-sources.js';
 import { ANY_BATCH_SYSTEM } from './jobs/batch-systems.js';
 import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
@@ -83,6 +84,11 @@ export const NODE_OPTIONS = {
     z.string().min(1).nullable(),
     null,
     "Path of a Galaxy auth_conf.xml, with which this institution's users sign in through LDAP or Active Directory.\n`galaxy-node config validate` checks it. null: Galaxy passwords only.",
+  ),
+  'accounts.proxySignIn': defineOption(
+    proxySignInSchema.nullable(),
+    null,
+    'Signs in the user whom the reverse proxy names in a header, as for Shibboleth: {secretFile, header, mailDomain, logoutUrl}. The proxy\nmust also send the secret in GX-Secret. null: such headers are ignored.',
   ),
   'accounts.recheckSeconds': defineLiveOption(
     z.number().int().min(1).max(86_400),

@@ -321,6 +321,14 @@ export class Accounts implements LifecycleService {
   }
 
   /**
+   * Revokes the sessions at the network's address. Returns false if the coordinator's version cannot.
+   * @throws `directory/away`
+   */
+  async endNetworkSessions(account: string): Promise<boolean> {
+    return (await this.deps.directory.endSessions?.(account)) ?? true;
+  }
+
+  /**
    * Revokes all API keys and sessions. `networkSessionsEnded` is false if the coordinator's version cannot revoke the
    * sessions at the network's address.
    * @throws `directory/away`
@@ -328,7 +336,7 @@ export class Accounts implements LifecycleService {
   async revokeAccess(account: string): Promise<{ keys: number; networkSessionsEnded: boolean }> {
     // Revoke in this order, because a session at the network's address can open a session on this node, which in turn
     // can create an API key.
-    const networkSessionsEnded = (await this.deps.directory.endSessions?.(account)) ?? true;
+    const networkSessionsEnded = await this.endNetworkSessions(account);
     await this.signOutEverywhere(account);
     const keys = listActiveApiKeys(await this.deps.accountLog.view(account)).length;
     await this.keys.revokeAll(account);

@@ -68,6 +68,7 @@ import { impersonationRoutes } from './users/impersonation.js';
 import { apiKeysPageRoutes } from './users/keys-page.js';
 import { notificationRoutes } from './users/notifications.js';
 import { openIdRoutes } from './users/openid.js';
+import { proxySignInRoutes } from './users/proxy-sign-in.js';
 import { quotaRoutes } from './users/quotas.js';
 import { roleRoutes } from './users/roles.js';
 import { signInSiteRoutes } from './users/sign-in-site.js';
@@ -154,6 +155,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   adminFormRoutes,
   impersonationRoutes,
   openIdRoutes,
+  proxySignInRoutes,
   signInSiteRoutes,
   invocationRoutes,
   invocationArchiveRoutes,

@@ -60,6 +60,7 @@ import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failove
 import { installHealthAndMetricsRoutes } from './site/monitor.js';
 import { getApiResourceName, isUnimplementedGalaxyApiPath } from './site/unimplemented.js';
 import { installEmailAndTermsCheck } from './users/admission.js';
+import { installProxySignIn } from './users/proxy-sign-in.js';
 
 /** Serves the web client. Injected by the composition root, because adapters do not import each other. */
 export interface WebClientServer {
@@ -217,6 +218,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     const resource = getApiResourceName(url);
     if (resource !== undefined) served.add(resource);
   });
+  installProxySignIn(app, context);
   installImportedHostMarking(app, deps);
   installCourseReturn(app, deps);
   installSignInHandOff(app, context);

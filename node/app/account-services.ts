@@ -12,6 +12,7 @@ import { Notifications } from '../accounts/notifications/notifications.js';
 import { OpenIdClient } from '../accounts/openid/openid.js';
 import { OpenIdSignIn } from '../accounts/openid/sign-in.js';
 import { ClearSecretNotifier } from '../accounts/url-secrets/notices.js';
+import { ProxySignIn, readProxySignInSecret } from '../accounts/vouching/proxy-sign-in.js';
 import { LandingRequests } from '../data/landings/landings.js';
 import { JobEmailNotifier } from '../jobs/notices.js';
 import type { NodeCore } from './core.js';
@@ -68,8 +69,13 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
   core.live.prepare(['accounts.authConf', 'accounts.recheckSeconds'], (next) =>
     ldap.prepare(next['accounts.authConf']),
   );
+  const proxy = options['accounts.proxySignIn'];
+  const proxySignIn = proxy
+    ? new ProxySignIn({ vouched: accounts.vouched, secret: await readProxySignInSecret(proxy.secretFile) }, proxy)
+    : undefined;
   return {
     ldap,
+    proxySignIn,
     mail,
     notices,
     passwords,

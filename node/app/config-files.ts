@@ -1,5 +1,6 @@
 /** Lists the readers of Galaxy's configuration files for `config validate`, which runs without a node. */
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
 import type { ConfigFileProblem } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
 
@@ -54,12 +55,28 @@ const checkFileSources: ConfigFileCheck = async (options) => {
   return { subject: 'file sources', entries, problems: conf.problems };
 };
 
+const checkProxySignIn: ConfigFileCheck = async (options) => {
+  const file = options['accounts.proxySignIn']?.secretFile;
+  if (file === undefined) return undefined;
+  const { readProxySignInSecret } = await import('../accounts/vouching/proxy-sign-in.js');
+  const problems: ConfigFileReport['problems'][number][] = [];
+  const add = (level: 'error' | 'warning', message: string) =>
+    void problems.push({ level, file, entity: 'accounts.proxySignIn', message });
+  await readProxySignInSecret(file).catch((error: unknown) => add('error', describeError(error)));
+  if (options['jobs.isolation'] !== 'required')
+    add('warning', 'A job that runs without isolation can read the secret. Set jobs.isolation to required.');
+  if (!options.allowRegistration)
+    add('warning', 'Newcomers get no account while allowRegistration is false. Use accounts.providerOnly instead.');
+  return { subject: 'sign-in by a proxy', problems };
+};
+
 export const JOB_ROUTING_SUBJECT = 'job routing';
 
 const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
   // In the order of the report.
   checkFileSources,
   checkAuthConf,
+  checkProxySignIn,
   checkJobRouting,
   checkSourceTemplates,
 ];

@@ -90,6 +90,9 @@ const PROXY_HEADERS = new Set([
   'x-forwarded-proto',
   'x-real-ip',
   'cookie',
+  // The secret of a sign-in proxy, which may be in front of a coordinator or of a node that does not use it.
+  'gx-secret',
+  'gx_secret',
 ]);
 
 export function proxyRequestToNode(

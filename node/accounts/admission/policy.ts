@@ -75,9 +75,13 @@ export function hasSignUpOrSignInRestrictions(rules: SignUpAndSignInRules): bool
  * @throws `accounts/no-provider`
  */
 export function assertOptionsAllowSignIn(
-  options: SignUpAndSignInRules & { 'openid.providers': readonly unknown[]; 'accounts.authConf'?: string | null },
+  options: SignUpAndSignInRules & {
+    'openid.providers': readonly unknown[];
+    'accounts.authConf'?: string | null;
+    'accounts.proxySignIn'?: object | null;
+  },
 ): void {
-  if (options['accounts.authConf']) return;
+  if (options['accounts.authConf'] || options['accounts.proxySignIn']) return;
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
 }
 

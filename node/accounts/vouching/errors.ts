@@ -42,6 +42,26 @@ export const vouchingErrors = defineErrors('vouching', {
     say: 'Your e-mail address belongs to an account that is not connected to this login.',
     mend: 'If it is yours and belongs to this institution, the administrator can connect it with `galaxy-node user vouch`. Otherwise its address must be changed.',
   },
+  'no-header': {
+    kind: 'forbidden',
+    say: "Your institution's login did not tell this node who you are.",
+    mend: "Open this Galaxy at your institution's own address. If you did, its administrator must check the proxy and the node's log.",
+  },
+  'bad-header': {
+    kind: 'forbidden',
+    say: "The header with which your institution's login names you cannot be used, because {reason}.",
+    mend: 'Ask the administrator to check the proxy.',
+  },
+  'other-person': {
+    kind: 'forbidden',
+    say: "Another person is now signed in at the institution's login, so this session has ended.",
+    mend: 'Reload the page.',
+  },
+  'bad-secret': {
+    kind: 'bad-request',
+    say: 'The secretFile of accounts.proxySignIn, {file}, {reason}.',
+    mend: "Write the output of `openssl rand -hex 32` to a file that only the node's user can read.",
+  },
   'name-in-doubt': {
     kind: 'forbidden',
     say: 'An account with your name is waiting for its owner, but has another e-mail address than your institution supplied.',

@@ -76,6 +76,12 @@ export class VouchedUsers {
     return this.deps.institutions?.loaded()?.get('vouchedUser', account);
   }
 
+  /** Whether an account belongs to this identity, and the source still knows the person. */
+  isIdentityOf(account: string, identity: Pick<VouchedIdentity, 'source' | 'subject'>): boolean {
+    const user = this.get(account);
+    return user?.state === 'active' && user.subject === hashSubject(identity);
+  }
+
   async list(): Promise<VouchedUser[]> {
     const view = await this.institutions().view();
     return [...view.list('vouchedUser')].filter(({ id }) => !this.deps.isErased(id));

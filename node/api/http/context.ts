@@ -26,6 +26,7 @@ import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { BroadcastNotifications } from '../../accounts/notifications/broadcasts.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
 import type { OpenIdSignIn } from '../../accounts/openid/sign-in.js';
+import type { ProxySignIn } from '../../accounts/vouching/proxy-sign-in.js';
 import type { DatasetCollectionService } from '../../data/collections/collections.js';
 import type { DatasetChecksumService } from '../../data/datasets/checksums.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
@@ -82,6 +83,8 @@ export interface ApiDeps {
   identities: LinkedIdentities;
   /** Handles sign-in through OpenID Connect providers. */
   entrance: OpenIdSignIn;
+  /** Undefined unless `accounts.proxySignIn` is set. */
+  proxySignIn?: ProxySignIn | undefined;
   courses: Courses;
   enrolments: Enrolments;
   courseReports: Pick<CourseReports, 'get'>;

@@ -6,14 +6,14 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { SignInResult } from '../../accounts/accounts.js';
 import { listLinkedIdentities } from '../../accounts/auth/identities.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isNetworkWideUrlUnreachable } from '../entrance/requests.js';
-import { completeSignIn, cookieOptions, isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
+import { cookieOptions, isAnonymousCaller, requireSignedInUser } from '../http/auth.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
-import { beginSignInHandOff, deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
+import { deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { parseRequestInput } from '../http/validation.js';
 import { sendSignUpVerification } from './admission.js';
+import { finishRedirectedSignIn } from './redirected-sign-in.js';
 import { parseLocalRedirectPath } from './user-legacy.js';
 
 const COOKIE = 'galaxyopenid';
@@ -31,15 +31,8 @@ export const openIdRoutes: ApiRouteModuleInstaller = (app, context) => {
   /** Returns the signed-in account to link an identity to. Anonymous accounts are excluded, because they expire. */
   const userOf = ({ caller }: FastifyRequest) => (isAnonymousCaller(caller) ? undefined : caller.account);
 
-  /** Completes the sign-in and returns the next URL, which on a member node passes through the network's address. */
-  const finishSignIn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignInResult, to: string) => {
-    const { here, handOff } = signedIn;
-    const staysHere = handOff === undefined || (here && (await isNetworkWideUrlUnreachable(request, context)));
-    const handOffTarget = staysHere ? undefined : beginSignInHandOff(request, reply, context, handOff, to);
-    if (!here && handOffTarget === undefined) throw accountErrors('elsewhere');
-    await completeSignIn(request, reply, signedIn, context);
-    return handOffTarget?.url ?? to;
-  };
+  const finishSignIn = (request: FastifyRequest, reply: FastifyReply, signedIn: SignInResult, to: string) =>
+    finishRedirectedSignIn(request, reply, context, signedIn, to);
 
   app.get('/authnz', async (request) =>
     listLinkedIdentities(requireSignedInUser(request).view).map(({ id, provider, email }) => ({

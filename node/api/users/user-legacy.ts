@@ -25,6 +25,7 @@ import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { SKIP_EMAIL_AND_TERMS_CHECK, sendSignUpVerification } from './admission.js';
+import { prepareProxySignOut } from './proxy-sign-in.js';
 
 const text = z.string().max(2048);
 const loginForm = z.object({
@@ -159,7 +160,9 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
         clearHandOffCookies(request, reply, options.publicUrl);
         // Also sign out at the network's address, which would otherwise sign the user straight back in.
         const network = server.networkUrl?.();
-        const signedOut = network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
+        const atProxy = session && (await prepareProxySignOut(request, context, (session.actor ?? session).account));
+        const next = atProxy ?? (network && `${network}/network/signed-out?to=/`);
+        const signedOut = next === undefined ? {} : { redirect_uri: next };
         if (query.show_login) return reply.redirect(signedOut.redirect_uri ?? '/login/start', 303);
         return { message: 'Success.', ...signedOut };
       },

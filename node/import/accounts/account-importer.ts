@@ -22,6 +22,7 @@ import { getNextSessionCutoff } from '../../accounts/auth/revocations.js';
 import type { UserDirectory } from '../../accounts/directory.js';
 import { ANY_LDAP_SOURCE } from '../../accounts/ldap/recheck.js';
 import { type PurgeUserDeps, purgeUser } from '../../accounts/purge-user.js';
+import { PROXY_SOURCE } from '../../accounts/vouching/proxy-header.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { reconcileDrafts } from '../reconcile.js';
 import { listNumbers, splitIntoPages } from '../records/row-values.js';
@@ -142,7 +143,7 @@ export class GalaxyAccountImporter {
     // the old server's credentials administer this node.
     const isLockedOut = isMerged && (isDeleted || isInactive || this.deps.accounts.isAdmin(account));
     const credentials = isLockedOut ? { key: undefined, identities: [] } : { key, identities };
-    const digest = hash('sha256', JSON.stringify([state, user.username, credentials, role, user.ldap]));
+    const digest = hash('sha256', JSON.stringify([state, user.username, credentials, role, user.ldap ?? user.proxy]));
     if (digest === before.digest && !planned.isRenamed) return;
     if (this.deps.isInNetwork) await this.pace.take(DIRECTORY_CALLS_PER_ACCOUNT, signal);
     const drafts = isMerged ? [] : await this.writeOwnAccount(user, planned);
@@ -152,18 +153,21 @@ export class GalaxyAccountImporter {
     if (user.username !== '' && (isMerged || user.username !== planned.username))
       drafts.push(buildImportedAliasDraft(server, 'username', user.username, account));
     await this.append(account, drafts, user.row, state);
-    if (!isMerged && user.ldap !== undefined) await this.expectDirectoryUser(account, user.email, user.ldap);
+    if (!isMerged) await this.expectVouchedUser(account, user);
     const problems = await importCredentials(this.deps, server, account, credentials);
     for (const rule of problems) report(createFinding(rule, 'galaxy_user', user.row));
     if (problems.length === 0)
       await this.deps.store.commit([buildImportedUserStateOp(server, user.row, { ...state, digest })]);
   }
 
-  /** Lets the directory's user claim the account, unless that has happened or an administrator has decided otherwise. */
-  private async expectDirectoryUser(account: string, email: string, state: 'expected' | 'optional'): Promise<void> {
+  /** Lets the directory's or the proxy's user claim the account, unless that has happened or an administrator has decided otherwise. */
+  private async expectVouchedUser(account: string, { email, ldap, proxy }: GalaxyUser): Promise<void> {
+    const state = ldap ?? proxy;
+    if (state === undefined) return;
     const { vouched } = this.deps.accounts;
     const before = vouched.get(account)?.state ?? state;
-    if (before === 'expected' || before === 'optional') await vouched.expect(account, email, ANY_LDAP_SOURCE, state);
+    if (before === 'expected' || before === 'optional')
+      await vouched.expect(account, email, ldap ? ANY_LDAP_SOURCE : PROXY_SOURCE, state);
   }
 
   /** Writes the names and password to the directory, and returns the entries that bring the log up to date. */

@@ -34,6 +34,8 @@ export interface GalaxyUser {
   passwordStamp: string;
   /** Whether the old server asked a directory for the user's password, and whether the user had another way in. */
   ldap: 'expected' | 'optional' | undefined;
+  /** Likewise for the header of the old server's proxy. */
+  proxy?: GalaxyUser['ldap'];
   key: { key: string; createdAt: number } | undefined;
   identities: OpenIdIdentity[];
   /** What will not arrive if the user is imported. */
@@ -87,6 +89,7 @@ export async function* readGalaxyUsers({
         key: selectValidKey(keys(row.id), findings),
         identities,
         ldap: isLdap ? (hasOtherWay ? 'optional' : 'expected') : undefined,
+        proxy: isSettingOn(settings, 'use_remote_user') ? (hasOtherWay ? 'optional' : 'expected') : undefined,
       };
     });
   }

@@ -24,6 +24,7 @@ import { planJobRules } from './job-rules.js';
 import { planLocalTools } from './local-tools.js';
 import { buildPanelLayout } from './panel.js';
 import { planConda, planContainers } from './programs.js';
+import { planRemoteUser } from './remote-user.js';
 import { planRepositories } from './repositories.js';
 import { describeSettings, type GalaxySettingOutcome, planBrand } from './settings-table.js';
 import type { GalaxySetupContext, GalaxySetupDeps, GalaxySetupSource } from './setup-context.js';
@@ -127,6 +128,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   await planFileSources(context);
   const hasWelcomePage = await planWelcomePage(context);
   await planAuthConf(context);
+  await planRemoteUser(context);
   planBrand(context);
 
   const inState = (state: string) => [...changes.values()].filter((one) => decideSetupChange(one, record) === state);

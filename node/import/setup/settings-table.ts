@@ -37,7 +37,12 @@ const isLower = (wanted: unknown, current: unknown) => Number(wanted) < Number(c
 const toList = (value: unknown) =>
   (Array.isArray(value) ? value : String(value).split(',')).map((one) => String(one).trim());
 const text = (option: string): Counterpart => ({ option, convert: String, isAdvised: always });
-const registration: Counterpart = { option: 'allowRegistration', convert: isTrue, isAdvised: isOff };
+const registration: Counterpart = {
+  option: 'allowRegistration',
+  // Galaxy creates the accounts of a proxy's users regardless.
+  convert: (value, { settings }) => isTrue(value) || isTrue(settings.written.use_remote_user),
+  isAdvised: isOff,
+};
 
 export const GALAXY_SETTING_COUNTERPARTS = new Map<string, Counterpart>(
   Object.entries({
@@ -108,6 +113,10 @@ const CONSUMED: [string, Set<string>][] = [
   ],
   ['uploads.userFolder', words('ftp_upload_dir ftp_upload_dir_identifier ftp_upload_dir_template')],
   ['uploads.userFolderSite', words('ftp_upload_site')],
+  [
+    'accounts.proxySignIn',
+    words('use_remote_user remote_user_header remote_user_maildomain remote_user_secret remote_user_logout_href'),
+  ],
   ['jobs.conf', words('job_config job_config_file')],
   [
     'tools.condaReadOnly',
@@ -118,7 +127,7 @@ const CONSUMED: [string, Set<string>][] = [
 ];
 /** Settings for the processes, caches and proxies of Galaxy itself. */
 const NOT_NEEDED = words(`
-  cache_dir templates_dir new_file_path job_working_directory cleanup_job template_cache_path tool_search_index_dir
+  normalize_remote_user_email cache_dir templates_dir new_file_path job_working_directory cleanup_job template_cache_path tool_search_index_dir
   slow_query_log_threshold enable_per_request_sql_debugging history_audit_table_prune_interval amqp_internal_connection
   enable_celery_tasks track_jobs_in_database use_tasked_jobs local_task_queue_workers metadata_strategy debug use_lint
   use_profile use_printdebug use_heartbeat use_interactive use_pbkdf2 retry_metadata_internally outputs_to_working_directory

@@ -28,6 +28,7 @@ export const SETUP_IMPORT_RULES = {
   'source-ignored': 'A file source, or one of its settings, has no effect on this node.',
   'source-withheld':
     'Anyone can register at this node, unlike at the old server, so its file sources are not offered yet. Turn off allowRegistration and run the import again, or run this command.',
+  'proxy-sign-in': "Sign-in by the proxy's header needs attention. See the manual's page on it.",
   'welcome-changed':
     'The welcome page runs no scripts, sends no forms and embeds no other sites. A page on another server is not imported.',
 } as const;

@@ -14,7 +14,7 @@ export interface InteractiveToolProxyRoute {
 }
 
 const HOP_BY_HOP = /^(connection|keep-alive|proxy-.*|te|trailer|transfer-encoding|upgrade|expect)$/;
-const NOT_FOR_TOOL = /^(cookie|x-api-key|run-as|forwarded|x-forwarded-.*|x-real-ip|x-galaxy-.*)$/;
+const NOT_FOR_TOOL = /^(cookie|x-api-key|run-as|forwarded|x-forwarded-.*|x-real-ip|x-galaxy-.*|gx[-_]secret)$/;
 /** Response headers to drop: they apply to the whole origin, or a gateway or reverse proxy would trust them. */
 const NOT_FROM_TOOL =
   /^(set-cookie2?|clear-site-data|service-worker-allowed|strict-transport-security|alt-svc|nel|report-to|access-control-.*|x-galaxy-.*|x-accel-.*|x-sendfile)$/;

@@ -83,6 +83,7 @@ export const NETWORK_E2E_FILES = [
   'own-sources-moves',
   'passwordless-sign-in',
   'provenance',
+  'proxy-sign-in',
   'recent-changes',
   'relays',
   'storage-folders',

@@ -403,6 +403,20 @@ describe('job rules', () => {
   });
 });
 
+it("brings the sign-in by a proxy's header, with its secret in a private file and not in the report", async () => {
+  const secret = 'a secret of the old proxy';
+  const server = await createSetupFixture({});
+  const more = 'remote_user_maildomain: uni.example, remote_user_logout_href: /bye, allow_user_creation: false';
+  server.write('old/config/galaxy.yml', `galaxy: {use_remote_user: true, remote_user_secret: ${secret}, ${more}}`);
+  const report = await server.apply();
+  const { secretFile = '', ...rest } = server.readOptions()['accounts.proxySignIn'] ?? {};
+  expect(rest).toEqual({ header: 'HTTP_REMOTE_USER', mailDomain: 'uni.example', logoutUrl: '/bye' });
+  expect([readFileSync(secretFile, 'utf8'), statSync(secretFile).mode & 0o777]).toEqual([`${secret}\n`, 0o600]);
+  expect(report.settings.map(({ outcome }) => outcome)).toEqual(Array(5).fill('option'));
+  expect(JSON.stringify(report)).not.toContain(secret);
+  expect((await server.apply()).options).toEqual([]);
+});
+
 describe('the welcome page', () => {
   it('comes with the static files that it refers to, but without scripts or other files', async () => {
     const server = await createSetupFixture({
@@ -445,7 +459,9 @@ describe('the welcome page', () => {
     );
     rmSync(folder, { recursive: true });
     server.write('old/config/galaxy.yml', 'galaxy: {use_remote_user: true}');
-    expect(listFindings(await server.plan())).toEqual(matching(/^welcome-changed .*behind a sign-in/));
+    expect(listFindings(await server.plan())).toEqual(
+      matching(/^proxy-sign-in remote_user_secret is missing/, /^welcome-changed .*behind a sign-in/),
+    );
     server.write('old/config/galaxy.yml', 'galaxy:');
     server.write('old/static/welcome.html.sample', readFileSync(server.at('old/static/welcome.html'), 'utf8'));
     expect((await server.plan()).hasWelcomePage).toBe(false);

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { ProxySignIn } from '../../../../../node/accounts/vouching/proxy-sign-in.js';
 import { createPasswordSignInRule } from '../../../../../node/import/accounts/password-sign-in.js';
 import { formatUserMapping, readUserMapping } from '../../../../../node/import/accounts/user-mapping.js';
 import { parseXml } from '../../../../../node/toolbox/wrapper/wrapper-xml.js';
@@ -86,6 +87,17 @@ describe('passwords', () => {
     const rule = await createPasswordSignInRule(parseXml(xml, 'auth_conf.xml'));
     expect(rule({ email: 'ada@example.org', username: 'ada' }).isLocal).toBe(expected);
   });
+});
+
+it("lets the proxy's user into the imported account, instead of creating another", async () => {
+  const { galaxy, accounts, run, accountOf } = await openAccountHarness({ settings: { use_remote_user: true } });
+  await galaxy.addUser('ada', { external: true });
+  await run();
+  const proxy = new ProxySignIn(
+    { vouched: accounts.vouched, secret: 'x' },
+    { secretFile: '/x', header: 'Remote-User' },
+  );
+  expect(await proxy.signIn('ada@example.org')).toMatchObject({ account: accountOf(1) });
 });
 
 it('does not trust an address that the old server never confirmed, on a node that confirms them', async () => {
