@@ -23,7 +23,8 @@ const network = new DemoNetwork({
 });
 const frontHost = `${DEMO_INSTITUTIONS.uppsala.address}:${takeOwnPort()}`;
 const front = `http://${frontHost}`;
-const directUrl = () => network.node('uppsala').ready.url;
+const nodeHost = `${DEMO_INSTITUTIONS.uppsala.address}:${takeOwnPort()}`;
+const direct = `http://${nodeHost}`;
 const claimOf = (name: string) => ({ 'remote-user': name, 'gx-secret': SECRET });
 const command = (name: string, args: Record<string, unknown>, id = 'uppsala') =>
   sendControlCommand(network.node(id).folder, name, args);
@@ -58,7 +59,7 @@ function startNginx(): void {
   const added = /```nginx\n([^`]+)```/.exec(read('operate/proxy-sign-in.md'))?.[1] ?? '';
   const site = read('nginx/node.conf')
     .replace('    location / {', () => `${added}\n    location / {`)
-    .replace('127.0.0.1:8080', new URL(directUrl()).host)
+    .replace('127.0.0.1:8080', nodeHost)
     .replace('listen 443 ssl', `listen ${frontHost}`)
     .replaceAll(/^ *ssl_.*$/gm, '')
     .replaceAll('/etc/nginx/', `${scratch.path}/`);
@@ -97,7 +98,7 @@ describe.skipIf(isMissing && process.env.CI !== 'true')("a proxy's header", () =
     const flags = Object.entries(options).flatMap(([name, value]) => ['--set', `${name}=${JSON.stringify(value)}`]);
     await Promise.all([
       network.startCoordinator(),
-      network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala, [...flags, '--public-url', front]),
+      network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala, [...flags, '--listen', nodeHost, '--public-url', front]),
       network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg),
     ]);
     startNginx();
@@ -123,7 +124,7 @@ describe.skipIf(isMissing && process.env.CI !== 'true')("a proxy's header", () =
       const response = await new SimulatedUser(url).fetch(path, { headers, redirects: 0 });
       return [response.status, /galaxysession=ey/.test(String(response.headers['set-cookie']))];
     };
-    expect(await attempt(directUrl(), claimOf('ada'))).toEqual([303, true]);
+    expect(await attempt(direct, claimOf('ada'))).toEqual([303, true]);
     const shared = new URL(network.networkUrl).host;
     for (const headers of [
       { 'remote-user': 'ada' },
@@ -133,16 +134,16 @@ describe.skipIf(isMissing && process.env.CI !== 'true')("a proxy's header", () =
       { ...claimOf('ada'), remote_user: 'ben' },
       ...['(null)', 'ada, ben', 'ada;ben'].map(claimOf),
     ])
-      expect((await attempt(directUrl(), headers))[1], JSON.stringify(headers)).toBe(false);
-    expect(await attempt(directUrl(), claimOf('ada'), '/proxy_sign_in/')).toEqual([403, false]);
-    expect(await attempt(directUrl(), claimOf('ada'), '/api/histories')).not.toContain(true);
+      expect((await attempt(direct, headers))[1], JSON.stringify(headers)).toBe(false);
+    expect(await attempt(direct, claimOf('ada'), '/proxy_sign_in/')).toEqual([403, false]);
+    expect(await attempt(direct, claimOf('ada'), '/api/histories')).not.toContain(true);
     expect((await attempt(network.networkUrl, claimOf('ada')))[1]).toBe(false);
     expect(await attempt(front, claimOf('ada'))).toEqual([401, false]);
   });
 
   it('cannot be forged by a job, even one that was given the secret', async () => {
     const { id } = await ada.currentHistory();
-    const { outputs } = await ada.runTool(id, 'forge', { direct: directUrl(), leaked: SECRET });
+    const { outputs } = await ada.runTool(id, 'forge', { direct, leaked: SECRET });
     const { id: output } = await ada.waitForDataset(outputs[0]?.id ?? '', PROCESS_HANG_MS);
     expect((await ada.fetch(`/api/datasets/${output}/display`)).body.toString()).toBe('readable\n403\n403\n401\n');
   });
