@@ -100,6 +100,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await page.click('button[name=login]');
     await page.locator('#people-rows tr', { hasText: /nora2 done, 1 failed, 1 running, 1 queued/ }).waitFor();
     await page.locator('#tools-rows tr', { hasText: 'Upload1 done' }).waitFor();
+    await page.locator('#recent-rows').scrollIntoViewIfNeeded();
     expect(await findDashboardViewProblems(browser, 'trainer')).toEqual([]);
     expect(JSON.stringify(await trainer.visitor.api(path))).not.toMatch(/confidential|[0-9a-f]{16}|@/);
     expect(await runCourseCommand('show', NAME)).toMatch(/nora +this node +.*1 error/);

@@ -149,13 +149,13 @@ describe.skipIf(isMissing && process.env.CI !== 'true')("a proxy's header", () =
   });
 
   it("ends the first person's session when it names another, and signs out at the proxy", async () => {
-    const browser = new ProxyUser('ada');
-    expect(await browser.visit()).toBe('ada@uni.example');
-    browser.login = 'ben';
+    const browser = new ProxyUser('ben');
     expect(await browser.visit()).toBe('ben@uni.example');
     browser.login = 'ada';
-    await expect(browser.whoAmI()).rejects.toThrow('Another person is now signed in');
     expect(await browser.visit()).toBe('ada@uni.example');
+    browser.login = 'ben';
+    await expect(browser.whoAmI()).rejects.toThrow('Another person is now signed in');
+    expect(await browser.visit()).toBe('ben@uni.example');
     const leadsBack = async () =>
       (await browser.fetch(`${network.networkUrl}/network/go`, { redirects: 0 })).headers.location?.includes('/enter');
     expect(await leadsBack()).toBe(true);
@@ -165,7 +165,12 @@ describe.skipIf(isMissing && process.env.CI !== 'true')("a proxy's header", () =
   });
 
   it('takes over an existing account only when an administrator says so, and never a disabled one', async () => {
-    await command('user-create', { email: 'cleo@uni.example', username: 'cleo', password: 'a local password' });
+    await command('user-create', {
+      email: 'cleo@uni.example',
+      username: 'cleo',
+      password: 'a local password',
+      admin: false,
+    });
     const cleo = new ProxyUser('cleo');
     expect((await cleo.open('/')).body.toString()).toContain('not connected to this login');
     await command('user-vouch', { login: 'cleo', off: false });
