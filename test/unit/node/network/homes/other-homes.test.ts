@@ -20,7 +20,7 @@ beforeEach(() => {
   sharing = [];
   respond = async () => {};
   homes = new RemoteAccountReader({
-    ...omitGuards('check', 'placement'),
+    ...omitGuards('check', 'placement', 'formerLeases'),
     self: 'here',
     directory: {
       byId: async (account) => ({ account, home: 'there' }) as UserDirectoryAccount,
