@@ -6,15 +6,18 @@ import { z } from 'zod';
 import type { UserSourceSettings } from '../../../../protocol/account/kinds/file-source.js';
 import { parseUserJson } from '../../../../protocol/runtime/input/json.js';
 import { validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
-import type { ApiKeyEncryptionKeys } from '../../../accounts/auth/key-ring.js';
-import type { InstitutionKeys } from '../../../accounts/institution/institution-keys.js';
 import { userSourceErrors } from './errors.js';
 import { templateDefinitionSchema } from './template.js';
 import { FOLLOW_VARIABLE } from './template-fields.js';
 
+interface TextCipher {
+  seal(text: string, context: string): string;
+  open(sealed: string, context: string): string | undefined;
+}
+
 export interface UserSourceVaultDeps {
-  institutionKeys: Pick<InstitutionKeys, 'prepare' | 'seal' | 'open'>;
-  keyRing: Pick<ApiKeyEncryptionKeys, 'seal' | 'open' | 'hasNetworkKey'>;
+  institutionKeys: TextCipher & { prepare(): Promise<void> };
+  keyRing: TextCipher & { readonly hasNetworkKey: boolean };
   isOwnUser(account: string): boolean;
 }
 
