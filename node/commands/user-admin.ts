@@ -123,11 +123,7 @@ export function createUserAdminHandlers({
       if (!(await accounts.vouched.isOwn(account))) throw accountErrors('other-institution');
       const user = await summary(account);
       if (request.off) await accounts.vouched.release(account);
-      else {
-        // Whoever registered the address, or had the account before, must not keep a way into it.
-        await runAdminActionOnUser({ accounts }, account, { type: 'revoke-access', identities: true });
-        await accounts.vouched.expect(account, user.email, ANY_LDAP_SOURCE, 'expected');
-      }
+      else await accounts.vouched.connect(account, user.email, ANY_LDAP_SOURCE);
       return user;
     },
     async 'user-recheck'(args) {

@@ -7,7 +7,9 @@ import { accountErrors } from '../errors.js';
 import type { AuthenticatorChain, LoginNames, LoginOwner, PasswordAttempt } from '../vouching/password-rules.js';
 import { type Authenticator, selectAuthenticators } from './auth-conf.js';
 import { LdapDirectory, type LdapPerson } from './directory.js';
+import type { LdapSettings } from './directory-settings.js';
 import { ldapErrors } from './errors.js';
+import { listNameFields } from './templates.js';
 
 export interface LdapAuthenticatorsDeps {
   accounts: Pick<Accounts, 'vouched' | 'logins' | 'isHome'>;
@@ -17,6 +19,8 @@ export interface LdapAuthenticatorsDeps {
 
 export class LdapAuthenticators implements AuthenticatorChain {
   readonly hasDirectory: boolean;
+  /** The directories whose last request timed out. */
+  private readonly stalls = new Map<LdapSettings, { error: unknown; isProbing: boolean }>();
 
   constructor(
     private readonly deps: LdapAuthenticatorsDeps,
@@ -38,10 +42,12 @@ export class LdapAuthenticators implements AuthenticatorChain {
   }
 
   async isListed(login: string, owner: LoginOwner): Promise<boolean> {
-    if (this.isSurelyLocal(login, owner)) return false;
     const names = getNames(login, owner);
-    for (const directory of this.listDirectories(names)) {
-      if (await directory.isListed(names).catch(() => true)) return true;
+    for (const { settings } of this.listDirectories(names)) {
+      const answer = await this.ask(settings, (directory) => directory.isListed(names)).catch(
+        (error: unknown) => isDomainError(error, 'ldap/ambiguous') || 'perhaps',
+      );
+      if (answer === 'perhaps' ? !this.isProbablyLocal(login, owner) : answer) return true;
     }
     return false;
   }
@@ -54,15 +60,21 @@ export class LdapAuthenticators implements AuthenticatorChain {
     const names = getNames(login, owner);
     const local =
       owner && !owner.isVouched && (!owner.isOwn || this.getLocalRights(owner) !== 'none') ? owner : undefined;
-    const isHeldPassword = async () =>
-      local !== undefined && accounts.isHome(local.account) && accounts.logins.matchesHeld(local.account, password);
+    // A Galaxy password that this node can check neither waits for a directory, nor counts there as a wrong guess.
+    if (local && accounts.isHome(local.account) && (await accounts.logins.matchesHeld(local.account, password)))
+      return undefined;
     let failure: DomainError | undefined;
-    let isRejected = false;
-    for (const { kind, directory } of selectAuthenticators(this.authenticators, names)) {
-      if (kind === 'local' && (await isHeldPassword())) return undefined;
-      if (directory === undefined) continue;
+    let [isRejected, isAccepted] = [false, false];
+    for (const { settings } of this.listDirectories(names)) {
       try {
-        const person = await new LdapDirectory(this.deps, directory).authenticate(names, password);
+        const person = await this.ask(settings, (directory) =>
+          directory.authenticate(names, password).catch((error: unknown) => {
+            // Users choose their account's names, so the one that was not typed may be another person's.
+            if (!isDomainError(error, 'ldap/ambiguous') || !owner?.isOwn) throw error;
+            return directory.authenticate(getNames(login, undefined), password);
+          }),
+        );
+        isAccepted ||= typeof person !== 'string';
         if (typeof person !== 'string') return await this.admit(person);
         isRejected ||= person === 'rejected';
       } catch (error) {
@@ -72,8 +84,7 @@ export class LdapAuthenticators implements AuthenticatorChain {
       }
     }
     const isListed = isRejected || failure !== undefined;
-    if (local !== undefined && (!isListed || this.isSurelyLocal(login, local) || (await isHeldPassword())))
-      return undefined;
+    if (local !== undefined && !isAccepted && (!isListed || this.isProbablyLocal(login, local))) return undefined;
     if (failure !== undefined) {
       // Otherwise one directory's outage would allow unlimited guesses at every other password.
       if (isRejected || local !== undefined) accounts.logins.countFailure(login, from);
@@ -92,13 +103,37 @@ export class LdapAuthenticators implements AuthenticatorChain {
       // A Galaxy password would be useless to this user, so the directory has to confirm the one that was typed.
       if (directory === undefined || request.isRelayed) continue;
       const person = await this.deps.accounts.logins.withThrottle(names.email, request.from, async () => {
-        const found = await new LdapDirectory(this.deps, directory).authenticate(names, request.password);
+        const found = await this.ask(directory, (one) => one.authenticate(names, request.password));
         if (found === 'rejected' || (found === 'unknown' && !mayBeLocal)) throw accountErrors('wrong-login');
         return found;
       });
-      if (person !== 'unknown') return this.admit({ ...person, identity: { ...person.identity, mayCreate: true } });
+      if (person === 'unknown') continue;
+      // The form has two names, and the directory may have confirmed only the other one.
+      const isAddressTyped = listNameFields(directory.registration.email).length > 0;
+      return this.admit({ ...person, identity: { ...person.identity, mayCreate: true, isAddressTyped } });
     }
     throw ldapErrors('no-sign-up');
+  }
+
+  /**
+   * Lets only one request at a time wait for a directory that has stopped answering. Otherwise its users would occupy
+   * all of the node's password checks.
+   */
+  private async ask<T>(settings: LdapSettings, work: (directory: LdapDirectory) => Promise<T>): Promise<T> {
+    const { clock } = this.deps;
+    const stall = this.stalls.get(settings);
+    if (stall?.isProbing) throw stall.error;
+    if (stall !== undefined) stall.isProbing = true;
+    const start = clock.monotonic();
+    try {
+      return await work(new LdapDirectory(this.deps, settings));
+    } catch (error) {
+      const isLate = isDomainError(error, 'ldap/away') && clock.monotonic() - start > settings.timeoutMs / 2;
+      if (isLate) this.stalls.set(settings, { error, isProbing: false });
+      throw error;
+    } finally {
+      if (this.stalls.get(settings) === stall) this.stalls.delete(settings);
+    }
   }
 
   private async admit({ identity, standing }: LdapPerson): Promise<SignInResult> {
@@ -108,9 +143,9 @@ export class LdapAuthenticators implements AuthenticatorChain {
 
   /**
    * Whether the login is the address of an ordinary account whose password this node cannot check by itself. No
-   * directory user can have that address, so the password may be passed on even if a directory lists it.
+   * directory user's account has that address, but anybody may have registered it before that user's first sign-in.
    */
-  private isSurelyLocal(login: string, { account }: LoginOwner): boolean {
+  private isProbablyLocal(login: string, { account }: LoginOwner): boolean {
     const { accounts } = this.deps;
     return login.includes('@') && !accounts.isHome(account) && accounts.vouched.get(account)?.state !== 'optional';
   }

@@ -8,7 +8,7 @@ import { formatIgnoredKeys } from '../../formats/config-problems.js';
 import type { GroupMapping } from '../vouching/memberships.js';
 import type { AuthenticatorOptions } from './auth-conf.js';
 import { isValidLdapFilter } from './connection.js';
-import { fillFilter, listTemplateFields } from './templates.js';
+import { fillFilter, listNameFields, listTemplateFields, NAME_FIELDS } from './templates.js';
 
 export interface LdapSettings {
   /** Names the directory by its DNs' suffix, so that its users outlast a change of server. */
@@ -32,7 +32,6 @@ export interface LdapSettings {
 
 const TIMEOUT_SECONDS = 10;
 const TIMEOUT_SECONDS_MAX = 60;
-const NAME_FIELDS = ['email', 'username'];
 
 class UnusableSetting extends Error {}
 
@@ -68,6 +67,10 @@ function readSettings(options: AuthenticatorOptions, type: string): LdapSettings
   };
   if (listTemplateFields(bind.user).length === 0 || !listTemplateFields(bind.password).includes('password'))
     throw new UnusableSetting('bind-user must name the user, and bind-password must contain {password}.');
+  if (search && !listNameFields(bind.user).every((name) => listNameFields(search.filter).includes(name)))
+    throw new UnusableSetting(
+      "bind-user has a name that search-filter does not use, so one user's password could open another's account. Use {dn}.",
+    );
   const isCheckable = search !== undefined && listTemplateFields(search.base + (search.user ?? '')).length === 0;
   if (!isCheckable)
     options.report(

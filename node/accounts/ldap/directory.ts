@@ -5,7 +5,7 @@ import type { VouchedIdentity } from '../vouching/vouched-users.js';
 import { LdapConnection, type LdapEntry } from './connection.js';
 import type { LdapSettings } from './directory-settings.js';
 import { ldapErrors } from './errors.js';
-import { fillFilter, fillName, fillTemplate, type TemplateValues, widenFilter } from './templates.js';
+import { fillFilter, fillName, fillTemplate, listNameFields, type TemplateValues, widenFilter } from './templates.js';
 
 export interface LdapPerson {
   identity: VouchedIdentity;
@@ -47,7 +47,10 @@ export class LdapDirectory {
   authenticate(names: LoginNames, password: string): Promise<LdapPerson | 'unknown' | 'rejected'> {
     const { settings } = this;
     return LdapConnection.use(this.deps, settings, async (connection) => {
-      let entry = settings.search && (await this.findByNames(connection, names, true));
+      // If the password is checked for one name, the other name must not find another person's entry.
+      const [bound] = listNameFields(settings.bind.user);
+      const sought = bound === undefined ? names : { email: '', username: '', [bound]: names[bound] };
+      let entry = settings.search && (await this.findByNames(connection, sought, true));
       if (settings.search && entry === undefined) return 'unknown';
       const handle = entry && (await this.findHandle(connection, entry));
       const values = toValues(names, entry);
@@ -65,9 +68,9 @@ export class LdapDirectory {
   }
 
   /** Whether an entry has these names. Without a search, any name that could be bound may be there. */
-  async isListed(names: LoginNames): Promise<boolean> {
+  async isListed(names: LoginNames): Promise<boolean | 'perhaps'> {
     const { search, bind } = this.settings;
-    if (search === undefined) return fillName(bind.user, toValues(names)) !== undefined;
+    if (search === undefined) return fillName(bind.user, toValues(names)) !== undefined && 'perhaps';
     return (
       (await LdapConnection.use(this.deps, this.settings, (one) => this.findByNames(one, names, true))) !== undefined
     );

@@ -35,7 +35,7 @@ const FEW_MISSING = 10;
 /** Whether so many users are missing that a fault of the directory is the likelier cause. */
 export function isMassDisappearance(missing: number, all: number): boolean {
   if (missing > FEW_MISSING) return missing > all / 5;
-  return missing === all ? missing > 1 : missing > 2 && missing > all / 2;
+  return missing > 1 && missing > all / 2;
 }
 
 /** Runs one check. With `isForced`, missing users lose their access however many they are. */
@@ -47,12 +47,24 @@ export async function checkVouchedUsers(
   const report: LdapCheckReport = { checked: 0, revoked: [], spared: [], problems: [] };
   // Accounts that nobody has claimed yet are counted apart, because an import brings many whose users left long ago.
   const bySource = new Map<string, VouchedUser[]>();
-  for (const { settings } of chain.listDirectories())
+  // The configuration has its own warning for a directory that cannot be searched.
+  const unsearched = new Set<string>();
+  for (const { settings } of chain.listDirectories()) {
     if (settings.isCheckable) bySource.set(settings.source, []).set(ANY_LDAP_SOURCE, []);
+    else unsearched.add(settings.source);
+  }
+  let unchecked = 0;
   for (const user of await deps.accounts.vouched.list()) {
     const isDue = user.state === 'active' ? user.handle !== '' : ['optional', 'expected'].includes(user.state);
-    if (isDue) bySource.get(user.source)?.push(user);
+    const users = isDue ? bySource.get(user.source) : undefined;
+    if (users !== undefined) users.push(user);
+    else if (user.state === 'active' && user.source.startsWith(ANY_LDAP_SOURCE) && !unsearched.has(user.source))
+      unchecked += 1;
   }
+  if (unchecked > 0)
+    report.problems.push(
+      `${pluralise(unchecked, 'user')} cannot be checked, because accounts.authConf no longer has their directory, or its search has not found them by their id since they signed in.`,
+    );
   for (const [source, users] of bySource) {
     try {
       const findings = await findUsers(deps, chain, source, users, signal);
@@ -112,7 +124,7 @@ async function findUnclaimed(user: VouchedUser, names: LoginNames, find: LdapFin
     // An account that may still use its own password need not be in the directory.
     if (user.state === 'optional' && person?.standing !== 'admitted') return 'unclear';
     if (person === undefined) return 'missing';
-    return isAwaitingAddress(user, person.identity.email) ? person : 'unclear';
+    return [person.identity.email, names.email].every((email) => isAwaitingAddress(user, email)) ? person : 'unclear';
   } catch (error) {
     if (isDomainError(error, 'ldap/ambiguous')) return 'unclear';
     throw error;
@@ -143,7 +155,7 @@ async function applyFindings(
     try {
       if (standing === 'outside' && isSparing) report.spared.push(user.id);
       else if (standing !== 'admitted') {
-        await vouched.suspend(user.id);
+        await vouched.suspend(user.id, identity);
         report.revoked.push(user.id);
         log.info({ account: user.id }, 'revoked the sessions and keys of a user who has left the directory');
       } else if (identity !== undefined && !(isSparing && state === 'active')) await vouched.confirm(user.id, identity);

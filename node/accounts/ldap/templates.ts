@@ -3,6 +3,9 @@
 /** Values by field name in lower case. An empty value counts as missing. */
 export type TemplateValues = Readonly<Record<string, string | undefined>>;
 
+/** The fields that a user supplies, rather than the directory. */
+export const NAME_FIELDS = ['email', 'username'] as const;
+
 const FIELD = /\{\{|\}\}|\{([^{}]*)\}/g;
 /** One comparison of a search filter. */
 const FILTER_ITEM = /\(([^()]*)\)/g;
@@ -10,6 +13,10 @@ const MATCHES_NOTHING = '(!(objectClass=*))';
 
 export function listTemplateFields(template: string): string[] {
   return Array.from(template.matchAll(FIELD)).flatMap(([, field]) => field?.toLowerCase() ?? []);
+}
+
+export function listNameFields(template: string): (typeof NAME_FIELDS)[number][] {
+  return NAME_FIELDS.filter((name) => listTemplateFields(template).includes(name));
 }
 
 /** Returns undefined if a field has no value. As in Python, a doubled brace is a brace. */

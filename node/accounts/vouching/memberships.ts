@@ -32,6 +32,10 @@ export function planMemberships(
   const changes: RoleGroupQuotaChange[] = [];
   const granted = new Set<string>();
   const earlier = new Set(before);
+  // A search of a large group's members for each of them would make a check quadratic.
+  const joined = new Set(
+    [...rights.role.find('users', account), ...rights.group.find('users', account)].map(({ id }) => id),
+  );
   const join = (kind: 'role' | 'group', name: string, isMember: boolean, role?: string) => {
     const known: RoleGroupOrQuota<'role' | 'group'> | undefined = rights[kind].find('name', name)[0];
     // An administrator who has deleted a role does not want it back.
@@ -39,7 +43,7 @@ export function planMemberships(
     const fields =
       kind === 'role' ? { description: "Follows a group of the institution's login", type: 'admin' } : { roles: [] };
     let after = known ?? { id: idFor(`${kind} ${name}`), name, users: [] as string[], deleted: false, ...fields };
-    const isJoining = isMember && !after.users.includes(account);
+    const isJoining = isMember && !joined.has(after.id);
     if (isJoining) after = { ...after, users: [...after.users, account] };
     if (isJoining || (isMember && earlier.has(after.id))) granted.add(after.id);
     if (role !== undefined && 'roles' in after && !after.roles.includes(role))

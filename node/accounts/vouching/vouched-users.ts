@@ -28,6 +28,8 @@ export interface VouchedIdentity {
   /** What the source needs to check later that the person still exists. Other institutions can read it. */
   handle?: string | undefined;
   email: string;
+  /** Whether the address is only the person's word. It then claims no account. */
+  isAddressTyped?: boolean | undefined;
   /** The wanted public name. It is adapted if it is not valid or taken. */
   username: string;
   /** Whether an account is created if the person has none. */
@@ -97,7 +99,7 @@ export class VouchedUsers {
       await this.institutions().refresh();
       const user =
         (await this.find(hashSubject(identity))) ??
-        (await this.find(hashAddress(identity.email))) ??
+        (await this.findAwaiting(identity)) ??
         (await this.create(identity));
       await this.confirm(user.id, identity).catch((error: unknown) => {
         // A draining node cannot write the institution's log, and must not lock its users out for that.
@@ -113,6 +115,18 @@ export class VouchedUsers {
     return this.change(account, { state: 'active', source, subject: hashSubject(identity), handle }, groups);
   }
 
+  /** Connects an account for an administrator. Whoever registered its address, or had it before, loses every way in. */
+  async connect(account: string, email: string, source: string): Promise<void> {
+    // The old password would otherwise work at an older home, and whenever the account becomes an ordinary one again.
+    const password = randomHex(this.deps.random, 32);
+    await runAdminActionOnUser(this.deps, account, { type: 'set-password', password }).catch((error: unknown) => {
+      // An account that is read-only still gets its password from an import.
+      if (!isDomainError(error, 'vouching/no-password') && !isDomainError(error, 'log/read-only')) throw error;
+    });
+    await runAdminActionOnUser(this.deps, account, { type: 'revoke-access', identities: true });
+    await this.expect(account, email, source, 'expected');
+  }
+
   /** Lets the person with this address claim an existing account of this institution, instead of any former person. */
   async expect(account: string, email: string, source: string, state: 'optional' | 'expected'): Promise<void> {
     await this.change(account, { state, source, subject: hashAddress(email), handle: '' });
@@ -120,13 +134,18 @@ export class VouchedUsers {
 
   /**
    * Ends the sessions, keys, linked identities and granted roles of a user whom the source no longer knows. The state is
-   * written last, so that a failure is retried.
+   * written last, so that a failure is retried. With `identity`, that person can return to an unclaimed account.
    */
-  async suspend(account: string): Promise<void> {
-    await this.change(account, {}, NO_GROUPS);
-    if (await this.exists(account))
-      await runAdminActionOnUser(this.deps, account, { type: 'revoke-access', identities: true });
-    await this.change(account, { state: 'suspended' });
+  async suspend(account: string, identity?: Pick<VouchedIdentity, 'source' | 'subject'>): Promise<void> {
+    try {
+      await this.change(account, {}, NO_GROUPS);
+    } finally {
+      // A draining node cannot withdraw roles, but can still end access.
+      if (await this.exists(account))
+        await runAdminActionOnUser(this.deps, account, { type: 'revoke-access', identities: true });
+    }
+    const person = identity && { source: identity.source, subject: hashSubject(identity) };
+    await this.change(account, { state: 'suspended', ...person });
   }
 
   /** Makes the account an ordinary one, which can get a password. It keeps its roles. */
@@ -138,6 +157,20 @@ export class VouchedUsers {
     const view = this.institutions().loaded();
     for (const user of view ? listRecordGroup(view, BY_SUBJECT, subject) : []) {
       if (await this.exists(user.id)) return user;
+    }
+    return undefined;
+  }
+
+  /**
+   * Finds the unclaimed account that waits for this address, and still has it. If its owner was found to have left, the
+   * address is probably a new person's.
+   */
+  private async findAwaiting({ email, isAddressTyped }: VouchedIdentity): Promise<VouchedUser | undefined> {
+    const view = this.institutions().loaded();
+    if (isAddressTyped || view === undefined) return undefined;
+    for (const user of listRecordGroup(view, BY_SUBJECT, hashAddress(email))) {
+      if (user.state === 'suspended' || !(await this.exists(user.id))) continue;
+      if ((await this.deps.accounts.byLogin(email))?.account === user.id) return user;
     }
     return undefined;
   }
@@ -159,14 +192,15 @@ export class VouchedUsers {
     const namesake = await accounts.byLogin(name);
     if (namesake && this.get(namesake.account)?.state === 'expected') throw vouchingErrors('name-in-doubt');
     if (!identity.mayCreate) throw vouchingErrors('no-account');
-    accounts.admission.require({ action: 'sign-up', email, source: ADDRESS_SOURCE });
+    const source = identity.isAddressTyped ? 'provider' : ADDRESS_SOURCE;
+    accounts.admission.require({ action: 'sign-up', email, source });
     const id = ids.next();
     // The record comes first. After a crash, an account without one would keep its own user from the address.
     await this.confirm(id, { ...identity, groups: NO_GROUPS });
     for (let n = namesake ? 1 : 0; ; n += 1) {
       try {
         const username = name.slice(0, 200) + (n === 0 ? '' : `-${n}`);
-        await accounts.signUp({ email, username, password: randomHex(random, 32) }, undefined, ADDRESS_SOURCE, id);
+        await accounts.signUp({ email, username, password: randomHex(random, 32) }, undefined, source, id);
         return { id, state: 'active' };
       } catch (error) {
         if (isDomainError(error, 'accounts/username-exists') && n < NAMES_TRIED_MAX) continue;

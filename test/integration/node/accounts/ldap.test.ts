@@ -141,8 +141,39 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     await server.changeUser('ada', { mail: 'another.ada@example.org' });
     expect(await accounts.record(await signIn('ada'))).toMatchObject({ email: 'another.ada@example.org' });
     await commands['user-vouch']({ login: 'al', off: true });
+    expect(await signIn('al', 'local password')).toBe(WRONG);
     await accounts.changePassword(account, { password: 'her own again' });
     expect(await signIn('al', 'her own again')).toBe(account);
+  });
+
+  it("never opens another person's account by a name that the directory has not confirmed", async () => {
+    await server.addUser('eve', 'her password');
+    const either = { 'search-filter': '(|(uid={username})(mail={email}))', 'allow-register': 'Challenge' };
+    const { accounts, use, signIn } = await openNode(either);
+    const [ada, eve] = [await signIn('ada'), await signIn('eve', 'her password')];
+    await accounts.rename(ada, { username: 'lovelace' });
+    await accounts.rename(eve, { username: 'ada' });
+    expect([await signIn('ada'), await signIn('eve@example.org', 'her password')]).toEqual([ada, eve]);
+
+    const signUp = (email: string, username: string, password: string) =>
+      accounts.passwordRules.chain?.signUp({ email, username, password, from: '192.0.2.2' });
+    const byName = { 'bind-user': `uid={username},${LDAP_PEOPLE}` };
+    await expect(use(server.authenticator({ ...byName, 'search-filter': '(mail={email})' }))).rejects.toThrow(/{dn}/);
+    // The filter excludes Eve, so only the address finds an entry.
+    const withoutEve = `(&(!(sn=eve))${either['search-filter']})`;
+    await use(server.authenticator({ ...either, ...byName, 'search-filter': withoutEve }));
+    await expect(signUp('ada@example.org', 'eve', 'her password')).rejects.toMatchObject({ code: WRONG });
+
+    await server.addUser('mallory', PASSWORD);
+    const waiting = await accounts.signUp({ email: 'boss@example.org', username: 'boss', password: 'local password' });
+    await accounts.vouched.expect(waiting.account, 'boss@example.org', 'ldap', 'optional');
+    await use(server.authenticator({ 'allow-register': 'Challenge', 'auto-register-email': '{email}' }));
+    await expect(signUp('boss@example.org', 'mallory', PASSWORD)).rejects.toThrow(/not connected/);
+
+    await accounts.rename(waiting.account, { email: 'retired@example.org' });
+    await server.addUser('boss', PASSWORD);
+    await use(server.authenticator());
+    expect(await accounts.record(await signIn('boss'))).toMatchObject({ username: 'boss-1' });
   });
 
   it('follows the rules for registration, and limits attempts', async () => {
@@ -211,19 +242,35 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     expect(await signIn('bo')).toBe(bo);
   });
 
+  it('signs users in and revokes them while a drain has frozen the roles', async () => {
+    const { core, ldap, enter } = await openNode(GROUPS);
+    await server.setGroup('lab', ['ada']);
+    await enter('ada');
+    vi.spyOn(core.gate, 'frozen', 'get').mockReturnValue(true);
+    await server.setGroup('staff', ['ada']);
+    const access = await enter('ada');
+    await server.removeUser('ada');
+    expect((await ldap.check()).problems).toHaveLength(1);
+    expect(await access()).toEqual([false, false]);
+  });
+
   it('gives imported users their accounts, and revokes the imported key of one who has left', async () => {
     const { galaxy, api, run, accountOf, ownerOfKey } = await openAccountHarness();
     const strict = { 'continue-on-failure': 'False' };
     galaxy.writeFile('config/auth_conf.xml', `<auth>${server.authenticator(strict)}</auth>`);
-    for (const name of ['ada', 'gone', 'reused']) await galaxy.addUser(name);
+    for (const name of ['ada', 'gone', 'reused', 'away']) await galaxy.addUser(name);
+    await server.addUser('away', PASSWORD, { userAccountControl: '514' });
     await galaxy.insert('api_keys', { user_id: 2, key: 'a'.repeat(32) });
     await server.addUser('reused', PASSWORD, { mail: 'newcomer@example.org' });
     await run();
     const { ldap, signIn } = await openNode(strict, api.core);
     expect([await signIn('ada'), await signIn('reused')]).toEqual([accountOf(1), 'vouching/name-in-doubt']);
     expect(await ownerOfKey('a'.repeat(32))).toBe(accountOf(2));
-    expect(await ldap.check()).toMatchObject({ revoked: [accountOf(2)], problems: [] });
+    expect(await ldap.check()).toMatchObject({ revoked: [2, 4].map(accountOf).sort(), problems: [] });
     expect(await ownerOfKey('a'.repeat(32))).toBeUndefined();
+    await server.addUser('gone', PASSWORD);
+    await server.changeUser('away', { userAccountControl: '512' });
+    expect([await signIn('gone'), await signIn('away')]).toEqual(['vouching/address-taken', accountOf(4)]);
   });
 
   it('is still used after an import, when the old server is gone', async () => {

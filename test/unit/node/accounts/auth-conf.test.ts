@@ -89,7 +89,8 @@ it('admits nobody through, or past, an authenticator that it cannot follow', () 
 it.each([
   [1, 1, false],
   [2, 2, true],
-  [2, 3, false],
+  [2, 3, true],
+  [2, 4, false],
   [3, 5, true],
   [10, 20, false],
   [11, 50, true],
