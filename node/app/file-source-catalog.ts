@@ -20,13 +20,15 @@ type CoreParts = Omit<NodeCore, 'fileSourceCatalog'>;
 export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
   const { options, live, accounts, log, isOwnUser } = core;
   const { clock, logger } = core.runtime;
+  const findRecord = async (account: string) => (await log.view(account)).get('account', account);
+  const isAnonymous = (account: string) => findRecord(account).then((record) => !!record && isAnonymousAccount(record));
   const personal = new PersonalSources({
     registry: new SourceNameRegistry(core.store),
-    currentNames: async (account) => getCurrentNames(core, (await log.view(account)).get('account', account)),
+    currentNames: async (account) => getCurrentNames(core, await findRecord(account)),
     ...{ isOwnUser, clock, logger },
   });
   return new FileSourceCatalog(
-    { membershipsOf: (account) => accounts.membershipsOf(account), personal },
+    { membershipsOf: (account) => accounts.membershipsOf(account), isAnonymous, personal },
     live.follow(() => ({ sources: options['uploads.fileSources'] })),
   );
 }

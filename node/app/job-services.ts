@@ -88,6 +88,7 @@ export async function createJobManager(
         ...rules,
         belongsTo: (account, use) => accounts.membershipsOf(account, use),
         fileSourceCatalog: core.fileSourceCatalog,
+        isInstitutionNode: (peer) => core.institutions.idOfNode(peer) === core.institutions.id,
         nodeName: () => membership.record?.name ?? options.name,
         home: {
           deliver: (...message) => neighbours.now.jobCalls.deliver(...message),

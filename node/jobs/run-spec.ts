@@ -95,6 +95,7 @@ export interface UploadJobFileSpec {
   link?: Pick<LinkedFile, 'node' | 'nodeName'>;
   /** Whether the download is postponed until the dataset is needed. */
   isDeferred?: boolean;
+  sourceNode?: string;
   /** The name of the uploaded file, or else the dataset's original name. */
   createdFrom?: string;
   /** Target of an item that is not one of the job's declared outputs. */

@@ -49,6 +49,8 @@ export const deferredDatasetUploadOptionsSchema = z.object({
   toPosixLines: z.boolean(),
   spaceToTab: z.boolean(),
   autoDecompress: z.boolean(),
+  /** PeerId of the node at which a `gxfiles://` URI was chosen, since it holds within one institution. Absent up to 0.3.0. */
+  sourceNode: z.string().max(128).optional(),
 });
 
 /** The result of validating a whole file. It applies only while the dataset has this extension. */

@@ -161,6 +161,8 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       link_data_only: given.link_data,
     };
     const place = await libraries.target(caller, parseLibraryFolderId(given.encoded_folder_id));
+    // Otherwise the path would be looked up in the caller's own import folder.
+    if (!caller.admin && !body.isUserFolder) throw apiErrors('admin-needed');
     return (await uploadInto(deps, caller, place, { body, fields: { tags: sent.tags }, files: new Map() })).jobs[0];
   });
 

@@ -9,6 +9,7 @@ import {
   filterAllowedFileSources,
   findUriSource,
   type OfferedFileSource,
+  toUnavailableSource,
   type UnavailableFileSource,
   USER_SOURCE_SCHEME,
 } from './file-sources.js';
@@ -22,6 +23,8 @@ interface UserMemberships {
 export interface FileSourceCatalogDeps {
   /** The names of an account's roles and groups at this node. */
   membershipsOf(account: string): UserMemberships & { isAdmin: boolean };
+  /** Whether the account is that of a visitor who has not signed in. */
+  isAnonymous?(account: string): Promise<boolean>;
   /** Without it, no source may depend on a user's names. */
   personal?: PersonalSources;
 }
@@ -36,6 +39,8 @@ export interface ConfiguredSource {
   identity: Omit<UnavailableFileSource, 'problem'>;
   /** Whether it has no rule about roles or groups. */
   isOpen: boolean;
+  /** Whether it is closed to other institutions' users, unless its rules require a role or group that they have. */
+  isForOwnUsers: boolean;
   admits(user: UserMemberships): boolean;
   /** The names that `build` needs. If there are none, the source is the same for all users. */
   userFields: readonly (keyof SourceUserNames)[];
@@ -86,6 +91,12 @@ export class FileSourceCatalog {
    * for everyone. With `uris`, returns only those that they name, and touches no other's folder or secrets.
    */
   async sourcesFor(account: string | undefined, uris?: readonly string[]): Promise<OfferedFileSource[]> {
+    if (uris?.length === 0) return [];
+    // A visitor can name a source in an imported archive, whose deferred datasets a tool then reads.
+    if (account !== undefined && (await this.deps.isAnonymous?.(account))) {
+      const open = await this.sourcesFor(undefined, uris);
+      return open.map((source) => toUnavailableSource(source, 'it needs a registered account. Sign in first'));
+    }
     const roots = uris && [...new Set(uris.map((uri) => uri.split('/', 3).join('/')))];
     const select = <S extends Pick<FileSource, 'id' | 'uriRoot'>>(sources: S[]) => {
       const named = roots && new Set(roots.map((root) => findUriSource(sources, root)));
@@ -153,13 +164,14 @@ export class FileSourceCatalog {
 
   /** A guess without waiting, for the client's switches. */
   private isShown(source: ConfiguredSource, account: string | undefined): boolean {
-    if (source.problem !== undefined) return false;
+    if (source.problem !== undefined || this.isClosedToGuest(source, account)) return false;
     if (source.isOpen || account === undefined) return source.isOpen;
     const user = this.deps.membershipsOf(account);
     return user.isAdmin || source.admits(user) || namesPrivateRole(source);
   }
 
   private async offer(source: ConfiguredSource, account: string | undefined): Promise<OfferedFileSource | undefined> {
+    if (this.isClosedToGuest(source, account)) return undefined;
     if (!source.isOpen && (account === undefined || !(await this.mayUse(source, account)))) return undefined;
     if (source.problem !== undefined) return { ...source.build({}), isHidden: true };
     if (source.userFields.length === 0) return source.build({});
@@ -167,6 +179,13 @@ export class FileSourceCatalog {
     return this.deps.personal?.build(source, account).catch((error: unknown) => {
       return { ...source.identity, isPersonal: true, problem: describeError(error) };
     });
+  }
+
+  /** Another institution's user has no roles or groups here unless given some, and would pass a rule such as `not students`. */
+  private isClosedToGuest(source: ConfiguredSource, account: string | undefined): boolean {
+    if (!source.isForOwnUsers || account === undefined || this.deps.personal?.deps.isOwnUser(account) !== false)
+      return false;
+    return source.admits({ roles: [], groups: [] }) && !this.deps.membershipsOf(account).isAdmin;
   }
 
   private async mayUse(source: ConfiguredSource, account: string): Promise<boolean> {
@@ -188,7 +207,7 @@ export class FileSourceCatalog {
 }
 
 /** In Galaxy, each user has a role that is named after their e-mail address. */
-function namesPrivateRole({ identity }: ConfiguredSource): boolean {
+export function namesPrivateRole({ identity }: ConfiguredSource): boolean {
   return identity.accessRules?.roles?.includes('@') ?? false;
 }
 

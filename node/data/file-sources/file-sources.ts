@@ -150,6 +150,19 @@ export function isFileSourceUri(text: string): boolean {
   return URI_START.test(text);
 }
 
+/** Whether a URI names an administrator's source, and so may name another place at another institution. */
+export function isInstitutionUri(text: string): boolean {
+  return isFileSourceUri(text) && splitUri(text).scheme !== USER_SOURCE_SCHEME;
+}
+
+/** Returns a source without its settings, so that using it gives `problem`. */
+export function toUnavailableSource(
+  { id, label, doc, uriRoot }: OfferedFileSource,
+  problem: string,
+): UnavailableFileSource {
+  return { id, label, doc, uriRoot, problem };
+}
+
 /** Returns the file source URIs among the items of an upload and their extra files. */
 export function listSourceUris(items: readonly UploadPart[]): string[] {
   return items.flatMap(({ source: { url }, extra = [] }) => [

@@ -29,18 +29,22 @@ export async function planFileSources(context: GalaxySetupContext): Promise<void
     const site = settings.written.ftp_upload_site;
     if (site) context.propose(planOption(config, 'uploads.userFolderSite', String(site).slice(0, 255)));
   }
-  const entries = addStockRoots(settings, await readOldEntries(context)).map((entry) => relocateEntry(settings, entry));
+  // A closed server's sources must not open to the accounts that this node hosts for other institutions.
+  const audience = allowsRegistration(settings) ? {} : { own_users_only: true };
+  const old = addStockRoots(settings, await readOldEntries(context));
+  const entries = old.map((entry) => ({ ...relocateEntry(settings, entry), ...audience }));
+  const path = join('imported-setup', `${context.label}-file_sources_conf.yml`);
+  const [file, text] = [join(dataFolder, path), stringify(entries, { lineWidth: 0 })];
+  const checked = { file, userFolder, takenIds: [], ownPaths: [dataFolder], unprovenNames: [] };
+  try {
+    // Also without entries, because an unusable folder for users would keep the node from starting.
+    const { problems } = await loadFileSourceConf({ ...checked, environment: process.env }, text);
+    for (const problem of problems) context.report('source-ignored', SETTING, formatConfigProblem(problem));
+  } catch (error) {
+    context.report('setup-unreadable', SETTING, describeError(error));
+    return;
+  }
   if (entries.length > 0) {
-    const path = join('imported-setup', `${context.label}-file_sources_conf.yml`);
-    const [file, text] = [join(dataFolder, path), stringify(entries, { lineWidth: 0 })];
-    const checked = { file, userFolder, takenIds: [], ownPaths: [dataFolder], unprovenNames: [] };
-    try {
-      const { problems } = await loadFileSourceConf({ ...checked, environment: process.env }, text);
-      for (const problem of problems) context.report('source-ignored', SETTING, formatConfigProblem(problem));
-    } catch (error) {
-      context.report('setup-unreadable', SETTING, describeError(error));
-      return;
-    }
     // Sources may contain passwords.
     const change = await planFile(dataFolder, path, text, 0o600);
     const isInUse = readOption(config, 'uploads.fileSourcesConf') === file;
@@ -53,13 +57,16 @@ export async function planFileSources(context: GalaxySetupContext): Promise<void
 /** Proposes options that give every user access to files, unless more people can register here than at the old server. */
 export function proposeSourceOptions(context: GalaxySetupContext, setting: string, options: SetupChange[]): void {
   const { settings, config } = context;
-  const { allow_user_creation: mayRegister = true, allow_local_account_creation: isAllowed = mayRegister } =
-    settings.written;
-  const admitsMore = !isTrue(isAllowed) && readOption(config, 'allowRegistration') === true;
+  const admitsMore = !allowsRegistration(settings) && readOption(config, 'allowRegistration') === true;
   for (const option of options) {
     if (!admitsMore || option.current === option.wanted) context.propose(option);
     else context.report('source-withheld', setting, option.remedy ?? option.key);
   }
+}
+
+function allowsRegistration({ written }: GalaxyServerSettings): boolean {
+  const { allow_user_creation: mayRegister = true, allow_local_account_creation: isAllowed = mayRegister } = written;
+  return isTrue(isAllowed);
 }
 
 /** Galaxy uses the sources in galaxy.yml only if their own file is missing. */

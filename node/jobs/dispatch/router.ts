@@ -8,6 +8,7 @@ import {
   hasPersonalUris,
   listSourceUris,
   type OfferedFileSource,
+  toUnavailableSource,
 } from '../../data/file-sources/file-sources.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -40,6 +41,8 @@ export interface JobRouterDeps {
   belongsTo: (account: string, use?: 'routing') => { roles: string[]; groups: string[]; isAdmin?: boolean };
   /** Programs written against earlier releases omit it, and pass the sources in the limits. */
   fileSourceCatalog?: Pick<FileSourceCatalog, 'sourcesFor'>;
+  /** Whether a PeerId is that of this node, or of another node of its institution. */
+  isInstitutionNode?: (peer: string) => boolean;
   executor: { slots(): number };
 }
 
@@ -181,13 +184,19 @@ export class JobRouter {
     if (!catalog)
       return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
     const sources = await catalog.sourcesFor(account, listSourceUris(items));
+    if (
+      items.some(({ sourceNode }) => sourceNode !== undefined && this.deps.isInstitutionNode?.(sourceNode) === false)
+    ) {
+      const problem =
+        "the dataset was deferred at another institution's server, where that name may mean other files. Import the file again";
+      return sources.map((source) => toUnavailableSource(source, problem));
+    }
     // A deferred dataset may be a copy of another user's, or come from an archive.
     const isDeferred = Object.values(job.outputs).some((id) => view.get('dataset', id)?.derivedFrom !== undefined);
     const problem = 'it has other files for each user, so a deferred dataset cannot name one. Import the file itself';
-    return sources.map((source) => {
-      const { id, label, doc, uriRoot } = source;
-      return isDeferred && hasPersonalUris(source) ? { id, label, doc, uriRoot, problem } : source;
-    });
+    return sources.map((source) =>
+      isDeferred && hasPersonalUris(source) ? toUnavailableSource(source, problem) : source,
+    );
   }
 
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {

@@ -83,7 +83,7 @@ export function guessDeferredDatatype(
 
 /** Builds the result of a deferred upload. `extension` is guessed from the file name unless the user chose one. */
 export function buildDeferredOutput(item: UploadJobFileSpec, extension: string): JobRunOutputResult {
-  const { output, toPosixLines, spaceToTab, autoDecompress, info = '' } = item;
+  const { output, toPosixLines, spaceToTab, autoDecompress, sourceNode, info = '' } = item;
   return {
     name: output.name,
     state: 'ok',
@@ -93,7 +93,13 @@ export function buildDeferredOutput(item: UploadJobFileSpec, extension: string):
     metadata: {},
     info,
     ...getUploadSourceAndHashes(item),
-    deferred: { extension: output.extension, toPosixLines, spaceToTab, autoDecompress },
+    deferred: {
+      extension: output.extension,
+      toPosixLines,
+      spaceToTab,
+      autoDecompress,
+      ...(sourceNode && { sourceNode }),
+    },
   };
 }
 

@@ -37,6 +37,7 @@ export function buildUploadWorkload(
       ...(file.isPage ? { isPage: true } : {}),
       ...(file.baseName === undefined ? {} : { baseName: file.baseName }),
       ...(file.isDeferred ? { isDeferred: true } : {}),
+      ...(file.sourceNode === undefined ? {} : { sourceNode: file.sourceNode }),
       ...(file.createdFrom === undefined ? {} : { createdFrom: file.createdFrom }),
       ...(file.link ? { link: file.link } : {}),
       ...(file.hashes === undefined ? {} : { hashes: file.hashes }),

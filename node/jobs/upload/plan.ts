@@ -7,6 +7,7 @@ import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/da
 import {
   hasPersonalUris,
   isFileSourceUri,
+  isInstitutionUri,
   type OfferedFileSource,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
@@ -74,6 +75,9 @@ export async function resolveUpload(
       extension: extensions[index] as string,
       source,
       ...(isDeferred[index] ? { isDeferred: true } : {}),
+      ...(isDeferred[index] &&
+        source.kind === 'url' &&
+        isInstitutionUri(source.url) && { sourceNode: identity.peerId }),
       // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
       ...(name ? { createdFrom: removeSourceSecrets(item.createdFrom ?? (own || name), item.source) } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { SimulatedUser } from '../../../bin/demo/simulated-user.js';
+import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
@@ -141,6 +141,25 @@ it('links a file of a shared folder', async () => {
   expect(await readNewest(ada)).toBe('run\n');
 });
 
+it("fetches an archive's deferred file for a user, but not for a visitor", async () => {
+  const visitor = new SimulatedUser(node.url);
+  const stranger = { visitor, history: (await visitor.currentHistory()).id };
+  const file_metadata = { sources: [{ source_uri: 'gxfiles://runs/a.txt' }] };
+  const datasets = [{ encoded_id: 'a', hid: 1, name: 'a', extension: 'txt', state: 'deferred', file_metadata }];
+  const states: unknown[] = [];
+  for (const user of [ada, stranger]) {
+    const imported = await post(user, `/api/histories/${user.history}/contents_from_store`, {
+      store_dict: { datasets },
+    });
+    const input1 = { src: 'hda', id: imported.json<{ id: string }[]>()[0]?.id };
+    const started = await post(user, '/api/tools', { history_id: user.history, tool_id: 'cat1', inputs: { input1 } });
+    const path = `/api/datasets/${started.json<{ outputs: { id: string }[] }>().outputs[0]?.id}`;
+    const hasEnded = async () => /^(?:ok|error)$/.exec((await user.visitor.api<{ state: string }>(path)).state)?.[0];
+    states.push(await eventually('the job ends', hasEnded));
+  }
+  expect(states).toEqual(['ok', 'error']);
+});
+
 it("fills a library from the import folders, and from the uploader's own folder", async () => {
   const library = (await post(admin, '/api/libraries', { name: 'Shared' })).json<{
     id: string;
@@ -166,6 +185,7 @@ it("fills a library from the import folders, and from the uploader's own folder"
     ),
   ];
   expect(responses.map(({ status }) => status)).toEqual([200, 200, 200]);
+  expect((await add(ada, 'importdir_file', 'c.txt')).status).toBe(403);
   const items = await admin.visitor.api<{ id: string; type: string }[]>(`/api/libraries/${library.id}/contents`);
   const read = (id: string) =>
     eventually('the upload ends', async () => {

@@ -32,14 +32,28 @@ export type ConfEntry = Readonly<Record<string, unknown>>;
 type Settings = Map<string, readonly ConfTextPart[]>;
 
 const RULE_KEYS = ['requires_roles', 'requires_groups'];
-const FLAG_KEYS = ['writable', 'browsable', 'disable_templating', 'anon', 'tls', 'prefer_links'];
-const COMMON_KEYS = ['type', 'id', 'label', 'doc', 'writable', 'browsable', 'disable_templating', ...RULE_KEYS];
+const FLAG_KEYS = ['writable', 'browsable', 'disable_templating', 'anon', 'tls', 'prefer_links', 'own_users_only'];
+const COMMON_KEYS = [
+  'type',
+  'id',
+  'label',
+  'doc',
+  'writable',
+  'browsable',
+  'disable_templating',
+  'own_users_only',
+  ...RULE_KEYS,
+];
 /** Ignoring a misspelt restriction would open the source to everyone. */
 const RULE_LOOKALIKE = /^(?:requi.*(?:role|group).*|roles?|groups?)$/i;
+const RCLONE_SECRET_FILE =
+  /^options\.(?:key|service[_-]account|(?:shared[_-])?credentials|service[_-]principal)[_-]file$/;
 export const SAMPLE_NAMES: SourceUserNames = { id: '0', email: 'name@example.org', username: 'name' };
 
 /** Returns what users may know about an entry, and who they are. A rule that cannot be read admits nobody. */
-export function describeConfEntry(entry: ConfEntry): Pick<ConfiguredSource, 'identity' | 'admits' | 'isOpen'> {
+export function describeConfEntry(
+  entry: ConfEntry,
+): Pick<ConfiguredSource, 'identity' | 'admits' | 'isOpen' | 'isForOwnUsers'> {
   const values = flattenEntry(entry);
   const { uriRoot } = CONF_SOURCE_TYPES.get(values.type ?? '')?.stock ?? {};
   const { id = '', label = id, doc = '', requires_roles: roles, requires_groups: groups } = values;
@@ -47,6 +61,7 @@ export function describeConfEntry(entry: ConfEntry): Pick<ConfiguredSource, 'ide
     rule === undefined ? () => true : parseAccessRule(rule),
   );
   const isClosed = findRuleProblem(entry) !== undefined;
+  const isOpen = !isClosed && roles === undefined && groups === undefined;
   return {
     identity: {
       ...{ id, label: label.slice(0, 200), doc: doc.trim().slice(0, 1000), uriRoot, pluginType: values.type },
@@ -55,7 +70,8 @@ export function describeConfEntry(entry: ConfEntry): Pick<ConfiguredSource, 'ide
       accessRules: { roles, groups },
     },
     admits: (user) => !isClosed && hasRoles?.(user.roles) === true && hasGroups?.(user.groups) === true,
-    isOpen: !isClosed && roles === undefined && groups === undefined,
+    isOpen,
+    isForOwnUsers: !isOpen || isConfTrue(values.own_users_only),
   };
 }
 
@@ -100,7 +116,11 @@ export async function readConfEntry(
   try {
     if (![...settings.values()].flat().some((part) => typeof part === 'object' && 'preference' in part)) {
       await addFileSettings(settings, context);
+      for (const [key, parts] of settings)
+        if (RCLONE_SECRET_FILE.test(key)) context.secretFiles.add(resolve(renderConfText(parts, {})));
       const source = toConfiguredSource(described, type, settings, context);
+      if (source.userFields.length > 0 && isConfTrue(values.prefer_links)) ignored.push('prefer_links');
+      if (isConfTrue(values.anon)) ignored.push(...['key', 'secret'].filter((key) => settings.has(key)));
       context.ignoreKeys(ignored);
       if (values.type === 's3fs' && !settings.has('key') && !isConfTrue(values.anon))
         context.warn('It has no "key", so its requests are anonymous. A node does not use credentials of its machine.');
@@ -130,9 +150,13 @@ function requireType(name: string | undefined): ConfSourceType {
 function readSettings(values: ConfValues, type: ConfSourceType, scope: ConfTextScope) {
   const settings: Settings = new Map();
   const ignored: string[] = [];
+  const spellings = new Map<string, string>();
   for (const [written, text] of Object.entries(values)) {
     const key = (Object.hasOwn(type.aliases ?? {}, written) && type.aliases?.[written]) || written;
     if (type.keys.some((known) => (known.endsWith('.') ? key.startsWith(known) : key === known))) {
+      // Of two spellings of one key, the later has effect.
+      ignored.push(...[spellings.get(key) ?? []].flat());
+      spellings.set(key, written);
       const isPlain = isConfTrue(values.disable_templating) && text !== type.stock?.defaults[key];
       settings.set(key, isPlain ? [text] : parseConfText(written, text, scope));
     } else if (!COMMON_KEYS.includes(key) && type.fixedFlags?.[key] !== isConfTrue(text)) ignored.push(written);
@@ -140,7 +164,7 @@ function readSettings(values: ConfValues, type: ConfSourceType, scope: ConfTextS
   return { settings, ignored };
 }
 
-/** Replaces the keys that name a file with the file's content. */
+/** Replaces the keys that name a file with the file's content, except those that rclone reads itself. */
 async function addFileSettings(settings: Settings, { folder, secretFiles }: ConfEntryContext): Promise<void> {
   const fixed = (key: string) => {
     const parts = settings.get(key);

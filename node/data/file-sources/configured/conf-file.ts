@@ -7,7 +7,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { isNode, isSeq, LineCounter, parseDocument } from 'yaml';
 import { type ConfigFilePlace, ConfigProblemCollector } from '../../../formats/config-problems.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
-import type { ConfiguredSource, FileSourceConf } from '../catalog.js';
+import { type ConfiguredSource, type FileSourceConf, namesPrivateRole } from '../catalog.js';
+import { SOURCE_ID_PATTERN } from '../file-sources.js';
 import { FileSourceTemplate } from '../own/template.js';
 import { isWithin } from '../source-folder.js';
 import { type ConfEntry, type ConfEntryContext, describeConfEntry, readConfEntry } from './conf-entry.js';
@@ -78,14 +79,32 @@ export async function loadFileSourceConf(options: FileSourceConfOptions, text?: 
     else if (result instanceof ConfEntryError) {
       if (place === implied.place) throw createUserFolderError(result);
       problems.add(result.level, place, `${result.message} The source is left out.`);
-      conf.sources.push(toClosedSource(entry, result));
+      const closed = toClosedSource(entry, result);
+      // Without an id, its root URI would be the start of every other source's.
+      if (SOURCE_ID_PATTERN.test(closed.identity.id)) conf.sources.push(closed);
     } else {
       conf.sources.push(result);
-      const unproven = options.unprovenNames.filter((name) => result.userFields.includes(name));
+      const used = [...result.userFields, ...(namesPrivateRole(result) ? ['email'] : [])];
+      const unproven = options.unprovenNames.filter((name) => used.includes(name));
+      const inner = results.find(({ result: other }) => 'identity' in other && exposesFolder(result, other));
+      if (inner)
+        problems.add(
+          'warning',
+          place,
+          `Its users can reach the files of ${inner.place.entity}, whose folder it contains.`,
+        );
       if (unproven.length > 0) problems.add('warning', place, formatUnprovenNames(unproven));
     }
   }
   return { ...conf, secretFiles: [...secretFiles], problems: problems.list() };
+}
+
+/** Whether a source without rules contains the folder of one that is restricted or personal. */
+function exposesFolder(outer: ConfiguredSource, inner: ConfiguredSource): boolean {
+  if (outer === inner || !outer.isOpen || outer.folder === undefined || inner.folder === undefined) return false;
+  const isPersonal = inner.userFields.length > 0;
+  if (isPersonal && outer.userFields.length > 0 && outer.folder === inner.folder) return false;
+  return (isPersonal || !inner.isOpen) && isWithin(outer.folder, inner.folder);
 }
 
 function formatUnprovenNames(names: FileSourceConfOptions['unprovenNames']): string {

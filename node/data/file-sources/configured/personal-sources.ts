@@ -1,5 +1,5 @@
 /** Builds the configured sources that depend on a user's names, and creates and erases users' folders. */
-import { lstat, mkdir, realpath, rm } from 'node:fs/promises';
+import { chmod, lstat, mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import type { Clock } from '../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
@@ -74,15 +74,18 @@ export class PersonalSources {
   async erase(account: string, sources: readonly ConfiguredSource[], hasOthers = false): Promise<void> {
     const { registry, logger } = this.deps;
     const { createdFolders = [], ...names } = registry.get(account);
-    for (const folder of createdFolders) {
-      const parent = await realpath(dirname(folder)).catch(() => undefined);
-      if (parent === dirname(folder)) await rm(folder, { recursive: true, force: true });
-    }
     const kept: string[] = [];
-    for (const { userFields, build, identity } of sources) {
+    for (const folder of createdFolders) {
+      // A folder that is not found may be on a disk that is unmounted.
+      if ((await realpath(folder).catch(() => undefined)) === folder)
+        await rm(folder, { recursive: true, force: true });
+      else kept.push(USER_FOLDER_URI);
+    }
+    for (const { userFields, build, identity, folder: base } of sources) {
       if (userFields.length === 0 || userFields.some((field) => field !== 'id' && !names[field])) continue;
       const source = build({ ...names, id: account });
-      const isGone = 'folder' in source && (await lstat(source.folder).then(() => false, isMissing));
+      const isDiskLost = base !== undefined && registry.hasSeenBase(base) && (await isAbsent(base));
+      const isGone = 'folder' in source && !isDiskLost && (await isAbsent(source.folder));
       if (!isGone) kept.push(identity.id);
     }
     if (kept.length > 0) logger.warn({ account, sources: kept }, 'an erased user may have files left in file sources');
@@ -119,11 +122,17 @@ export class PersonalSources {
       if (!isCreated) continue;
       if (!source.writable) throw new FolderProblem('you have no folder in it. Ask an administrator to create one');
       await mkdir(folder, { mode: 0o770 });
+      // The umask would keep an FTP server in the folder's group from writing. Some disks have no modes.
+      await chmod(folder, (await lstat(folder)).mode | 0o770).catch(() => {});
       await fsyncPath(dirname(folder)).catch(() => {});
     }
     if (isCreated && source.uriRoot === USER_FOLDER_URI) await registry.addCreatedFolder(account, folder);
     return folder;
   }
+}
+
+function isAbsent(path: string): Promise<boolean> {
+  return lstat(path).then(() => false, isMissing);
 }
 
 function isMissing(error: unknown): boolean {

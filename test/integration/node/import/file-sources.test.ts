@@ -46,6 +46,15 @@ it('offers the sources of a closed server only once registration is closed here 
   expect(readOptions()['uploads.fileSourcesConf']).toBeNull();
   await config.set('allowRegistration', false);
   expect((await apply()).options).toContain('uploads.fileSourcesConf');
+  expect((await readFileSourceConf(readOptions()))?.sources).toMatchObject([{ isForOwnUsers: true }]);
+});
+
+it("does not adopt FTP folders that contain the node's data", async () => {
+  const { apply, readOptions } = await createSetupFixture({
+    'old/config/galaxy.yml': toGalaxyYml({ ftp_upload_dir: '..' }),
+  });
+  expect((await apply()).findings).toContainEqual(expect.objectContaining({ rule: 'setup-unreadable' }));
+  expect(readOptions()['uploads.userFolder']).toBeNull();
 });
 
 it("brings the templates of users' own sources, which then work without the old server's code", async () => {

@@ -170,11 +170,14 @@ it("closes a folder that would expose the node's data or the file itself", async
 });
 
 it('lists the folders and the files with secrets that jobs must not see', async () => {
-  writeFileSync(join(root, 'config', 'other.conf'), '[lab]\ntype = b2\n');
+  writeFileSync(join(root, 'config', 'other.conf'), '[lab]\ntype = sftp\nkey_file = /etc/k\n');
   const text =
     '- {type: posix, id: a, root: /srv/home/$user.username/in}\n- {type: rclone, id: b, config_file: other.conf, remote: lab}';
   const { exposedFolders, conf } = await openCatalog(text, {});
-  expect([exposedFolders, conf.secretFiles]).toEqual([['/srv/home'], [file, join(root, 'config', 'other.conf')]]);
+  expect([exposedFolders, conf.secretFiles]).toEqual([
+    ['/srv/home'],
+    [file, join(root, 'config', 'other.conf'), '/etc/k'],
+  ]);
 });
 
 it('offers an entry with preferences as a template whose host is checked', async () => {
@@ -200,4 +203,38 @@ it('offers an entry with preferences as a template whose host is checked', async
 it('warns if a folder is named after something that anyone can register', async () => {
   const { problems } = await load('', { userFolder: '/srv/incoming', unprovenNames: ['email'] });
   expect(problems).toMatchObject([{ level: 'warning', message: expect.stringContaining('allowRegistration') }]);
+  const named = await load('- {type: posix, id: a, root: /srv/a, requires_roles: a@b.c}', { unprovenNames: ['email'] });
+  expect(named.problems).toMatchObject([{ level: 'warning' }]);
+});
+
+it('warns of an open folder that contains those of users', async () => {
+  const { problems } = await load('- {type: posix, id: a, root: /srv}', { userFolder: '/srv/incoming' });
+  expect(problems).toMatchObject([{ line: 1, message: expect.stringContaining('the folder of each user') }]);
+});
+
+it('lets no entry without an id hide the others', async () => {
+  const catalog = await openCatalog('- {type: drs}\n-\n- {type: posix, id: a, root: /srv/a}', {});
+  expect(parseFileSourceUri(await catalog.sourcesFor('1', ['gxfiles://a/b']), 'gxfiles://a/b').source.id).toBe('a');
+});
+
+it.each([
+  ['type: webdav, url: "https://a.test", base_url: "https://b.test"', 'url'],
+  ['type: s3fs, bucket: b, anon: true, key: k, secret: s', 'key, secret'],
+  ['type: posix, root: /srv/$user.id, prefer_links: true', 'prefer_links'],
+])('names the keys that others override in %s', async (entry, keys) => {
+  expect((await load(`- {id: a, ${entry}}`)).problems).toMatchObject([
+    { message: expect.stringContaining(`: ${keys}.`) },
+  ]);
+});
+
+it("translates Google Drive and OneDrive into rclone's settings", async () => {
+  const token = expect.stringMatching(/"refresh_token":"r","expiry":"2000-/);
+  expect(await buildOne('type: googledrive, token: t, refresh_token: r, token_uri: u, client_id: c')).toMatchObject({
+    connection: { options: { type: 'drive', token, token_url: 'u', client_id: 'c' } },
+  });
+  expect(
+    await buildOne('type: onedrive, refresh_token: r, drive_id: d, drive_type: business, root: A/B'),
+  ).toMatchObject({
+    ...{ root: 'A/B', connection: { options: { type: 'onedrive', token, drive_id: 'd', drive_type: 'business' } } },
+  });
 });

@@ -1,5 +1,15 @@
 /** Tests that a source which is named after its user never leads to another user's files. */
-import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -96,6 +106,26 @@ it('erases only a folder that the node created, and frees a name only if nothing
   Object.assign(users, { c: { username: 'ada' }, d: { username: 'bob' } });
   expect(await folderOf('c')).toBe(join(base, 'ada'));
   await expect(folderOf('d')).rejects.toThrow('belong to another account');
+});
+
+it('keeps a name taken if its disk is away during the erasure', async () => {
+  const { base, users, catalog, folderOf } = await openCatalog();
+  users.a = { username: 'ada' };
+  expect(statSync(await folderOf('a')).mode & 0o777).toBe(0o770);
+  renameSync(base, `${base}-away`);
+  await catalog.erase('a');
+  renameSync(`${base}-away`, base);
+  users.b = { username: 'ada' };
+  await expect(folderOf('b')).rejects.toThrow('belong to another account');
+});
+
+it("keeps another institution's user out of sources that only exclude others, or are for own users", async () => {
+  const text = ['', 'requires_groups: not students', 'own_users_only: true'].map(
+    (rule, index) => `- {type: posix, id: s${index}, root: /srv/s${index}, ${rule}}`,
+  );
+  const { catalog } = await openCatalog('$user.id', text.join('\n'));
+  const list = async (account: string) => (await catalog.sourcesFor(account)).map(({ id }) => id).slice(1);
+  expect([await list('a'), await list('guest')]).toEqual([['s0', 's1', 's2'], ['s0']]);
 });
 
 it("matches a private role only by an own user's first address", async () => {
