@@ -46,7 +46,7 @@ export interface DrainReplicationControl {
 }
 
 export interface ReplicateAllDataDrainStepDeps {
-  blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
+  blobs: Pick<BlobStore, 'list' | 'has' | 'damaged' | 'folders'> & Partial<Pick<BlobStore, 'onAdded'>>;
   ledger: Pick<ReplicationLedger, 'track' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
   lane: Pick<BlobTransferChannel, 'have'>;
   /** Sends a holder the entries of an account's log that it lacks. */
@@ -226,24 +226,27 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
       const lacking = gone.filter(({ id }) => (found.get(id)?.size ?? 0) < this.wanted);
       if (lacking.length === 0) return undefined;
       const lost = lacking.filter(({ id }) => found.get(id)?.size === 0).length;
+      const isAway = lacking.some(({ id }) => blobs.folders?.isAway(id));
+      const remedy = isAway ? 'a storage folder is missing, see `galaxy-node storage list`' : 'see the log';
       report({
         objects: lacking.length,
         bytes: lacking.reduce((sum, { size }) => sum + size, 0),
-        say: `${pluralise(lacking.length, 'object')} damaged on this node with too few copies elsewhere (${lost} with none); see the log`,
+        say: `${pluralise(lacking.length, 'object')} damaged on this node with too few copies elsewhere (${lost} with none); ${remedy}`,
       });
       const ids = lacking.slice(0, LOGGED_IDS_MAX).map(({ id }) => id);
       this.deps.logger.error(
         { blobs: ids },
         'drain is blocked: blobs are damaged on this node and have too few copies elsewhere',
       );
-      const release = holders.onChange(() => this.wakeup.wake());
+      const wake = () => this.wakeup.wake();
+      const releases = [holders.onChange(wake), blobs.onAdded?.(wake)];
       try {
         const until = clock.monotonic() + REQUERY_MS;
         // Limit the query rate, because holders change often and each query goes to all of them.
         await sleep(clock, POLL_MS, signal);
         await this.wakeup.wait(signal, Math.max(0, until - clock.monotonic()));
       } finally {
-        release();
+        for (const release of releases) release?.();
       }
       signal.throwIfAborted();
     }
