@@ -48,10 +48,12 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
   );
   define('add', 'Store files in a further folder too, or cancel the emptying of one.', ' /mnt/disk2/galaxy')
     .argument('<folder>', "an empty folder that the node's system user may write")
-    .action((folder: string, flags: CommonCliFlags) =>
+    .option('--now', 'use it at once, although the jobs that are already running can read it')
+    .action((folder: string, flags: CommonCliFlags & { now?: boolean }) =>
       run(flags, async (ask) => {
-        const result = await ask('storage-add', { folder: resolve(folder) });
-        print(flags, result, `The node stores files in ${result.folder}.`);
+        const result = await ask('storage-add', { folder: resolve(folder), now: flags.now ?? false });
+        const isWaiting = result.folders.some(({ path, state }) => path === result.folder && state === 'waiting');
+        print(flags, result, `The node ${isWaiting ? 'will store' : 'stores'} files in ${result.folder}.`);
       }),
     );
   define('empty', "Move a folder's files to the other folders, while the node serves.", ' /mnt/disk2/galaxy')

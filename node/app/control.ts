@@ -64,7 +64,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
   const joinCommand = createJoinNetworkCommandHandler({ core, takePart: deps.takePart });
   return {
     ...imports?.handlers,
-    ...createNodeStorageCommands(core, jobs),
+    ...createNodeStorageCommands(core),
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),
     ...createPasswordResetLinkCommands(accounts, passwords),

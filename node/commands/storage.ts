@@ -3,11 +3,11 @@ import { z } from 'zod';
 import type { StorageFolders } from '../../protocol/blobs/storage-folders.js';
 import type { StorageStatus } from '../../protocol/blobs/storage-status.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
-import { pluralise } from '../../protocol/runtime/text/amounts.js';
 
 const folderArgs = z.object({
   folder: z.string().min(1).max(4096),
   abandon: z.boolean().default(false),
+  now: z.boolean().default(false),
   wait: z.boolean().default(true),
 });
 
@@ -15,8 +15,6 @@ export interface StorageCommandDeps {
   folders: StorageFolders;
   /** Rejects a folder that users could read through a file source. */
   rejectExposed(folder: string): Promise<void>;
-  /** The number of jobs whose sandbox was set up without knowing a new folder. */
-  countRunningJobs(): number;
   hasCluster(): boolean;
 }
 
@@ -42,18 +40,16 @@ export function createStorageCommands(deps: StorageCommandDeps): StorageCommands
   return {
     'storage-list': () => folders.measure(),
     'storage-add': async (args) => {
-      const given = folderArgs.parse(args).folder;
+      const { folder: given, now } = folderArgs.parse(args);
       await deps.rejectExposed(given);
       const known = folders.paths;
-      const folder = await folders.add(given);
+      const folder = await folders.add(given, { isUrgent: now });
       const { sharesDiskWith, isFirst } = stateOf(folder) ?? {};
       if (isFirst || known.includes(folder)) return report(folder);
-      const jobs = deps.countRunningJobs();
       return report(folder, [
         sharesDiskWith &&
           `It is on the same file system as ${sharesDiskWith}, so it adds no space. Is its disk mounted?`,
         deps.hasCluster() && "The cluster's machines need it at the same path, because jobs read their inputs there.",
-        jobs > 0 && `Jobs that start from now on cannot see it, but ${pluralise(jobs, 'job')} started earlier can.`,
       ]);
     },
     'storage-empty': async (args, progress, signal) => {

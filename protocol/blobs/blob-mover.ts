@@ -17,6 +17,7 @@ import { type BlobIndex, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
+import { removeStagingFolders } from './folder-marker.js';
 import type { StorageFolderSet } from './folder-set.js';
 import type { FileAndStreamBlobWriter } from './intake.js';
 import { verifyBlobContent } from './integrity.js';
@@ -80,6 +81,7 @@ export class BlobMover {
       }
     }
     if (left > 0 || !isUnused()) return false;
+    await folder.guard(removeStagingFolders(folder.root));
     for (const name of await folder.guard(readdir(join(folder.root, 'partial'))))
       await folder.guard(rm(join(folder.root, 'partial', name), { force: true }));
     return isUnused();

@@ -198,7 +198,7 @@ class FileBlobStore implements BlobStore {
       const integrity = new BlobIntegrityChecker(this, deps.clock);
       this.integrity = integrity;
       this.wasDamaged = (ids, ranMs, signal) => {
-        if (!folders.hasSeveral) return integrity.wasDamaged(ids, ranMs, signal);
+        if (!folders.hasSeveral && folders.removedOutages.length === 0) return integrity.wasDamaged(ids, ranMs, signal);
         const read = [...ids];
         return folders.wasAnyAway(read, ranMs).then((wasAway) => wasAway || integrity.wasDamaged(read, ranMs, signal));
       };
@@ -301,10 +301,12 @@ class FileBlobStore implements BlobStore {
   room(): number {
     const { shared, minFreeBytes } = this.options;
     const { folders, disk } = this.deps;
-    if (shared !== undefined)
-      return Math.max(0, Math.min(folders.room(), disk.freeBytes(shared.workFolder) - minFreeBytes));
+    const first = folders.first.space.room();
+    // An emptied first folder still takes a file that fits nowhere else.
+    const room = folders.hasSeveral ? Math.max(first, folders.room()) : first;
+    if (shared !== undefined) return Math.max(0, Math.min(room, disk.freeBytes(shared.workFolder) - minFreeBytes));
     // Uploads and outputs pass through the first disk.
-    return folders.hasSeveral && folders.first.space.room() === 0 ? 0 : folders.room();
+    return first === 0 ? 0 : room;
   }
 
   onAdded(listener: (ref: BlobRef) => void): () => void {

@@ -15,6 +15,8 @@ import { getStorageRoot, STORAGE_SUBFOLDER_PREFIX, storageFolderIdSchema } from 
 import { storageErrors } from './storage-errors.js';
 
 const MARKER_FILE = 'storage-folder.json';
+/** A job names its staging folder with this prefix, the name of its run, a dash and a hash. */
+const STAGING_FOLDER_PREFIX = 'galaxy-inputs-';
 const markerSchema = z.object({ id: storageFolderIdSchema, peerId: z.string() });
 /** Errors that describe this process, and say nothing about the disk. */
 const PROCESS_ERROR_CODES = ['EMFILE', 'ENFILE', 'ENOMEM'];
@@ -118,10 +120,16 @@ export async function createBlobSubfolders(root: string): Promise<void> {
   if (missing.length > 0) await fsyncPath(root);
 }
 
-/** Deletes the folders of hard links through which isolated jobs read many inputs. */
-export async function removeStagingFolders(root: string): Promise<void> {
-  for (const name of await readdir(root))
-    if (name.startsWith('inputs-')) await rm(join(root, name), { recursive: true, force: true });
+/**
+ * Deletes the folders of hard links through which isolated jobs read many inputs, except those of existing runs.
+ * Returns whether none is left.
+ */
+export async function removeStagingFolders(root: string, listRunNames = (): readonly string[] => []): Promise<boolean> {
+  const names = (await readdir(root)).filter((name) => name.startsWith(STAGING_FOLDER_PREFIX));
+  const runs = new Set(names.length > 0 ? listRunNames() : []);
+  const unused = names.filter((name) => !runs.has(name.slice(STAGING_FOLDER_PREFIX.length, name.lastIndexOf('-'))));
+  for (const name of unused) await rm(join(root, name), { recursive: true, force: true });
+  return unused.length === names.length;
 }
 
 /** Removes an emptied subfolder. Fails at the first unknown file, and then leaves the marker. */

@@ -16,7 +16,7 @@ import { BlobCommitter } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode, measureDisk } from './disk.js';
-import { createBlobSubfolders, probeStorageRoot, removeStagingFolders } from './folder-marker.js';
+import { createBlobSubfolders, probeStorageRoot } from './folder-marker.js';
 import { FOLDER_AWAY_REASON, type StorageFolderSet } from './folder-set.js';
 import { type AddedFolderRecord, getStorageRoot } from './location-file.js';
 import { computeBlobId, isBlobId } from './manifest.js';
@@ -45,8 +45,6 @@ export class StorageFolderMonitor {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly scans = new Map<StorageFolder, Promise<void>>();
-  /** The folders that were missing, so that the jobs which staged inputs there will not clean up. */
-  private readonly wereAway = new WeakSet<StorageFolder>();
   private isWatching = false;
 
   constructor(private readonly deps: StorageFolderMonitorDeps) {
@@ -78,8 +76,10 @@ export class StorageFolderMonitor {
 
   /** Takes a folder out of the set. Blobs that are in no other folder then count as damaged. */
   detach(folder: StorageFolder): void {
-    const { added } = this.deps.folders;
-    this.loseBlobs(folder);
+    const { added, removedOutages } = this.deps.folders;
+    if (folder.isReadable) this.loseBlobs(folder);
+    if (folder.outage !== undefined && folder.use !== 'emptied') removedOutages.push(folder.outage);
+    folder.isRemoved = true;
     folder.health = 'missing';
     added.splice(added.indexOf(folder), 1);
     this.settle();
@@ -93,7 +93,6 @@ export class StorageFolderMonitor {
     await Promise.all(folders.added.map((folder) => folder.check()));
     for (const folder of folders.added) {
       const details = { folder: folder.path, reason: folder.reason };
-      if (!folder.isReadable) this.wereAway.add(folder);
       if (folder.health === 'missing' && folder.use !== 'emptied') log.error(details, 'a storage folder is missing');
       if (!folder.isReadable) continue;
       await this.scan(folder, (id) => missing.delete(id)).catch((error: unknown) =>
@@ -101,7 +100,11 @@ export class StorageFolderMonitor {
       );
     }
     if (this.isComplete) return;
-    for (const blob of missing) folders.noteAway({ blob, size: index.size(blob) ?? 0 });
+    const blobs = new Map(Array.from(missing, (blob) => [blob, index.size(blob) ?? 0]));
+    for (const [blob, size] of blobs) folders.noteAway({ blob, size });
+    // Jobs that have survived the restart may be reading these blobs.
+    for (const folder of folders.added)
+      if (!folder.isScanned) folder.outage = { at: this.deps.clock.monotonic(), blobs };
     if (missing.size > 0) this.lostAt = this.deps.clock.now();
     missing.clear();
   }
@@ -165,12 +168,10 @@ export class StorageFolderMonitor {
   }
 
   private noteChange(folder: StorageFolder, before: FolderHealth): void {
-    const { log, folders } = this.deps;
-    if (!folders.added.includes(folder)) return;
+    const { log } = this.deps;
     const details = { folder: folder.path, reason: folder.reason };
     if (!folder.isReadable) {
       if (folder.use !== 'emptied') log.error({ ...details, files: folder.blobs.size }, 'a storage folder is missing');
-      this.wereAway.add(folder);
       if (before === 'ok' || before === 'read-only') this.loseBlobs(folder);
     } else if (folder.health === 'read-only') log.warn(details, 'a storage folder takes no new files');
     else if (this.isWatching) log.info({ folder: folder.path }, 'a storage folder is available');
@@ -238,7 +239,7 @@ export class StorageFolderMonitor {
   private async clean(folder: StorageFolder): Promise<void> {
     await createBlobSubfolders(folder.root);
     await cleanWorkFolders(this.deps, folder.root);
-    if (this.wereAway.delete(folder)) await removeStagingFolders(folder.root);
+    folder.mayHaveStagedInputs = true;
   }
 
   private warn(folder: StorageFolder, error: unknown): void {

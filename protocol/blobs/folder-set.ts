@@ -7,7 +7,7 @@ import type { BlobId, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { chooseFolder, type FileToPlace, getWorkSpaceBytes, sumRoomBytes } from './folder-choice.js';
 import type { DiskSpaceOptions } from './space.js';
-import { FIRST_FOLDER_ID, StorageFolder, type StorageFolderDeps } from './storage-folder.js';
+import { FIRST_FOLDER_ID, type FolderOutage, StorageFolder, type StorageFolderDeps } from './storage-folder.js';
 
 /** The damage of a blob whose folder is missing. It is noted only in memory. */
 export const FOLDER_AWAY_REASON = 'its storage folder is not available';
@@ -19,6 +19,8 @@ export interface StorageFolderSetDeps extends Pick<StorageFolderDeps, 'clock' | 
 export class StorageFolderSet {
   readonly first: StorageFolder;
   readonly added: StorageFolder[] = [];
+  /** The last outage of each folder that was abandoned or has moved, which jobs that still run may have noticed. */
+  readonly removedOutages: FolderOutage[] = [];
 
   constructor(
     private readonly deps: StorageFolderSetDeps,
@@ -88,8 +90,8 @@ export class StorageFolderSet {
     const since = this.deps.clock.monotonic() - ms;
     const used = this.added.filter(({ blobs, surplus }) => ids.some((id) => blobs.has(id) || surplus.has(id)));
     await Promise.all(used.map((folder) => folder.check()));
-    const outages = this.added.flatMap(({ outage }) => (outage !== undefined && outage.at > since ? outage : []));
-    return ids.some((id) => this.isAway(id) || outages.some(({ blobs }) => blobs.has(id)));
+    const outages = [...this.added.flatMap(({ outage }) => outage ?? []), ...this.removedOutages];
+    return ids.some((id) => this.isAway(id) || outages.some(({ at, blobs }) => at > since && blobs.has(id)));
   }
 
   contentOf(folder: StorageFolder): { files: number; bytes: number } {

@@ -53,7 +53,8 @@ const addedFolderSchema = z.object({
   id: storageFolderIdSchema,
   /** The folder that the administrator named. The files are in its subfolder for `id`. */
   path: z.string().min(1),
-  use: z.enum(['open', 'emptying', 'emptied']),
+  /** A folder is `waiting` while jobs that started before it was added could read it. */
+  use: z.enum(['waiting', 'open', 'emptying', 'emptied']),
 });
 
 const locationSchema = z.object({

@@ -40,7 +40,7 @@ export const storageErrors = defineErrors('storage', {
   'no-room': {
     kind: 'no-space',
     say: 'The files in {folder} need {needed}, but the other storage folders have only {free} free for them.',
-    mend: 'Add a folder with `galaxy-node storage add`, or free some space.',
+    mend: 'Add a folder with `galaxy-node storage add` (with --now if it is waiting for jobs), or free some space.',
   },
   stuck: {
     kind: 'unavailable',

@@ -31,6 +31,12 @@ export interface SurplusFile {
   isReplaced?: boolean;
 }
 
+/** When a disk was lost, in monotonic time, and what it held. */
+export interface FolderOutage {
+  at: number;
+  blobs: ReadonlyMap<BlobId, number>;
+}
+
 export interface StorageFolderDeps {
   clock: Clock;
   random: Random;
@@ -59,8 +65,13 @@ export class StorageFolder {
   blobs = new Map<BlobId, number>();
   bytes = 0;
   readonly surplus = new Map<BlobId, SurplusFile>();
-  /** When the disk was last lost, in monotonic time, and what it held. */
-  outage: { at: number; blobs: ReadonlyMap<BlobId, number> } | undefined;
+  outage: FolderOutage | undefined;
+  /** Set by each scan, because a job cannot delete its staged inputs while the disk is missing or read-only. */
+  mayHaveStagedInputs = false;
+  /** Whether the folder has left the store. It then stays missing, so that a move in progress cannot end there. */
+  isRemoved = false;
+  /** When this process began to hide the folder from jobs, in monotonic time. */
+  readonly knownSince: number;
   /** Why emptying does not advance. */
   obstacle: string | undefined;
   readonly space: DiskSpaceTracker;
@@ -79,6 +90,7 @@ export class StorageFolder {
     this.path = path;
     this.use = use;
     this.root = root;
+    this.knownSince = deps.clock.monotonic();
     this.health = this.isFirst ? 'ok' : 'missing';
     this.isScanned = this.isFirst;
     this.space = new DiskSpaceTracker(
@@ -166,7 +178,7 @@ export class StorageFolder {
     const found = await runWithTimeout(this.deps.clock, FOLDER_PROBE_MS, signal, (limit) =>
       raceWithAbortSignal(probing, limit),
     ).catch((): FolderProbe => ({ health: 'unresponsive', reason: 'its disk is not responding' }));
-    if (found === undefined || signal.aborted) return;
+    if (found === undefined || signal.aborted || this.isRemoved) return;
     const before = this.health;
     this.health = found.health;
     this.mountPoint = 'disk' in found ? undefined : found.mountPoint;

@@ -1,6 +1,7 @@
 /**
  * A node's storage folders as its administrator manages them: adding, emptying, removing and reporting. See
- * docs/design/decisions/115-storage-folders.md. The use of an added folder: open ⇄ emptying → emptied → open, or removed.
+ * docs/design/decisions/115-storage-folders.md. The use of an added folder:
+ * waiting → open ⇄ emptying → emptied → open, or removed.
  */
 import { realpath } from 'node:fs/promises';
 import { type Clock, sleep } from '../runtime/clock.js';
@@ -15,7 +16,13 @@ import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { BlobMover, type BlobMoverDeps } from './blob-mover.js';
-import { prepareStorageRoot, rejectFolderOverlap, removeStorageRoot, resolveStoragePath } from './folder-marker.js';
+import {
+  prepareStorageRoot,
+  rejectFolderOverlap,
+  removeStagingFolders,
+  removeStorageRoot,
+  resolveStoragePath,
+} from './folder-marker.js';
 import type { StorageFolderMonitor } from './folder-monitor.js';
 import { FOLDER_AWAY_REASON } from './folder-set.js';
 import { type AddedFolderRecord, STORAGE_FOLDERS_MAX, updateBlobLocations } from './location-file.js';
@@ -135,17 +142,18 @@ export class StorageFolders {
   }
 
   /**
-   * Adds a folder, puts one that was being emptied back into use, or follows a disk to its new mount point.
+   * Adds a folder, puts one that was being emptied back into use, or follows a disk to its new mount point. Unless
+   * `isUrgent`, it takes no files while a running job could read them.
    * @returns The folder's real path
    * @throws `storage/…`
    */
-  add(given: string): Promise<string> {
+  add(given: string, { isUrgent = false } = {}): Promise<string> {
     return this.changes.run(async () => {
       const { folders, monitor } = this.deps;
       const known = await this.lookUp(given);
       if (known !== undefined) {
         await this.requireReadable(known);
-        this.setUse(known, 'open');
+        this.setUse(known, isUrgent || known.use === 'open' || this.isHidden(known) ? 'open' : 'waiting');
         return known.path;
       }
       const record = await this.prepare(given);
@@ -159,7 +167,7 @@ export class StorageFolders {
       this.beginMoving();
       await this.requireReadable(folder);
       await monitor.rescan(folder);
-      this.retryNow();
+      if (isUrgent || this.isHidden(folder)) this.setUse(folder, 'open');
       this.deps.log.info({ folder: folder.path }, 'added a storage folder');
       return folder.path;
     });
@@ -198,7 +206,7 @@ export class StorageFolders {
     const folder = await this.find(given);
     for (; folder.use !== 'emptied'; await sleep(clock, PROGRESS_MS, signal)) {
       const left = { ...folders.contentOf(folder), oldCopies: folder.surplus.size };
-      if (folder.use === 'open') throw storageErrors('cancelled', { folder: folder.path });
+      if (folder.use !== 'emptying') throw storageErrors('cancelled', { folder: folder.path });
       if (folder.obstacle !== undefined) throw storageErrors('stuck', { folder: folder.path, reason: folder.obstacle });
       if (!folder.isReadable) throw storageErrors('unavailable', { folder: folder.path, reason: folder.reason });
       if (folder.isFirst && left.files + left.oldCopies === 0) return;
@@ -240,7 +248,7 @@ export class StorageFolders {
       const own = await Promise.all([this.owner.dataFolder, folders.first.root].map((one) => realpath(one)));
       rejectFolderOverlap(path, [...own, ...this.paths]);
       if (folders.added.length >= STORAGE_FOLDERS_MAX) throw storageErrors('too-many', { max: STORAGE_FOLDERS_MAX });
-      return { id: await prepareStorageRoot(random, path, this.owner.peerId), path, use: 'open' };
+      return { id: await prepareStorageRoot(random, path, this.owner.peerId), path, use: 'waiting' };
     };
     return runWithTimeout(clock, ADD_MS, undefined, (limit) => raceWithAbortSignal(work(), limit)).catch((cause) => {
       throw isDomainError(cause) ? cause : storageErrors('unwritable', { folder: given, reason: describeError(cause) });
@@ -277,12 +285,31 @@ export class StorageFolders {
     if (added.length > 0) this.save(records, (folder === first ? use : first.use) !== 'open');
     folder.use = use;
     folder.obstacle = undefined;
-    this.retryNow();
-  }
-
-  private retryNow(): void {
     this.retryAt.clear();
     this.wakeup.wake();
+  }
+
+  /** Whether no job can read a folder. A sandbox that is already set up cannot be changed. */
+  private isHidden({ isFirst, path, knownSince }: StorageFolder): boolean {
+    if (isFirst) return true;
+    const users = this.findPathUsers?.();
+    return users !== undefined && users.preparingMs <= this.deps.clock.monotonic() - knownSince && !users.canRead(path);
+  }
+
+  /** Opens a waiting folder, and deletes the staged inputs of ended jobs, which may be links to erased files. */
+  private async followEndedJobs(folder: StorageFolder): Promise<void> {
+    if (folder.use === 'waiting' && this.isHidden(folder)) this.setUse(folder, 'open');
+    const { findPathUsers } = this;
+    if (!folder.isWritable || !folder.mayHaveStagedInputs || findPathUsers === undefined) return;
+    await folder.guard(removeStagingFolders(folder.root, () => findPathUsers().runNames)).then(
+      (isDone) => {
+        folder.mayHaveStagedInputs = !isDone;
+      },
+      (error: unknown) => {
+        folder.mayHaveStagedInputs = false;
+        this.deps.log.warn({ folder: folder.path, reason: describeError(error) }, 'failed to tidy a storage folder');
+      },
+    );
   }
 
   private async closeIfEmpty(folder: StorageFolder): Promise<void> {
@@ -321,6 +348,7 @@ export class StorageFolders {
       clock,
       pass: async (signal) => {
         await surplus.resolveAll(signal);
+        for (const folder of [...folders.added]) await this.followEndedJobs(folder);
         return PASS_MS;
       },
     });

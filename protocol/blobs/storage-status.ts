@@ -5,6 +5,7 @@ import type { StorageFolder } from './storage-folder.js';
 export const STORAGE_FOLDER_STATES = [
   'ok',
   'full',
+  'waiting',
   'emptying',
   'emptied',
   'scanning',
@@ -13,11 +14,14 @@ export const STORAGE_FOLDER_STATES = [
   'unresponsive',
 ] as const;
 
+const WAITING_REASON =
+  'it takes no files until the jobs that started before it was added have ended, because they can read it; `galaxy-node storage add --now` overrides this';
+
 export interface StorageFolderStatus {
   path: string;
   state: (typeof STORAGE_FOLDER_STATES)[number];
   isFirst: boolean;
-  /** What is wrong with the disk, or why emptying does not advance. */
+  /** What is wrong with the disk, or what the folder or its emptying waits for. */
   problem: string | null;
   /** The figures are null while the folder cannot be read. */
   files: number | null;
@@ -40,8 +44,9 @@ export function describeStorageFolder(folder: StorageFolder, folders: StorageFol
   const twin = folders.all.find((one) => isReadable && one.isReadable && one.disk?.device === disk?.device);
   const state = getFolderState(folder, content.files);
   const fault = folder.health === 'ok' || state === 'emptied' ? undefined : folder.reason;
+  const delay = state === 'waiting' ? WAITING_REASON : state === 'emptying' ? folder.obstacle : undefined;
   return {
-    ...{ path, state, isFirst, problem: fault ?? (state === 'emptying' ? folder.obstacle : undefined) ?? null },
+    ...{ path, state, isFirst, problem: fault ?? delay ?? null },
     ...content,
     freeBytes: isReadable ? folder.freeBytes : null,
     sizeBytes: isReadable ? (disk?.sizeBytes ?? null) : null,
@@ -53,6 +58,7 @@ function getFolderState(folder: StorageFolder, files: number | null): StorageFol
   if (folder.use === 'emptied') return 'emptied';
   if (folder.health !== 'ok') return folder.health;
   if (!folder.isScanned) return 'scanning';
+  if (folder.use === 'waiting') return 'waiting';
   if (folder.use === 'open') return folder.space.room() > 0 ? 'ok' : 'full';
   return folder.isFirst && files === 0 && folder.surplus.size === 0 ? 'emptied' : 'emptying';
 }

@@ -28,6 +28,10 @@ export interface BlobPathUsers {
   texts: Iterable<string>;
   /** For how long the oldest job has been in preparation, during which its paths are not known. */
   preparingMs: number;
+  /** The names of all runs that have state on disk. */
+  runNames: readonly string[];
+  /** Whether the sandbox of a run does not hide a storage folder. */
+  canRead(folder: string): boolean;
 }
 
 export interface SurplusFileResolverDeps {

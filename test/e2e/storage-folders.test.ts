@@ -9,8 +9,11 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { StorageCommandResult } from '../../node/commands/storage.js';
+import type { UserDataPlacementReport } from '../../node/commands/user-placement.js';
 import type { NodeAdminOverviewReport } from '../../node/status/overview.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { runUserEraseCommand } from '../support/erased-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { CHEAP_HASHING_SETTING, eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
@@ -152,17 +155,23 @@ describe.skipIf(!canRun)('a standalone node with several disks', () => {
 
   it('empties a disk under a running job, although it is killed midway', async () => {
     const last = files.at(-1) as (typeof files)[number];
-    plugIn('c');
-    await ask(data, 'add', { folder: at('c') });
     const wait = `until [ -e ${at('marks/go')} ]; do sleep 0.2; done; tail -c 10 "$1" >"$out"`;
     const out = await submit(wait, [last.id]);
     await eventually('the job runs', async () =>
       (await visitor.contents(history)).some(({ id, state }) => id === out && state === 'running'),
     );
+    plugIn('c');
+    await ask(data, 'add', { folder: at('c') });
+    expect((await rowOf(data, 'c'))?.state).toBe('waiting');
+    expect((await node('storage', 'add', at('c'), '--now')).stdout).toContain('The node stores files');
     await ask(data, 'empty', { folder: at('b'), wait: false });
     while (listBlobs(at('c')).length === 0) await new Promise(setImmediate);
     await running.program.killAlone();
     running = await start(new URL(running.url).host);
+    // The job's sandbox hides this folder, so it need not wait when its emptying is cancelled.
+    await ask(data, 'add', { folder: at('b') });
+    expect((await rowOf(data, 'b'))?.state).toBe('ok');
+    await ask(data, 'empty', { folder: at('b'), wait: false });
     await eventually("only the job's input is left", () => listBlobs(at('b')).length === 1);
     expect((await rowOf(data, 'b'))?.state).toBe('emptying');
     writeFileSync(at('marks/go'), '');
@@ -192,24 +201,35 @@ describe.skipIf(!canRun)('a standalone node with several disks', () => {
 });
 
 describe.skipIf(!canRun)('a member that loses a disk', () => {
+  const nodeArguments = ['--set', CHEAP_HASHING_SETTING, '--set', `storage.minFreeBytes=${MiB}`];
+  const network = new DemoNetwork({ folder: at('network'), logLevel: 'warn', port: 0, nodeArguments });
+  const one = network.folderOf('one');
+  const isSafe = async (id: string) => (await network.node(id).status()).copies.atRisk.objects === 0;
+  const isOnDisk = ({ bytes }: { bytes: Buffer }) =>
+    listBlobs(at('disk-d')).some((name) => {
+      try {
+        return readFileSync(at(`disk-d/${name}`)).equals(bytes);
+      } catch {
+        return false;
+      }
+    });
+  let ada: Awaited<ReturnType<typeof signUpTestUser>>;
+  let foreign: Awaited<ReturnType<typeof upload>>;
+
   it("fetches its files from other holders, and stops counting as another node's copy", async () => {
-    const nodeArguments = ['--set', CHEAP_HASHING_SETTING, '--set', `storage.minFreeBytes=${MiB}`];
-    const network = new DemoNetwork({ folder: at('network'), logLevel: 'warn', port: 0, nodeArguments });
     await network.startCoordinator();
     for (const [index, id] of ['one', 'two'].entries()) {
       await network.startNode(id, { name: id, at: '59,17', address: getLoopbackAddress(1, 227 + index) });
       await network.join(id);
     }
-    const one = network.folderOf('one');
     expect(createDisk('disk-d', 100)).toBe(true);
     plugIn('d');
     await ask(one, 'add', { folder: at('d') });
     await ask(one, 'empty', { folder: one, wait: false });
-    const ada = await signUpTestUser(network.node('one').ready.url, 'ada');
+    ada = await signUpTestUser(network.node('one').ready.url, 'ada');
     const bo = await signUpTestUser(network.node('two').ready.url, 'bodil');
     const own = await upload(ada.visitor, ada.history, MiB);
-    await upload(bo.visitor, bo.history, MiB);
-    const isSafe = async (id: string) => (await network.node(id).status()).copies.atRisk.objects === 0;
+    foreign = await upload(bo.visitor, bo.history, MiB);
     await eventually(
       'both files are safe',
       async () => listBlobs(at('d')).length === 2 && (await isSafe('one')) && isSafe('two'),
@@ -222,5 +242,27 @@ describe.skipIf(!canRun)('a member that loses a disk', () => {
     plugIn('d');
     await untilState(one, 'd', 'ok');
     expect((await ask(one, 'list')).unavailable.files).toBe(0);
+  });
+
+  it('deletes the files of erased and local-only accounts when the disk returns', async () => {
+    const cleo = await signUpTestUser(network.node('one').ready.url, 'cleo');
+    const erased = await upload(cleo.visitor, cleo.history, MiB);
+    await eventually('both files are on the disk', () => isOnDisk(erased) && isOnDisk(foreign) && isSafe('one'));
+    unplug('d');
+    await untilState(one, 'd', 'missing');
+    const { id } = await runUserEraseCommand(one, { login: 'cleo', yes: true });
+    const localOnly = async (args = {}) =>
+      (await sendControlCommand(network.folderOf('two'), 'user-local-only', {
+        login: 'bodil',
+        ...args,
+      })) as UserDataPlacementReport;
+    await localOnly({ localOnly: true });
+    await eventually('the erasure is complete', async () => (await runUserEraseCommand(one, { login: id })).complete);
+    await expect
+      .poll(async () => (await localOnly()).outside, { timeout: PROCESS_HANG_MS, interval: 500 })
+      .toMatchObject([{ state: 'erased' }, { state: 'erased' }]);
+    expect([isOnDisk(erased), isOnDisk(foreign)]).toEqual([true, true]);
+    plugIn('d');
+    await eventually('both files are deleted', () => !isOnDisk(erased) && !isOnDisk(foreign));
   });
 });

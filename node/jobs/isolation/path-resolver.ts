@@ -4,9 +4,9 @@ import { basename, dirname, isAbsolute, join } from 'node:path';
 import type { SymlinkResolvedPath } from './mount-plan.js';
 
 /**
- * Error codes treated as a missing path. Jobs cannot reach such paths either, and a broken share must not fail them.
+ * Error codes treated as a missing path. Jobs cannot reach such paths either, and a broken disk must not fail them.
  */
-const UNREACHABLE = ['ENOTDIR', 'EACCES', 'ENAMETOOLONG', 'ESTALE', 'ENOTCONN', 'EHOSTDOWN', 'ENODEV'];
+const UNREACHABLE = ['ENOTDIR', 'EACCES', 'ENAMETOOLONG', 'ESTALE', 'ENOTCONN', 'EHOSTDOWN', 'ENODEV', 'EIO'];
 
 /** Creates a caching resolver for absolute paths, which returns undefined for missing ones. Use one per job. */
 export function createPathResolver(): (path: string) => SymlinkResolvedPath | undefined {

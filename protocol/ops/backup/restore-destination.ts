@@ -4,7 +4,7 @@
  * non-empty folder. The next restore cleans up after a killed one.
  */
 import { existsSync } from 'node:fs';
-import { chmod, lchown, mkdir, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { chmod, lchown, lstat, mkdir, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { makeFolder, writeDurably } from '../../runtime/data-folder.js';
@@ -119,7 +119,8 @@ export async function chownAndSyncTree(folder: string, owner: FileOwnerIds | und
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name);
     if (entry.isDirectory()) await chownAndSyncTree(path, owner);
-    else if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
+    // A blob in a surviving folder may be a hard link to another program's file (foreign-files.ts).
+    else if (owner !== undefined && (await lstat(path)).nlink === 1) await lchown(path, owner.uid, owner.gid);
   }
   if (owner !== undefined) await lchown(folder, owner.uid, owner.gid);
   await fsyncPath(folder);

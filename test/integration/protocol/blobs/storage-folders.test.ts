@@ -1,15 +1,19 @@
 /** A blob store with several folders, on simulated disks. test/e2e/storage-folders.test.ts uses real mounts. */
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import fs, { existsSync, readdirSync, statSync } from 'node:fs';
 import { chmod, copyFile, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { createPathResolver } from '../../../../node/jobs/isolation/path-resolver.js';
+import { getStagedInputsFolderName } from '../../../../node/jobs/run-folder/run-state.js';
 import { chooseFolder, sumRoomBytes } from '../../../../protocol/blobs/folder-choice.js';
 import { FOLDER_CHECK_INTERVAL_MS } from '../../../../protocol/blobs/folder-monitor.js';
 import { listBlobFolders } from '../../../../protocol/blobs/shared-folder.js';
 import { FOLDER_PROBE_MS } from '../../../../protocol/blobs/storage-folder.js';
 import type { StorageFolders } from '../../../../protocol/blobs/storage-folders.js';
 import type { BlobPathUsers } from '../../../../protocol/blobs/surplus-files.js';
+import { chownAndSyncTree } from '../../../../protocol/ops/backup/restore-destination.js';
 import type { LifecycleService } from '../../../../protocol/runtime/lifecycle.js';
 import {
   BlobFixture,
@@ -22,6 +26,7 @@ import {
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const SIZE = 100_000;
+const NO_USERS: BlobPathUsers = { texts: [], preparingMs: 0, runNames: [], canRead: () => false };
 
 let fixture: BlobFixture;
 let clock: ManualClock;
@@ -91,7 +96,7 @@ function pass(ms: number): Promise<void> {
 beforeEach(async () => {
   fixture = await BlobFixture.create();
   clock = new ManualClock();
-  users = { texts: [], preparingMs: 0 };
+  users = NO_USERS;
   capacities = new Map([['data', 10 * MiB]]);
   used = new Map();
   hang = undefined;
@@ -155,6 +160,34 @@ describe('an added folder', () => {
     expect(await listBlobFolders(at('data'))).toContain(dirname(dirname(fixture.blobs.path(fetched))));
   });
 
+  it.each<Partial<BlobPathUsers>>([{ canRead: () => true }, { preparingMs: 3_600_000 }])(
+    'waits for an earlier job: %o',
+    async (job) => {
+      users = { ...NO_USERS, ...job };
+      await add('b');
+      await start();
+      await pass(10_000);
+      expect([stateOf('b'), isOn('data', await put(1))]).toEqual(['waiting', true]);
+      users = NO_USERS;
+      await until(() => stateOf('b') === 'ok');
+      expect(isOn('b', await put(2))).toBe(true);
+    },
+  );
+
+  it('loses the staged inputs of jobs that have ended', async () => {
+    await add('b');
+    const root = join(fixture.blobs.path(await put(1)), '../..');
+    const ended = join(root, getStagedInputsFolderName('/jobs/a-1'));
+    const running = join(root, getStagedInputsFolderName('/jobs/a-2'));
+    for (const folder of [ended, running]) await mkdir(folder);
+    users = { ...NO_USERS, runNames: ['a-2'] };
+    await start();
+    await until(() => !existsSync(ended));
+    expect(existsSync(running)).toBe(true);
+    users = NO_USERS;
+    await until(() => !existsSync(running));
+  });
+
   it('relieves a first disk that has run out of work space', async () => {
     const blob = await put(1);
     const old = fixture.blobs.path(blob);
@@ -208,6 +241,23 @@ describe('a missing folder', () => {
     expect(await fixture.blobs.wasDamaged?.([elsewhere], 3_600_000)).toBe(false);
   });
 
+  it.each(['abandoned', 'missing at startup'])('voids the jobs that read it if it was %s', async (how) => {
+    await add('b');
+    const blob = await put(1);
+    await unmount('b');
+    await (how === 'abandoned' ? folders().remove(at('b'), { abandon: true }) : start());
+    await put(1);
+    expect(await fixture.blobs.wasDamaged?.([blob], 3_600_000)).toBe(true);
+  });
+
+  it('leaves the space of an emptied first folder to users', async () => {
+    await add('b');
+    await folders().beginEmptying(at('data'));
+    await unmount('b');
+    await folders().measure();
+    expect(fixture.blobs.room()).toBe(10 * MiB - 1000);
+  });
+
   it('loses the files that were erased, and the duplicates, when it returns after a restart', async () => {
     await add('b');
     const [erased, refetched, kept] = [await put(1), await put(2), await put(3)];
@@ -227,6 +277,19 @@ describe('a missing folder', () => {
     await unmount('b');
     await folders().measure();
     expect(folders().hiddenPaths).toEqual([at('b/galaxy'), at('b')]);
+  });
+
+  it('does not fail the sandboxes that hide it, if its disk reports I/O errors', () => {
+    const lstat = vi.spyOn(fs, 'lstatSync').mockImplementation(() => {
+      throw Object.assign(new Error('i/o error'), { code: 'EIO' });
+    });
+    syncBuiltinESMExports();
+    try {
+      expect(createPathResolver()(at('data'))).toBeUndefined();
+    } finally {
+      lstat.mockRestore();
+      syncBuiltinESMExports();
+    }
   });
 
   it('includes one that does not respond', async () => {
@@ -258,7 +321,7 @@ describe('emptying a folder', () => {
     await add('b');
     const [read, other] = [await put(1), await put(2)];
     const [readPath, otherPath] = [fixture.blobs.path(read), fixture.blobs.path(other)];
-    users = { texts: [`cat '${readPath}'`], preparingMs: 0 };
+    users = { ...NO_USERS, texts: [`cat '${readPath}'`] };
     const release = await fixture.blobs.holdAll?.();
     await folders().beginEmptying(at('b'));
     await until(() => isOn('data', read) && isOn('data', other));
@@ -268,7 +331,7 @@ describe('emptying a folder', () => {
     await until(() => !existsSync(otherPath));
     expect([existsSync(readPath), stateOf('b')]).toEqual([true, 'emptying']);
     await expect(folders().remove(at('b'))).rejects.toMatchObject({ code: 'storage/not-emptied' });
-    users = { texts: [], preparingMs: 0 };
+    users = NO_USERS;
     await until(() => stateOf('b') === 'emptied');
     await folders().remove(at('b'));
     expect([readdirSync(at('b')), await isIntact(read, 1)]).toEqual([[], true]);
@@ -328,5 +391,8 @@ describe("another program's file", () => {
     const options = { mayLink: true, signal: new AbortController().signal };
     const stored = await fixture.blobs.storeForeignFile?.({ path: at('dataset_1.dat'), stats }, options);
     expect([stored?.method, isOn('b', stored?.blob ?? '')]).toEqual(['link', true]);
+    // A restore gives the surviving folder to the data folder's owner, which only root can change.
+    await chownAndSyncTree(at('b'), { uid: stats.uid === 0 ? 1 : stats.uid, gid: stats.gid });
+    expect((await stat(at('dataset_1.dat'))).uid).toBe(stats.uid);
   });
 });
