@@ -47,7 +47,8 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     server = await startLdapServer(join(scratch.path, 'ldap'));
     for (const name of ['ada', 'bo', 'fritz']) await server.addUser(name, PASSWORD);
     const groups = { 'auto-create-roles': 'True', 'auto-register-roles': '{memberOf}' };
-    const file = writeAuthConf(join(scratch.path, 'auth_conf.xml'), server.authenticator(groups), LOCAL_AUTHENTICATOR);
+    const directory = server.authenticator({ ...groups, 'search-filter': '(|(uid={username})(mail={email}))' });
+    const file = writeAuthConf(join(scratch.path, 'auth_conf.xml'), directory, LOCAL_AUTHENTICATOR);
     await network.startCoordinator();
     await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala, ['--set', `accounts.authConf=${file}`]);
     // This account is older than the node's membership.
@@ -82,10 +83,15 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
 
   it("cannot open another institution's account, whose owner still signs in at the node", async () => {
     await expect(new SimulatedUser(urlOf('uppsala')).signIn('fritz', PASSWORD)).rejects.toThrow(/not connected/);
+    // Neither the coordinator nor the home of the account with that address may get the directory's password.
+    expect((await fetchKey(urlOf('uppsala'), 'fritz@example.org')).json()).toMatchObject({
+      err_msg: expect.stringContaining('not connected'),
+    });
     const fritz = new SimulatedUser(urlOf('uppsala'));
     await fritz.signIn('fritz@example.org', getTestPassword('fritz'));
     expect((await fritz.whoAmI()).username).toBe('fritz');
     await expect(command('uppsala', 'user-vouch', { login: 'fritz', off: false })).rejects.toThrow();
+    await server.changeUser('fritz', { mail: 'another.fritz@example.org' });
   });
 
   itWithPrograms('chromium')('is redirected before typing the password, and lands at the current home', async () => {

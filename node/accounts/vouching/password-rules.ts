@@ -122,10 +122,12 @@ export class PasswordRules {
    */
   async require(account: string, use: 'use' | 'change' | 'set' | 'mail'): Promise<void> {
     const { institutions, accountLog } = this.deps;
-    // A removal from the directory outlasts the institution's last node.
-    const isSuspended = () =>
-      institutions?.loaded(institutions.idOf(account))?.get('vouchedUser', account)?.state === 'suspended';
-    if (use === 'mail' && isSuspended()) throw vouchingErrors('no-password');
+    if (use === 'mail' && institutions !== undefined) {
+      // A removal from the directory outlasts the institution's last node, whose log may not be loaded since a start.
+      await institutions.refresh(account);
+      const user = institutions.loaded(institutions.idOf(account))?.get('vouchedUser', account);
+      if (user?.state === 'suspended') throw vouchingErrors('no-password');
+    }
     if (!this.isInUse) return;
     const { email = '', username = '' } = (await accountLog.view(account)).get('account', account) ?? {};
     const owner = await this.describe({ account, email, username });

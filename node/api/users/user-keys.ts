@@ -85,8 +85,8 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     const { login, password } = parseBasicAuth(request);
     const isRelayed = isRelayedRequest(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress, isRelayed });
-    // A vouched user's request is never passed on to the home, so this node fetches the key.
-    const isServed = accounts.isAdmin(account) || accounts.vouched.get(account)?.state === 'active';
+    // A request with a name from the directory is never passed on to the home, so this node fetches the key.
+    const isServed = accounts.isAdmin(account) || (accounts.vouched.isOffered && (await accounts.remote.has(account)));
     if (!here && !(isServed && isDirectClientRequest(request))) throw accountErrors('elsewhere');
     const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');

@@ -109,6 +109,7 @@ export const signInUpAndOutFormRoutes: ApiRouteModuleInstaller = (app, context) 
     if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
     const vouched = byAdmin ? undefined : await accounts.passwordRules.chain?.signUp({ ...form, ...originOf(request) });
     if (vouched !== undefined) {
+      await sendSignUpVerification(context, request, vouched.account);
       const redirect = await getRedirect(request, reply, vouched, form.redirect);
       await completeSignIn(request, reply, vouched, context);
       return { message: 'Success.', redirect };

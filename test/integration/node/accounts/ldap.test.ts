@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { LdapDirectory } from '../../../../node/accounts/ldap/directory.js';
 import { LdapService } from '../../../../node/accounts/ldap/ldap.js';
 import type { NodeCore } from '../../../../node/app/core.js';
 import { createUserAdminHandlers } from '../../../../node/commands/user-admin.js';
@@ -119,6 +120,15 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     server.freeze(true);
     await use(server.authenticator({ 'ldap-options': 'OPT_NETWORK_TIMEOUT=0.1' }), LOCAL_AUTHENTICATOR);
     await expectCause(/did not answer within 0.1 s/);
+    // One attempt waits for the silent server. Others give up their place, and a Galaxy password does not ask it.
+    const ended: string[] = [];
+    await Promise.all(['first', 'second'].map((login) => signIn(login).then((code) => ended.push(`${login} ${code}`))));
+    expect(ended).toEqual(['second ldap/away', 'first ldap/away']);
+    const asked = vi.spyOn(LdapDirectory.prototype, 'authenticate');
+    onTestFinished(() => asked.mockRestore());
+    expect([await signIn('lo', 'local password'), asked.mock.calls]).toEqual([local.account, []]);
+    await use(server.authenticator({ 'search-base': 'dc=other,dc=org' }));
+    expect((await ldap.check()).problems).toEqual([expect.stringContaining('1 user cannot be checked')]);
     await server.stop();
     await use(server.authenticator(), LOCAL_AUTHENTICATOR);
     await expectCause(/ECONNREFUSED/);
