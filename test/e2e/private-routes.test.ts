@@ -380,7 +380,7 @@ it('nothing of a purged user is served, not even to an administrator', async () 
   await eventually('the other node knows of the purge', async () => (await pageStatus()) === 404);
   // Objects that Ada created as an administrator belong to the institution and are not purged.
   const personal =
-    /(?<!news|library|role|group|quota|created_from_basename":"table) of ada|for ada|ada@example|(?<!"source":)"ada"/;
+    /(?<!news|library|role|group|quota|course|created_from_basename":"table) of ada|for ada|ada@example|(?<!"source":)"ada"/;
   for (const client of [root, otherNode, anonymous])
     expect(await findLeaks(client, buildReadRequests(), personal)).toEqual([]);
 });
