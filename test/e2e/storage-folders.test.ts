@@ -265,4 +265,30 @@ describe.skipIf(!canRun)('a member that loses a disk', () => {
     plugIn('d');
     await eventually('both files are deleted', () => !isOnDisk(erased) && !isOnDisk(foreign));
   });
+
+  it('gets no drain receipt while the only copy of a file is on the missing disk', async () => {
+    await sendControlCommand(one, 'user-create', {
+      email: 'ada@example.org',
+      username: null,
+      admin: true,
+      password: '',
+    });
+    const json = { option: 'replication.paused', value: true };
+    const headers = { origin: network.node('one').ready.url };
+    await ada.visitor.api('/api/node/admin/switches', { method: 'PUT', json, headers });
+    const only = await upload(ada.visitor, ada.history, MiB);
+    expect(isOnDisk(only)).toBe(true);
+    unplug('d');
+    await untilState(one, 'd', 'missing');
+    const drained = network.node('one').command('drain', '--accept-copies', '1');
+    await eventually('the drain names the missing folder', async () =>
+      /with none\); a storage folder is missing/.test(JSON.stringify((await network.node('one').status()).drain)),
+    );
+    plugIn('d');
+    expect(await drained).toHaveProperty('receipt');
+    const held = ['coordinator', 'two'].flatMap((id) =>
+      listBlobs(network.folderOf(id)).map((name) => sha256(readFileSync(join(network.folderOf(id), name)))),
+    );
+    expect(held).toContain(sha256(only.bytes));
+  });
 });
