@@ -11,8 +11,10 @@ const SHELL_SAFE = /^[\p{L}\p{N}_.@+/-]*$/u;
 /** The attributes of each object that a rule can name directly. */
 export const GALAXY_OBJECT_ATTRIBUTES = {
   tool: ['id', 'version', 'tool_type', 'requires_galaxy_python_environment', 'params_from_strings'],
-  user: ['id', 'email', 'username', 'all_roles'],
+  user: ['id', 'email', 'username', 'all_roles', 'extra_preferences'],
   job: ['id', 'tool_id', 'user', 'history', 'get_param_values', 'parameters', 'input_datasets'],
+  // Rules only compare it with None, which marks TPV's dry run.
+  job_wrapper: [],
   app: ['config', 'tool_data_tables'],
   log: ['debug', 'info', 'warning', 'error', 'exception'],
 } as const;
@@ -27,7 +29,10 @@ function createObject(type: string, getters: Record<string, () => PyValue>): PyV
   return new JobRoutingGalaxyObjectStub(type, (name) => (Object.hasOwn(getters, name) ? getters[name]?.() : undefined));
 }
 
-/** Replaces a user's text that must not reach a shell. Only using it throws, so the values beside it stay readable. */
+/**
+ * Replaces a user's text that must not reach a shell. It can be tested with `==` and `in`. Any other use throws, so the
+ * values beside it stay readable.
+ */
 class UnsafeText extends PyObject {
   readonly typeName = 'str';
 
@@ -37,6 +42,12 @@ class UnsafeText extends PyObject {
   attribute(): never {
     const shown = JSON.stringify(this.original.slice(0, 100));
     throw createUnsupportedCheetahError(`${shown} contains characters that are unsafe in a shell`);
+  }
+  override comparable(): string {
+    return this.original;
+  }
+  override contains(item: PyValue): boolean | undefined {
+    return typeof item === 'string' ? this.original.includes(item) : undefined;
   }
   override plain(): never {
     return this.attribute();
@@ -49,14 +60,16 @@ class UnsafeText extends PyObject {
 export class JobRoutingGalaxyObjects {
   private datasetsById: Map<string, JobRoutingDataset> | undefined;
 
-  /** `isForCommand` says that the result may reach a shell or sbatch. */
+  /** `isForCommand` says that the result may reach a shell or sbatch, and `isOneArgument` that it is never split. */
   constructor(
     private readonly input: JobRoutingInput,
     private readonly isForCommand: boolean,
+    private readonly isOneArgument = false,
   ) {}
 
   find(name: string): PyValue | undefined {
     if (name === 'user') return this.user();
+    if (name === 'job_wrapper') return createObject(name, {});
     if (name === 'tool' || name === 'job' || name === 'app') return createObject(name, this[name]());
     // Messages are discarded, because a job is routed again whenever its route is explained.
     return name === 'log'
@@ -89,8 +102,10 @@ export class JobRoutingGalaxyObjects {
     const { id, version, type = 'default' } = this.input.tool;
     const decode = (json: PyValue) =>
       this.parameter(parseJson(json instanceof UnsafeText ? json.original : expectPyString(json, 'a parameter')));
+    // Some of Galaxy's own tools have a space in their id, such as "Show beginning1".
+    const isUsable = this.isOneArgument && type !== 'user_defined' && SHELL_SAFE.test(id.replaceAll(' ', ''));
     return {
-      id: () => this.text(id),
+      id: () => (isUsable ? id : this.text(id)),
       version: () => this.text(version),
       tool_type: () => type,
       requires_galaxy_python_environment: () => false,
@@ -111,6 +126,7 @@ export class JobRoutingGalaxyObjects {
       email: () => this.text(email),
       username: () => this.text(name),
       all_roles: () => new PyCallable('all_roles', () => roles.map(role)),
+      extra_preferences: createUnsetPreferences,
     } satisfies Getters<'user'>);
   }
 
@@ -183,6 +199,11 @@ export class JobRoutingGalaxyObjects {
     );
     return createObject('data table', { get_entry: () => getEntry });
   }
+}
+
+/** A node has no extra preferences, and Galaxy gives None for each one that is not set. */
+function createUnsetPreferences(): PyValue {
+  return Object.assign(new PyDict(), { kind: 'defaultdict', missing: () => null } satisfies Partial<PyDict>);
 }
 
 function parseJson(text: string): unknown {

@@ -155,12 +155,14 @@ export class JobLimitAndFairnessRules {
   ): string | undefined {
     const kind = COUNTS.get(type);
     if (!kind) return 'Unknown limit type. Use one of the types listed in docs/tools/routing.md.';
-    if (!/^\d{1,9}$/.test(value)) return `Invalid value "${value}". Use a whole number of jobs.`;
     const { of, each } = kind;
-    const max = Number(value);
+    // In Galaxy, a negative limit is always reached. Sites use that to keep anonymous users from running jobs.
+    const isBlocking = of === 'anonymous' && /^-[1-9]\d{0,8}$/.test(value);
+    if (!isBlocking && !/^\d{1,9}$/.test(value)) return `Invalid value "${value}". Use a whole number of jobs.`;
+    const max = isBlocking ? 0 : Number(value);
     const isOfUsers = of === 'registered' || of === 'anonymous';
     // As in Galaxy, 0 disables a limit on users, but blocks all jobs in an environment.
-    if (isOfUsers && max === 0) return undefined;
+    if (isOfUsers && max === 0 && !isBlocking) return undefined;
     const name = isOfUsers ? '' : (tag ?? id);
     if (name === null || name === undefined) return `The limit does not specify which ${of} it applies to. Add an id.`;
     if (of === 'environment') this.environments.set(name, location);

@@ -179,7 +179,8 @@ function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobConfOrT
     memoryGb: interpreterValueToNumber(scope.figure('mem')),
     gpus: interpreterValueToNumber(scope.figure('gpus')),
     params,
-    submitParams: () => new Map([...entity.submitParams].map(([key, code]) => [key, text(code)])),
+    submitParams: () =>
+      new Map([...entity.submitParams].map(([key, code]) => [key, str(code.value(scope.lookupForSubmitCommand))])),
     env: [...entity.env.values()].map((item) => ({ ...item, text: text(item.text) })),
     // Evaluate resubmit rules lazily, so that errors in them affect only failed jobs.
     resubmit: () =>

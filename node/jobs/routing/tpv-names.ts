@@ -54,6 +54,10 @@ export class TpvExpressionScope {
   /** Name lookup for text that reaches a shell or sbatch. Rejects values through which a user could inject commands. */
   readonly lookupForCommand: JobRoutingVariableLookup = (name) => this.named(name, true);
 
+  /** Name lookup for HTCondor's submit commands, in which a space does not start another argument. */
+  readonly lookupForSubmitCommand: JobRoutingVariableLookup = (name) =>
+    name === 'tool' ? new JobRoutingGalaxyObjects(this.job.facts, true, true).find(name) : this.named(name, true);
+
   /**
    * Name lookup for a TPV rule's `if` and `fail`. In a destination's rules, `cores` means the number that the job
    * requested, before the destination changed it.

@@ -38,6 +38,8 @@ const CONSTANTS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
 ]);
 
 export class PythonExpressionAtomParser {
+  /** The offset of the name that `:=` may follow: the first in parentheses, in a block of Python 3. */
+  assignableAt = -1;
   /** Offset of a name that has an implicit `$`: the first name in `${…}`. */
   dollarAt = -1;
   private plain = false;
@@ -233,7 +235,13 @@ export class PythonExpressionAtomParser {
     const at = this.lexer.peek().start;
     return this.bracketed('(', (): PythonExpressionNode => {
       if (this.lexer.isOperator(')')) return { kind: 'tuple', items: [], at };
+      if (this.lexer.hasComments && this.host.context.python === 3) this.assignableAt = this.lexer.peek().start;
       const first = this.host.starred();
+      if (first.kind === 'name' && this.lexer.accept(':=')) {
+        this.host.context.make(first.name);
+        const target = { kind: 'name', name: first.name, at: first.at } as const;
+        return this.host.tupleFrom({ kind: 'assignment', target, value: this.host.expression(), at: first.at });
+      }
       if (this.lexer.isWord('for')) {
         return { kind: 'comprehension', of: 'generator', item: first, clauses: this.host.clauses(), at };
       }

@@ -162,6 +162,8 @@ function compareMixedTypes(left: PyValue, right: PyValue): number {
 }
 
 export function evaluatePythonInOperator(container: PyValue, item: PyValue, meter: TemplateEvaluationMeter): boolean {
+  const isContained = container instanceof TemplateHostObject ? container.contains?.(item) : undefined;
+  if (isContained !== undefined) return isContained;
   const target = container instanceof TemplateHostObject ? (container.loopItems() ?? container.plain(item)) : container;
   if (typeof target === 'string') {
     const part = unwrapTemplateHostObject(item, target);

@@ -36,6 +36,9 @@ export type CompiledPythonAssignment = (frame: CheetahVariableFrame, value: PyVa
 const NO_NAMES: ReadonlyMap<string, PyValue> = new Map();
 
 export class PythonExpressionCompiler {
+  /** The number of `:=` compiled so far. */
+  private assignments = 0;
+
   constructor(
     private readonly python: 2 | 3,
     /** Modules by the names under which the template imports them. */
@@ -85,8 +88,22 @@ export class PythonExpressionCompiler {
         throw templateSyntaxError("can't use a starred expression here", at);
       case 'dict':
         return this.dict(e.entries, at);
-      case 'comprehension':
-        return compileComprehension(e, this, this.python);
+      case 'comprehension': {
+        const before = this.assignments;
+        const comprehension = compileComprehension(e, this, this.python);
+        // Python would assign the variable of the enclosing function.
+        if (this.assignments > before) throw createUnsupportedCheetahError("the operator ':=' in a comprehension", at);
+        return comprehension;
+      }
+      case 'assignment': {
+        this.assignments += 1;
+        const [store, compute] = [this.store(e.target), this.compile(e.value)];
+        return (frame) => {
+          const value = compute(frame);
+          store(frame, value);
+          return value;
+        };
+      }
       case 'lambda':
         return this.lambda(e.parameters, this.compile(e.body));
       case 'sign': {

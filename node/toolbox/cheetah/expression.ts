@@ -253,6 +253,7 @@ export class PythonExpressionParser implements PythonAtomParserCallbacks {
     while (true) {
       const token = this.lexer.peek();
       if (token.kind !== 'operator') return left;
+      if (token.text === ':=' && left.kind === 'name' && left.at === this.atoms.assignableAt) return left;
       if (token.text === '@' || token.text === ':=')
         throw createUnsupportedCheetahError(`the operator '${token.text}'`, token.start);
       const level = PRECEDENCE.get(token.text);

@@ -35,6 +35,8 @@ export type PythonExpressionNode = { at: number } & (
   | { kind: 'lambda'; parameters: PythonFunctionParameterNode[]; body: PythonExpressionNode }
   | { kind: 'sign'; operator: '-' | '+' | '~'; operand: PythonExpressionNode }
   | { kind: 'not'; operand: PythonExpressionNode }
+  /** `(target := value)`. */
+  | { kind: 'assignment'; target: PythonAssignmentTarget; value: PythonExpressionNode }
   /** A left-associative chain of operators with equal precedence. */
   | {
       kind: 'binary';

@@ -206,6 +206,8 @@ export abstract class TemplateHostObject {
   comparable(other: PyValue): PyValue {
     return this.plain(other);
   }
+  /** Implements `item in value`. If undefined, the interpreter searches the elements or the plain value. */
+  contains?(item: PyValue): boolean | undefined;
   /** Implements `value[key]`. If undefined, the interpreter indexes the elements or the plain value. */
   item(_key: PyValue): PyValue | undefined {
     return undefined;

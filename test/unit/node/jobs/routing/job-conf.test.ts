@@ -172,6 +172,13 @@ execution:
     });
   });
 
+  it('lets only registered users run jobs if the limit for anonymous users is negative', async () => {
+    const routing = await loadJobConfText('limits: [{type: anonymous_user_concurrent_jobs, value: -1}]');
+    const limits = (email: string) =>
+      requireDestination(routing.route(buildRoutingInput('x', { user: { ...ROUTING_TEST_USER, email } }))).claim.limits;
+    expect([limits(''), limits('ada@example.org')]).toMatchObject([[{ max: 0 }], []]);
+  });
+
   it('keys each limit by the scope in which jobs are counted', async () => {
     const routing = await loadJobConfText(`
 limits:

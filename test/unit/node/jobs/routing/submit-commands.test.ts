@@ -32,6 +32,14 @@ destinations:
 `;
 
 describe('an HTCondor destination', () => {
+  it("can name an installed tool whose id has a space, but not a user's tool", async () => {
+    const routing = await loadTpvTexts('destinations: {pool: {runner: condor, params: {description: "{tool.id}"}}}');
+    const routeTool = (id: string, type = 'default') =>
+      routing.route(buildRoutingInput(id, { tool: { id, version: '1', type } }));
+    expect(requireDestination(routeTool('Show beginning1')).submitArguments).toEqual(['description=Show beginning1']);
+    expect([routeTool('a b', 'user_defined').is, routeTool('a $(b)').is]).toEqual(['waits', 'waits']);
+  });
+
   it('is read from job_conf.xml', async () => {
     const params = { request_cpus: 4, Request_Memory: '32 GB', requirements: 'Machine=="a"', '+WallTime': 60 };
     const routing = await loadJobConfText(`<job_conf>

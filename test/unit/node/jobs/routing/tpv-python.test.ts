@@ -55,6 +55,9 @@ describe('a block of Python', () => {
     ["helpers.get_input_size(job, param_name='reads')", 17],
     ["helpers.get_input_dataset(job, 'reads').first_dataset_instance().get_size() / 2**30", 5],
     [' 2 * 3', 6],
+    ['(n := 2 + 1) * (m := (k := n) + 1) + m + k', 19],
+    ['1 if (is_dry := job_wrapper is None) or is_dry else 2', 2],
+    ["user.extra_preferences.get('a|b', 3) + (user.extra_preferences['c'] is None)", 4],
     ['2 * \\\n  3; # six\n', 6],
     ["len(f'{255:#x}')", 4],
     ['int(job.history.tags[0].user_value)', 12],
@@ -96,12 +99,20 @@ measure() + measure('.absent')`;
 
   it.each([
     { rules: [{ if: true, execute: 'entity.cores = 4' }] },
+    { cores: 'n = 1\n[(n := one) for one in [2]]\nn' },
     { cores: "entity.context['a'] = tool_params['title']\n1", env: { A: "{cores}{entity.context['a']}" } },
   ])('makes the job wait for a change to the entity that is not supported: %j', async (tool) => {
     const routing = await loadTpvTexts(
       JSON.stringify({ tools: { x: tool }, destinations: { d: { runner: 'local' } } }),
     );
     expect(routing.route(JOB).is).toBe('waits');
+  });
+
+  it("can test a role's name that is unsafe in a shell", async () => {
+    const execute = `entity.params['local_slots'] = sum(('Users' in role.name) + 2 * (role.name == 'Domain Users')
+      + 4 * ('training' in role.name) for role in user.all_roles())`;
+    const user = { ...ROUTING_TEST_USER, roles: ['Domain Users'] };
+    expect(requireDestination(await route({ rules: [{ if: true, execute }] }, { user })).cores).toBe(3);
   });
 
   it("cannot pass a user's unsafe text to a command, but can pass the values beside it", async () => {
