@@ -147,7 +147,9 @@ function writeSetUp(spec: JobRunSpec, work: ToolCommandWorkload, { script, purpo
   if (work.setUp !== undefined) {
     writeFileWithoutFollowingLink(paths.setUp, work.setUp);
     const failed = quoteForShell(paths.setUpFailed);
-    lines.push(BASH, `trap ': >${failed}' EXIT`, `. ${quoteForShell(paths.setUp)} || exit 1`, 'trap - EXIT');
+    lines.push(BASH, `trap ': >${failed}' EXIT`, `_GALAXY_JOB_DIR=${quoteForShell(spec.folder)} _galaxy_start=$PWD`);
+    // As in Galaxy, the set-up code can change the directory without moving the tool.
+    lines.push(`. ${quoteForShell(paths.setUp)} && cd "$_galaxy_start" || exit 1`, 'trap - EXIT');
   }
   if (work.hasWrapperEnvironment && purpose !== 'index')
     lines.push(buildWrapperPrelude(paths.commands, work.renamedPrograms !== undefined));

@@ -283,6 +283,13 @@ describe('a discovered output', () => {
   });
 });
 
+describe('an environment set-up that changes the directory', () => {
+  it("finds the job's folder, and leaves the tool in its working folder", async () => {
+    sendRun(command('echo "$SET_UP_IN $PWD"', { setUp: 'cd $_GALAXY_JOB_DIR; export SET_UP_IN=$PWD' }));
+    expect((await finished).stdout.head).toBe(`${folder} ${getJobRunFolderPaths(folder).working}\n`);
+  });
+});
+
 describe('a failed environment set-up', () => {
   it('is reported with the last line of stderr, however long the log is', async () => {
     const setUp = 'yes progress | head -c 27000 >&2; echo "no module samtools" >&2; false';
