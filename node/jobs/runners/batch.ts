@@ -56,6 +56,8 @@ export type TerminatedJobRunState = Extract<JobProcessState, { is: 'gone' }>;
 /** Driver for a batch system. Every call has a deadline, and rejects if the system does not respond. */
 export interface BatchSystem {
   readonly name: string;
+  /** Whether the system can give a job's id to another job, so that a listed job must have the run's name too. */
+  readonly reusesIds?: boolean;
   /** Shell code that runs in a job and sets `cores` and `memory` (MiB) to its allocation, or to 0 if that is unknown. */
   readonly allocationScript?: string;
   /** Returns shell code that runs in a job before it enters the run's state folder. */
@@ -93,11 +95,11 @@ export class BatchSystemJobRunner implements JobRunner {
   private listing: Listing | undefined;
   private isListing = false;
   /**
-   * Monotonic time at which this runner began to track each batch job. An earlier job list from the batch system cannot
+   * Monotonic time at which this runner began to track each run's folder. An earlier job list from the batch system cannot
    * be expected to include the job.
    */
   private readonly since = new Map<string, number>();
-  /** Monotonic time at which each batch job's supervisor was first seen to have finished. */
+  /** Monotonic time at which the supervisor in each run's folder was first seen to have finished. */
   private readonly doneAt = new Map<string, number>();
   private readonly closing = new AbortController();
 
@@ -150,16 +152,16 @@ export class BatchSystemJobRunner implements JobRunner {
     const { clock, system } = this.deps;
     const { lookMs, listMs } = this.options;
     const now = clock.monotonic();
-    if (isDone && !this.doneAt.has(id)) this.doneAt.set(id, now);
-    const waitedMs = now - (this.doneAt.get(id) ?? now);
+    if (isDone && !this.doneAt.has(spec.folder)) this.doneAt.set(spec.folder, now);
+    const waitedMs = now - (this.doneAt.get(spec.folder) ?? now);
     // The final state usually follows within a second, so list more often at first.
     this.refreshListing(isDone && waitedMs < listMs ? 2 * lookMs : listMs);
     const { listing } = this;
     const explain = (listed?: TerminatedJobRunState) =>
       system.explain(id, listed, readJobRunStateFile(spec.folder, 'messages') ?? '', readEvents(spec));
-    const state = listing?.jobs?.get(id)?.state;
+    const state = this.findListed(spec, id)?.state;
     if (waitedMs > FINAL_STATE_WAIT_MS && state?.is !== 'gone') return explain();
-    if (listing === undefined || listing.at <= (this.since.get(id) ?? 0)) {
+    if (listing === undefined || listing.at <= (this.since.get(spec.folder) ?? 0)) {
       return { is: 'queued', why: `waiting in ${system.name} as job ${id}` };
     }
     if (listing.jobs === undefined)
@@ -179,17 +181,22 @@ export class BatchSystemJobRunner implements JobRunner {
   }
 
   async release(spec: JobRunSpec, id: string): Promise<void> {
-    this.since.delete(id);
-    this.doneAt.delete(id);
-    if (this.listing?.jobs?.get(id)?.needsRemoval || !readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
+    this.since.delete(spec.folder);
+    this.doneAt.delete(spec.folder);
+    if (this.findListed(spec, id)?.needsRemoval || !readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
   }
 
   close(): void {
     this.closing.abort();
   }
 
+  private findListed(spec: JobRunSpec, id: string): BatchSystemJobStatus | undefined {
+    const listed = this.listing?.jobs?.get(id);
+    return this.deps.system.reusesIds && listed?.name !== nameOf(spec) ? undefined : listed;
+  }
+
   private saveId(spec: JobRunSpec, id: string): string {
-    this.since.set(id, this.deps.clock.monotonic());
+    this.since.set(spec.folder, this.deps.clock.monotonic());
     try {
       writeFileSync(getJobRunStateFilePath(getLocalRunPath(spec), 'id'), id, { mode: 0o600 });
     } catch {

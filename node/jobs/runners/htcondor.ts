@@ -53,6 +53,8 @@ case $_CONDOR_SCRATCH_DIR in /?*/dir_*) hide "\${_CONDOR_SCRATCH_DIR%/dir_*}" ;;
 
 export class HtcondorBatchSystem implements BatchSystem {
   readonly name = BATCH_SYSTEMS.condor.name;
+  /** A schedd that has lost its queue counts from 1 again. */
+  readonly reusesIds = true;
   /** Reads the allocation from the slot's ClassAd. HTCondor rounds requests up, and a static slot has a fixed size. */
   readonly allocationScript = `cores=0 memory=0
 while read -r name _ value; do
@@ -111,7 +113,7 @@ done <"$_CONDOR_MACHINE_AD"`;
     return { is: 'gone', why: `${noFolder}. ${remedy}`, failure: 'unknown_error' };
   }
 
-  /** Removes the job by its name, because a schedd that has lost its queue gives the same ids to other jobs. */
+  /** Removes the job by its name, because its id may belong to another job by now. */
   async cancel(id: string, name?: string): Promise<void> {
     const job = name === undefined ? [id] : ['-constraint', `GalaxyRun == ${JSON.stringify(name)}`];
     await this.exec(['condor_rm', '-reason', OWN_REMOVAL_REASON, ...job]);

@@ -23,6 +23,7 @@ import {
   getSupervisorTickMs,
   JOB_OPEN_FILES_MAX,
   JOB_SUPERVISOR_SHELL_HELPERS,
+  LOG_COPY_EXIT_CHECK,
   MISSING_JOB_STATE_GRACE_MS,
   quoteShellArguments,
   SYNC_OUTPUTS_COMMAND,
@@ -84,7 +85,7 @@ keep() {
   elif IFS= read -r -d '' -n 1 first; then
     cd ${STATE} && . ./run.sh || exit
     (ulimit -c 0; ulimit -f "$blocks"; if [ -n "$first" ]; then printf %s "$first"; else printf '\\0'; fi && exec cat)
-    case $? in 0) ;; 153) stop "$1" ;; *) stop room ;; esac
+    ${LOG_COPY_EXIT_CHECK}
   fi
   printf . >&6
 }

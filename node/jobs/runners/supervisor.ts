@@ -30,6 +30,12 @@ const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 export const SYNC_OUTPUTS_COMMAND = 'sync -f . && true >synced';
 export const JOB_SUPERVISOR_SHELL_HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
 signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
+/**
+ * Stops the run unless the `cat` of the log `$1` succeeded. 153 is the signal for its size limit. Any other signal, as
+ * in an eviction, says nothing about the disk.
+ */
+export const LOG_COPY_EXIT_CHECK =
+  'case $? in 0) ;; 153) stop "$1" ;; 129 | 1[3-9]?) stop signal ;; *) stop room ;; esac';
 
 export interface JobSupervisorScriptOptions {
   start: JobLaunchCommand;
@@ -56,7 +62,7 @@ ${buildCleanupShellFunction(start)}
 keep() {
   trap '' TERM
   (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoteForShell(spec.folder)}/"$1")
-  case $? in 0) ;; 153) stop "$1" ;; *) stop room ;; esac
+  ${LOG_COPY_EXIT_CHECK}
 } 2>/dev/null
 ${toolText(spec, supervision)} >stdout 2>stderr 3>&- &
 tool=$!

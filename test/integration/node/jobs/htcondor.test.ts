@@ -1,5 +1,5 @@
 /** Tests jobs in a real HTCondor pool. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -155,6 +155,28 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
     ]);
     for (const pid of pids) await waitForPidExit(pid);
     await untilQueueIsEmpty();
+  });
+
+  it('finishes during a drain, and leaves the queue if it is abandoned or its account is erased', async () => {
+    await start({ request_cpus: 2 });
+    const kept = await fixture.submit(`${node.held}; echo whole > $out_out`);
+    await node.started();
+    const endless = node.held.replace(node.file('go'), node.file('never'));
+    const abandoned = await fixture.submit(endless);
+    const abandonedPid = await node.started(2);
+    await fixture.submit(endless);
+    const erasedPid = await node.started(3);
+    fixture.jobs.stopTaking();
+    node.release();
+    expect(await fixture.ended(kept.job)).toMatchObject({ state: 'ok', attempt: 1 });
+    expect(await node.text(kept.output)).toBe('whole\n');
+    await fixture.jobs.abandon(abandoned.job);
+    await waitForPidExit(abandonedPid);
+    await fixture.jobs.erase(ANNA_ACCOUNT_ID, async () => {}, AbortSignal.timeout(60_000));
+    await waitForPidExit(erasedPid);
+    await untilQueueIsEmpty();
+    await expect.poll(() => readdirSync(node.file('jobs')).filter((name) => /-1(\.run)?$/.test(name))).toEqual([]);
+    expect(node.starts()).toHaveLength(3);
   });
 
   it('that is held for its memory is resubmitted by the rules, and then fails at its time limit', async () => {

@@ -1,5 +1,5 @@
 /** Tests how a batch job's final state and allocation are used, with scripted responses from Slurm's commands. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,8 +16,11 @@ import {
 import { getJobRunFolderPaths, type JobRunSpec } from '../../../../node/jobs/run-spec.js';
 import { BatchSystemJobRunner } from '../../../../node/jobs/runners/batch.js';
 import { buildAllocationExports } from '../../../../node/jobs/runners/batch-allocation.js';
+import { HtcondorBatchSystem } from '../../../../node/jobs/runners/htcondor.js';
+import { BATCH_SYSTEM_OOM_SHELL_HOOKS } from '../../../../node/jobs/runners/resource-limits.js';
 import { SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
 import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
+import { buildSupervisorScript } from '../../../../node/jobs/runners/supervisor.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const OOM = 'memory_limit_reached';
@@ -76,6 +79,54 @@ describe('a Slurm job whose tool exited while the node was down', () => {
     const marks = readJobRunMarkerFiles(spec.folder);
     const end = determineToolExit(spec, { marks, gone: await exit, isSignalled: false, ...sizes });
     expect('lost' in end ? 'lost' : (end.stopped?.failure ?? 'ok')).toBe(expected);
+  });
+});
+
+describe('an HTCondor job whose id a schedd without its queue gave to another', () => {
+  it("is lost, and does not make the other job's run look lost too", async () => {
+    const [first, second, clock] = [createSpec(), createSpec(), new ManualClock()];
+    let ads: object[] = [];
+    const system = new HtcondorBatchSystem(async ([program, ...words]) => {
+      if (program === 'condor_q') return { exitCode: 0, stdout: JSON.stringify(ads), said: '' };
+      const name = words.find((word) => word.startsWith('batch_name='))?.split('=')[1];
+      if (program === 'condor_submit') ads = [{ ClusterId: 1, GalaxyRun: name, JobStatus: 1 }];
+      return { exitCode: 0, stdout: '1.0 - 1.0', said: '' };
+    });
+    const runner = new BatchSystemJobRunner({ clock, system });
+    const submit = (spec: JobRunSpec) =>
+      runner.start(spec, { argv: [], environment: {} }, { signal: new AbortController().signal, tell() {} });
+    const list = async (spec: JobRunSpec) => {
+      clock.advance(60_000);
+      await runner.state(spec, '1');
+      await setImmediate();
+      return (await runner.state(spec, '1')).is;
+    };
+    await submit(first);
+    await submit(second);
+    expect([await list(first), await list(second)]).toEqual(['gone', 'queued']);
+
+    ads = [];
+    expect(await list(second)).toBe('gone');
+    const third = createSpec();
+    await submit(third);
+    await runner.release(second, '1');
+    expect((await runner.state(third, '1')).is).toBe('queued');
+  });
+});
+
+describe('a batch job whose processes are killed one by one', () => {
+  it('counts as interrupted, and not as short of space, if the copy of a log is first', () => {
+    const spec = createSpec();
+    const { working, stdout } = getJobRunFolderPaths(spec.folder);
+    mkdirSync(working);
+    writeFileSync(getJobRunStateFilePath(spec.folder, 'run.json'), '');
+    const tool = `while :; do for one in /proc/[0-9]*; do
+      if [ $one/fd/1 -ef ${stdout} ]; then kill -KILL \${one#/proc/}; exit; fi
+    done; done`;
+    const start = { argv: ['/bin/sh', '-c', tool], environment: { PATH: '/usr/bin:/bin' } };
+    const script = buildSupervisorScript(spec, { start, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: false });
+    spawnSync('/bin/sh', ['-c', script], { stdio: 'ignore', timeout: 20_000 });
+    expect(readJobRunMarkerFiles(spec.folder).stopped).toBe('signal');
   });
 });
 
