@@ -44,6 +44,8 @@ interface FileSourceTraits {
   writable?: boolean | undefined;
   /** Whether a user chose the host, so that every connection must pass the node's address check. */
   hasUserHost?: boolean | undefined;
+  /** The account that added the source. All of its sources share one limit of rclone processes. */
+  owner?: string | undefined;
   /** Whether the source is left out of the dialogs. Its URIs still work. */
   isHidden?: boolean | undefined;
   /** Whether the same URI names a different file for each user, so that it must not be linked or deferred. */

@@ -1,5 +1,6 @@
 /** Decides which paths may be passed to a file source, and names partial files. No I/O. */
 import { createHash } from 'node:crypto';
+import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
 
@@ -8,9 +9,12 @@ const PARTIAL_NAME = /^galaxy-[0-9a-f]{24}\.partial$/;
 /** Control characters, and the pictures of them that rclone converts back. */
 const CONTROL_CHARACTER = /[\p{Cc}\u2400-\u2421]/u;
 
-/** The name has no leading dot, because many FTP servers hide or forbid such names. */
-export function getPartialName(transferKey: string): string {
-  return `galaxy-${transferKey.slice(0, 24)}.partial`;
+/**
+ * The name is random, because the old and the new home of an account can run one transfer at the same time. It has no
+ * leading dot, because many FTP servers hide or forbid such names.
+ */
+export function createPartialName(random: Random): string {
+  return `galaxy-${randomHex(random, 12)}.partial`;
 }
 
 export function isPartialName(name: string): boolean {
@@ -34,13 +38,13 @@ export function joinSourcePath(...parts: string[]): string {
 
 /**
  * Whether a server could take part of the path for the parent folder. Windows also separates with backslashes and
- * ignores trailing spaces, and rclone converts full-width dots and slashes.
+ * ignores trailing spaces, Tomcat ends a name at a semicolon, and rclone converts full-width dots and slashes.
  */
 export function hasParentSegment(path: string): boolean {
   return path
     .normalize('NFKC')
     .split(/[/\\]/)
-    .some((name) => /^\.\. *$/.test(name));
+    .some((name) => /^\.\. *(;|$)/.test(name));
 }
 
 /**
@@ -48,15 +52,16 @@ export function hasParentSegment(path: string): boolean {
  * @throws `file-sources/bad-path`
  */
 export function checkSourcePath({ source, path }: FileSourceLocation, use: 'read' | 'write'): void {
-  const reason = findPathProblem(path, use === 'write' || 'connection' in source) ?? findNameProblem(path, use);
+  // A bucket has no folders, so only the URL of a request gives ".." a meaning.
+  if (use === 'read' && 'bucket' in source && !path.split('/').includes('..')) return;
+  const reason = findPathProblem(path) ?? findNameProblem(path, use);
   if (reason !== undefined) throw fileSourceErrors('bad-path', { uri: formatFileSourceUri(source, path), reason });
 }
 
-function findPathProblem(path: string, isStrict: boolean): string | undefined {
+function findPathProblem(path: string): string | undefined {
   if (path === '') return undefined;
   const isEscaping = hasParentSegment(path) || path.split('/').some((name) => name === '' || name === '.');
   if (isEscaping) return 'the path must stay inside the file source';
-  if (!isStrict) return undefined;
   if (CONTROL_CHARACTER.test(path) || /\p{Cs}/u.test(path)) return 'it contains a control character';
   return path.includes('\\') ? 'it contains a backslash' : undefined;
 }

@@ -29,7 +29,7 @@ export class FileSourceWrite {
   constructor(
     private readonly deps: FileSourceDeps & { writer: FileSourceWriter; record: TransferRecord },
     private readonly location: FileSourceLocation,
-    private readonly options: FileSourceWriteOptions,
+    private readonly options: FileSourceWriteOptions & { partialName: string },
   ) {}
 
   async run(content: FileSourceContent): Promise<WrittenSourceFile> {
@@ -67,6 +67,7 @@ export class FileSourceWrite {
   private async transfer(content: FileSourceContent): Promise<number> {
     const { path } = this.location;
     const { writer, record } = this.deps;
+    await record.update({ partialName: this.options.partialName });
     const size = await this.watch(async (signal, idle) => {
       const metered = await meterContent(content, idle, this.options.onProgress);
       const stored = await writer.stage(path, metered, signal);

@@ -5,6 +5,7 @@
  * `needs-rclone` or `failed`. `isRetryableSourceError` tells whether another attempt can help.
  */
 
+import { systemRandom } from '../../../protocol/runtime/random.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
@@ -21,7 +22,7 @@ import { IdleDeadline } from './idle-deadline.js';
 import { selectListingPage } from './listing-page.js';
 import type { FileSourceContent, FileSourceDeps, FileSourceWriter } from './source-access.js';
 import { listFolder, statFileSourcePath, streamFileFromFolderSource } from './source-folder.js';
-import { checkSourcePath, getPartialName, getTransferKey } from './source-paths.js';
+import { checkSourcePath, createPartialName, getTransferKey } from './source-paths.js';
 import { listBucket, readFromBucket } from './source-store.js';
 import { FileSourceWrite, type FileSourceWriteOptions, type WrittenSourceFile } from './source-write.js';
 import { TransferRecord } from './transfer-record.js';
@@ -81,10 +82,10 @@ export async function writeToFileSource(
   options: FileSourceWriteOptions,
 ): Promise<WrittenSourceFile> {
   checkWritable(location);
-  const transferKey = getTransferKey(options.transferId, location);
-  const record = new TransferRecord(deps, transferKey);
-  const writer = await createWriter(deps, location.source, record, getPartialName(transferKey));
-  return new FileSourceWrite({ ...deps, writer, record }, location, options).run(content);
+  const record = new TransferRecord(deps, getTransferKey(options.transferId, location));
+  const partialName = (await record.read())?.partialName ?? createPartialName(systemRandom);
+  const writer = await createWriter(deps, location.source, record, partialName);
+  return new FileSourceWrite({ ...deps, writer, record }, location, { ...options, partialName }).run(content);
 }
 
 /**

@@ -13,6 +13,8 @@ const KEPT_MS = 14 * DAY_MS;
 const SWEEP_MARK = 'swept';
 
 const stateSchema = z.object({
+  /** The name under which this node stages the content. */
+  partialName: z.string().optional(),
   /** S3's id of an unfinished multipart upload. */
   uploadId: z.string().optional(),
   /** Set once the content is complete, just before it gets its name. */

@@ -78,16 +78,17 @@ export async function startOpenSshServer(
   };
 }
 
-/** Starts pyftpdlib. `passiveHost` is the address that it announces for data connections. */
+/** Starts pyftpdlib. It announces `passiveHost` for data connections, and fails to write beyond `fileBytesMax`. */
 export async function startFtpServer(
   folder: string,
-  { port = 0, passiveHost }: { port?: number; passiveHost?: string } = {},
+  { port = 0, passiveHost, fileBytesMax }: { port?: number; passiveHost?: string; fileBytesMax?: number } = {},
 ): Promise<FileServer<'ftp'>> {
   mkdirSync(folder, { recursive: true });
   const { user, password } = FILE_SERVER_LOGIN;
   const flags = ['-i', HOST, '-p', String(port), '-w', '-d', folder, '-u', user, '-P', password];
   const child = spawn('/usr/bin/python3', ['-m', 'pyftpdlib', ...flags, ...(passiveHost ? ['-n', passiveHost] : [])]);
   const server = await awaitPort(child, /server on 127\.0\.0\.1:(\d+)/);
+  if (fileBytesMax) execFileSync('prlimit', [`--pid=${child.pid}`, `--fsize=${fileBytesMax}`]);
   return { ...server, folder, connection: { type: 'ftp', host: HOST, port: server.port, user, password } };
 }
 

@@ -105,7 +105,7 @@ export class UserSourceResolver implements UserFileSourceProvider {
     const settings = template.render({ variables, secrets, user: this.describeUser(view, template) });
     // A template that came with the account is not this administrator's, so its fixed host is not trusted either.
     const hasUserHost = template.hasUserHost || !this.templates.includes(template);
-    const source = buildFileSource(template.type, settings, { ...identify(names), hasUserHost });
+    const source = buildFileSource(template.type, settings, { ...identify(names), hasUserHost, owner: view.account });
     if (!('connection' in source) || source.connection.type !== 'sftp') return source;
     if (hostKey === undefined || hostKey.address !== getSftpAddress(source)) return source;
     return { ...source, connection: { ...source.connection, hostKey: hostKey.key } };

@@ -37,7 +37,7 @@ export interface RenderedSettings {
   flags: ReadonlySet<string>;
 }
 
-type SourceIdentity = Pick<FileSource, 'id' | 'label' | 'doc' | 'uriRoot' | 'hasUserHost' | 'isHidden'>;
+type SourceIdentity = Pick<FileSource, 'id' | 'label' | 'doc' | 'uriRoot' | 'hasUserHost' | 'isHidden' | 'owner'>;
 
 const SETTING_CHARS_MAX = 2000;
 const AMAZON_HOST = 's3.amazonaws.com';

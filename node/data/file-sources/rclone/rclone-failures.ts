@@ -44,8 +44,12 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
     'full',
     'its server accepts no file of this size',
   ],
-  // SFTP has no status for a full disk, and WebDAV servers written in Go give these two for any failure to write.
-  [/Update .*SSH_FX_FAILURE/, 'full', 'its server stopped accepting data, so its disk or quota is probably full'],
+  // SFTP has no status for a full disk, and vsftpd and WebDAV servers written in Go give these for any failure to write.
+  [
+    /Update .*SSH_FX_FAILURE|: 451 Failure writing/,
+    'full',
+    'its server stopped accepting data, so its disk or quota is probably full',
+  ],
   [/update failed.*\b405 Method/, 'full', 'its server rejected the data with status 405, so it is full or read-only'],
   [
     /update failed.*\b404 Not Found/,
@@ -61,7 +65,11 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   [/connection refused/, 'down', 'it refused the connection'],
   [/no such host|server misbehaving/, 'down', 'its name could not be looked up'],
   [/no route to host|network is unreachable/, 'down'],
-  [/(update stor|\bPut ").*(connection reset|broken pipe)/, 'down', 'it broke off the upload, and may be full'],
+  [
+    /(update stor|\bPut ").*(connection reset|broken pipe|: 426 )/,
+    'down',
+    'it broke off the upload, so its disk or quota may be full',
+  ],
   [/connection (reset|lost)|broken pipe|\bEOF\b|closed network connection/, 'down', 'it closed the connection'],
   [/\b(423 Locked|429 Too Many Requests|502 Bad Gateway|503 Service Unavailable|504 Gateway Time-?out)/, 'down'],
   [/\b500 Internal Server Error|(^|: )42[156] [^\n]*/m, 'down'],
@@ -74,7 +82,9 @@ export function classifyRcloneFailure(
   const scrub = (text: string) => scrubRcloneText(text, secrets);
   // A file's name must not be taken for the cause.
   const misleading = path.split('/').filter((name) => RULES.some(([pattern]) => pattern.test(name)));
-  const text = misleading.reduce((rest, name) => rest.replaceAll(name, ''), messages.join('\n'));
+  // The FTP library lists the reply of the server and the error of the data connection on lines of their own.
+  const lines = messages.map((message) => message.replaceAll('\n\t* ', ': '));
+  const text = misleading.reduce((rest, name) => rest.replaceAll(name, ''), lines.join('\n'));
   for (const [pattern, name, reason] of RULES) {
     const match = pattern.exec(text);
     if (match) return { name, reason: reason ?? scrub(match[0].replace(/^: /, '')) };

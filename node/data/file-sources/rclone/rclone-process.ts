@@ -10,7 +10,7 @@ const HELP_MS = 60_000;
 const MESSAGES_MAX = 6;
 const LINE_CHARS_MAX = 64 * 1024;
 const POOL_PROCESSES_MAX = 8;
-const USER_SOURCE_PROCESSES_MAX = 3;
+const OWNER_PROCESSES_MAX = 3;
 /**
  * The statistics also tie rclone to this process: once nobody reads them, the next line ends rclone with SIGPIPE.
  * Repeating a whole transfer is the caller's decision, and repeating a rejected password can lock an account.
@@ -65,15 +65,16 @@ export function listRcloneFlags(program: string): Promise<Set<string>> {
 
 /**
  * Waits until another process may start, and returns the function that ends the turn. Transfers cannot hold up
- * browsing, users' servers cannot hold up the administrator's, and one user's server cannot hold up all others.
+ * browsing, users' servers cannot hold up the administrator's, and one user's sources cannot hold up all others.
  */
 export async function awaitRcloneTurn(
-  { kind, userSource }: { kind: 'transfer' | 'command'; userSource: string | undefined },
+  { kind, owner, hasUserHost }: { kind: 'transfer' | 'command'; owner: string | undefined; hasUserHost: boolean },
   signal: AbortSignal,
 ): Promise<() => void> {
-  if (userSource === undefined) return enterPool(kind, POOL_PROCESSES_MAX, signal);
-  const leaveOwn = await enterPool(`${kind} of ${userSource}`, USER_SOURCE_PROCESSES_MAX, signal);
-  const leaveShared = await enterPool(`users' ${kind}`, POOL_PROCESSES_MAX, signal).catch((error: unknown) => {
+  const sharedPool = hasUserHost ? `users' ${kind}` : kind;
+  if (owner === undefined) return enterPool(sharedPool, POOL_PROCESSES_MAX, signal);
+  const leaveOwn = await enterPool(`${kind} of ${owner}`, OWNER_PROCESSES_MAX, signal);
+  const leaveShared = await enterPool(sharedPool, POOL_PROCESSES_MAX, signal).catch((error: unknown) => {
     leaveOwn();
     throw error;
   });

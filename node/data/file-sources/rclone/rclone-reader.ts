@@ -1,5 +1,6 @@
 /** Lists and reads a remote file source. */
 import { posix } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
 import { downloadTooLargeError, type UrlDownloadOptions } from '../../../remote/download.js';
@@ -47,11 +48,11 @@ export async function statRemotePath(
   location: RemoteLocation,
   signal: AbortSignal | undefined,
   path = location.path,
-): Promise<FileSourceStat | undefined> {
+): Promise<(FileSourceStat & { modified: string }) | undefined> {
   const args = ['lsjson', '--stat', '--no-mimetype', formatRemotePath(location.source, path)];
   const output = await callRclone(deps, location, args, { signal }).catch(ignoreMissing);
   const entry = output === undefined ? null : entrySchema.nullable().parse(JSON.parse(output));
-  return entry === null ? undefined : { isFolder: entry.IsDir, size: entry.Size };
+  return entry === null ? undefined : { isFolder: entry.IsDir, size: entry.Size, modified: entry.ModTime };
 }
 
 export async function checkRemoteSource(
@@ -104,7 +105,8 @@ export async function* readRemoteFile(
   const size = found.size < 0 ? undefined : found.size;
   if ((size ?? 0) > bytesMax) throw downloadTooLargeError(bytesMax);
   await onSize?.(size);
-  const args = ['cat', formatRemotePath(source, path)];
+  // Otherwise rclone lists the whole folder, and sends nothing if the server spells the name differently.
+  const args = ['cat', '--no-traverse', formatRemotePath(source, path)];
   const command = { args, kind: 'transfer', signal, queueMs: READ_QUEUE_MS, idleMs: deps.idleMs ?? IDLE_MS } as const;
   let bytes = 0;
   for await (const chunk of runRclone(deps, location, command)) {
@@ -115,6 +117,9 @@ export async function* readRemoteFile(
     yield chunk;
   }
   if (bytes < (size ?? 0)) throw fileSourceErrors('down', { uri, reason: `it sent only ${bytes} of ${size} bytes` });
+  // rclone notices no change, even when it resumes after a broken connection.
+  if (!isDeepStrictEqual(await statRemotePath(deps, location, signal), found))
+    throw fileSourceErrors('unreadable', { uri, reason: 'it changed while being read' });
 }
 
 /**
@@ -133,10 +138,18 @@ export async function rejectRemoteLinks(
   const escaped = steps.map((step) => step.replace(/[*?[\]{}]/g, '\\$&'));
   const filters = [...escaped.map((step) => `+ /${step}/`), `+ /${escaped.at(-1)}`, '- **'];
   const args = [`--max-depth=${steps.length}`, ...filters.map((rule) => `--filter=${rule}`)];
-  const found = await listEntries(deps, location, [...args, formatRemotePath(source, '')], signal).catch(ignoreMissing);
-  const omitted = steps.find((step) => !found?.some(({ Path }) => Path === step));
-  if (omitted === undefined) return { isMissing: false };
-  if ((await statRemotePath(deps, location, signal, omitted)) === undefined) return { isMissing: true };
+  // Another export may create a folder between the listing and the lookup, so a second listing must omit it too.
+  for (let suspect = -1; ; ) {
+    const found = await listEntries(deps, location, [...args, formatRemotePath(source, '')], signal).catch(
+      ignoreMissing,
+    );
+    const listed = new Set(found?.map(({ Path }) => Path));
+    const omitted = steps.findIndex((step) => !listed.has(step));
+    if (omitted < 0) return { isMissing: false };
+    if (omitted <= suspect) break;
+    if ((await statRemotePath(deps, location, signal, steps[omitted])) === undefined) return { isMissing: true };
+    suspect = omitted;
+  }
   const reason = 'it leads through a symbolic link';
   throw fileSourceErrors('bad-path', { uri: formatFileSourceUri(source, path), reason });
 }

@@ -105,11 +105,9 @@ class RcloneRun {
   }
 
   awaitTurn({ kind, queueMs, signal }: RcloneCommand): Promise<() => void> {
-    const { id, hasUserHost, connection } = this.source;
-    // A source that is filled in from users' preferences has the same id for all of them.
-    const userSource = hasUserHost ? `${id} ${'user' in connection ? connection.user : ''}` : undefined;
+    const { id, hasUserHost = false, owner = hasUserHost ? id : undefined } = this.source;
     return runWithTimeout(this.deps.clock, queueMs, signal, (limit) =>
-      awaitRcloneTurn({ kind, userSource }, limit),
+      awaitRcloneTurn({ kind, owner, hasUserHost }, limit),
     ).catch(() => {
       signal?.throwIfAborted();
       throw this.error('slow', 'this node was busy with other requests to file sources');
@@ -124,8 +122,9 @@ class RcloneRun {
       idle.signal.throwIfAborted();
       // rclone's own deadlines end a process that is still connecting when the node dies.
       const timeouts = [`--contimeout=${CONNECT_MS}ms`, `--timeout=${idleMs + CONNECT_MS}ms`];
+      let isCallerBusy = false;
       const onBytes = (bytes: number) => {
-        idle.restart();
+        if (!isCallerBusy) idle.restart();
         command.onBytes?.(bytes);
       };
       const stdin = typeof input === 'object' ? 'pipe' : input;
@@ -153,7 +152,9 @@ class RcloneRun {
       try {
         for await (const chunk of child.stdout) {
           idle.pause();
+          isCallerBusy = true;
           yield chunk;
+          isCallerBusy = false;
           idle.restart();
         }
         // With an empty file, rclone can finish before its input does.

@@ -1,6 +1,9 @@
 /** Writes to a remote file source: uploads under a partial name, and then renames on the server. */
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { z } from 'zod';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
 import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
 import { formatFileSourceUri, type RemoteFileSource } from '../file-sources.js';
@@ -14,11 +17,19 @@ import { formatRemotePath } from './rclone-settings.js';
 /** Shorter than the idle deadline of the write, so that the error names the queue. */
 const WRITE_QUEUE_MS = WRITE_IDLE_MS - 30_000;
 const SPACE_CHECK_BYTES = 32 * 2 ** 20;
+/** More than rclone and Apache buffer in order to learn the size of a small upload. */
+const TRIAL_BYTES = 256 * 1024;
+/** rclone streams only to certain WebDAV vendors, and would then compare checksums and times that others lack. */
+const WEBDAV_STREAMING = { settings: { vendor: 'owncloud' }, flags: ['--size-only', '--ignore-checksum'] };
+
+const featuresSchema = z.object({ Features: z.object({ PutStream: z.boolean() }) });
 
 /** rclone checks a name and then renames, so two transfers of this process must not do so at once. */
 const commits = new KeyedMutex();
 
 export class RcloneWriter implements FileSourceWriter {
+  private stagedSize: number | undefined;
+
   constructor(
     private readonly deps: FileSourceDeps,
     private readonly source: RemoteFileSource,
@@ -37,7 +48,7 @@ export class RcloneWriter implements FileSourceWriter {
   }
 
   async stage(path: string, content: MeteredContent, signal: AbortSignal): Promise<number> {
-    const file = await this.openAsFile(path, content);
+    const file = await this.openAsFile(path, content, signal);
     try {
       const size = file === undefined ? content.size : (content.size ?? (await file.stat()).size);
       const input = file
@@ -49,6 +60,7 @@ export class RcloneWriter implements FileSourceWriter {
     }
     const stored = await this.statPartial(path, signal);
     if (stored === undefined) throw this.error('failed', path, 'its server did not keep the uploaded file');
+    this.stagedSize = stored.size;
     return stored.size;
   }
 
@@ -67,8 +79,12 @@ export class RcloneWriter implements FileSourceWriter {
         isMoved = messages.some((message) => message.startsWith('Moved (server-side)'));
       };
       await callRclone(this.deps, this.locate(path), args, { signal, onSuccess, idleMs: WRITE_IDLE_MS });
-      // rclone also succeeds if it has skipped the file.
-      return isMoved || (await this.statPartial(path, signal)) === undefined;
+      if (isMoved) return true;
+      // rclone also succeeds if it has skipped the file, or if an object store has nothing to move.
+      if (await this.statPartial(path, signal)) return false;
+      const found = await statRemotePath(this.deps, this.locate(path), signal);
+      if (found?.isFolder === false && found.size === this.stagedSize) return true;
+      throw this.error('failed', path, 'its server did not keep the uploaded file');
     });
   }
 
@@ -85,16 +101,41 @@ export class RcloneWriter implements FileSourceWriter {
     more: Pick<RcloneCommand, 'input' | 'onBytes'> & { signal: AbortSignal },
   ): Promise<void> {
     const target = formatRemotePath(this.source, this.getPartialPath(path));
-    const args = ['rcat', ...(size === undefined ? [] : [`--size=${size}`]), target];
+    const unsized = this.source.connection.type === 'webdav' ? WEBDAV_STREAMING : { settings: {}, flags: [] };
+    const { settings, flags } = size === undefined ? unsized : { settings: {}, flags: [`--size=${size}`] };
+    const command = { ...more, args: ['rcat', ...flags, target], settings, kind: 'transfer' as const };
     // The idle deadline of the write passes first, because it can tell whether the content or the server is late.
     const limits = { queueMs: WRITE_QUEUE_MS, idleMs: (this.deps.idleMs ?? WRITE_IDLE_MS) + 1000 };
-    for await (const _ of runRclone(this.deps, this.locate(path), { ...more, ...limits, args, kind: 'transfer' }));
+    for await (const _ of runRclone(this.deps, this.locate(path), { ...command, ...limits }));
   }
 
-  /** Opens a local file, which rclone then reads without this process. WebDAV needs one if the size is unknown. */
-  private async openAsFile(path: string, content: MeteredContent): Promise<FileHandle | undefined> {
+  /** Whether the server accepts content of unknown size. Otherwise rclone would spool it, whatever the free space. */
+  private async canStream(path: string, signal: AbortSignal): Promise<boolean> {
+    const { type } = this.source.connection;
+    if (type === 'rclone') {
+      const args = ['backend', 'features', formatRemotePath(this.source, '')];
+      const output = await callRclone(this.deps, this.locate(path), args, { signal });
+      return featuresSchema.parse(JSON.parse(output)).Features.PutStream;
+    }
+    if (type !== 'webdav') return true;
+    // Some servers reject such an upload, and PHP behind FastCGI stores an empty file, which rclone notices.
+    try {
+      await this.upload(path, undefined, { input: Readable.from([Buffer.alloc(TRIAL_BYTES)]), signal });
+      return true;
+    } catch (error) {
+      if (isDomainError(error, 'file-sources/failed') || isDomainError(error, 'file-sources/down')) return false;
+      throw error;
+    }
+  }
+
+  /** Opens a local file, which rclone then reads without this process. A server that cannot stream needs one. */
+  private async openAsFile(
+    path: string,
+    content: MeteredContent,
+    signal: AbortSignal,
+  ): Promise<FileHandle | undefined> {
     if (content.file !== undefined) return open(content.file);
-    if (content.size !== undefined || this.source.connection.type !== 'webdav') return undefined;
+    if (content.size !== undefined || (await this.canStream(path, signal))) return undefined;
     const folder = await createScratchFolder(this.deps);
     // The file has no name while it is in use, so a crash frees its space.
     const spool = await open(join(folder, 'spool'), 'wx+').finally(() => rm(folder, { recursive: true }));

@@ -2,9 +2,19 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished } from 'vitest';
+import { buildRemoteSettings } from '../../../../../node/data/file-sources/rclone/rclone-settings.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import {
   createTestFolder,
@@ -43,11 +53,11 @@ async function startFrontedWebDav() {
   return { server, front, connection: { ...server.connection, url: front.url } };
 }
 
-/** Returns a PATH whose rclone appends its process id and arguments to `log`. */
-function recordRcloneCalls(): { PATH: string; log: string } {
+/** Returns a PATH whose rclone appends its process id and arguments to `log`, and first runs `command`. */
+function recordRcloneCalls(command = ''): { PATH: string; log: string } {
   const PATH = createTestFolder();
   const log = join(PATH, 'calls');
-  const script = `#!/bin/sh\necho "$$ $*" >>'${log}'\nexec '${programPath('rclone')}' "$@"\n`;
+  const script = `#!/bin/sh\necho "$$ $*" >>'${log}'\n${command}\nexec '${programPath('rclone')}' "$@"\n`;
   writeFileSync(join(PATH, 'rclone'), script, { mode: 0o755 });
   return { PATH, log };
 }
@@ -70,7 +80,8 @@ describe.each(Object.entries(SERVERS))('%s', (_, start) => {
 
   it("writes a stream of unknown size to a user's server, but never one that fails", async () => {
     const server = await stopAfterTest(start());
-    const client = new SourceClient(buildRemoteSource(server, OWN), LOOPBACK);
+    // Nothing may be assembled on the node's disk.
+    const client = new SourceClient(buildRemoteSource(server, OWN), { ...LOOPBACK, minFreeBytes: 2 ** 60 });
     const half = randomBytes(3_000_000);
     await expect(
       client.write(
@@ -119,6 +130,45 @@ describe('a WebDAV server', () => {
     expect(readdirSync(server.folder)).toEqual([]);
     writeFileSync(join(server.folder, 'b'), '12345');
     await expectFailure(client.read('b'), 'down');
+  });
+
+  it.each([411, 201])(
+    'that answers %i to an upload of unknown size, and drops it, gets it with a size',
+    async (status) => {
+      const { server, front, connection } = await startFrontedWebDav();
+      front.fault = (request, response) => {
+        if (request.method !== 'PUT' || request.headers['content-length'] !== undefined) return false;
+        if (status === 201) writeFileSync(join(server.folder, request.url ?? ''), '');
+        request.resume().on('end', () => response.writeHead(status).end());
+        return true;
+      };
+      const [source, content] = [buildRemoteSource({ connection }), randomBytes(300_000)];
+      await new SourceClient(source).write('a', streamOf(content));
+      expect(readFileSync(join(server.folder, 'a')).equals(content)).toBe(true);
+      if (status === 411) return;
+      const options = { type: 'webdav', url: front.url, user: connection.user ?? '' };
+      const pass = buildRemoteSettings(connection).pass ?? '';
+      const native = buildRemoteSource({ connection: { type: 'rclone', options: { ...options, pass } } });
+      for (const one of [source, native])
+        await expectFailure(
+          new SourceClient(one, { minFreeBytes: 2 ** 60 }).write('b', streamOf(content)),
+          'full',
+          "node's disk",
+        );
+      expect(readdirSync(server.folder)).toEqual(['a']);
+    },
+  );
+
+  it('fails the download of a file that changes meanwhile, and does not list its folder for it', async () => {
+    const { server, front, connection } = await startFrontedWebDav();
+    const file = join(server.folder, 'a');
+    writeFileSync(file, 'old');
+    front.fault = ({ method }) => {
+      if (method === 'GET') utimesSync(file, 1000, 1000);
+      return false;
+    };
+    await expectFailure(new SourceClient(buildRemoteSource({ connection })).read('a'), 'unreadable', 'changed');
+    expect(front.requests).not.toContain('PROPFIND /');
   });
 
   it('gets no file from a stream that fails after its announced size', async () => {
@@ -242,6 +292,19 @@ describe('an SFTP server', () => {
     await expectFailure(client.write('in/out/new/a', 'x'), 'bad-path');
     expect(readdirSync(outside)).toEqual(['secret']);
   });
+
+  it('does not take a folder that another export has just created for a link', async () => {
+    const server = await stopAfterTest(startOpenSshServer(createTestFolder(), createTestFolder()));
+    const { PATH } = recordRcloneCalls(`[ "$2" = --stat ] && /bin/mkdir -p '${server.folder}/run'`);
+    await new SourceClient(buildRemoteSource(server), { environment: { PATH } }).write('run/a', 'x');
+  });
+});
+
+it('says that an FTP server which cannot store a file may be full', async () => {
+  const server = await stopAfterTest(startFtpServer(createTestFolder(), { fileBytesMax: 100_000 }));
+  const write = new SourceClient(buildRemoteSource(server)).write('a', streamOf(Buffer.alloc(20_000_000)));
+  await expectFailure(write, 'down', 'may be full');
+  expect(readdirSync(server.folder)).toEqual([]);
 });
 
 describe('a site with a forward proxy and a private authority', () => {

@@ -3,7 +3,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSy
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { classifyRcloneFailure } from '../../../../../node/data/file-sources/rclone/rclone-failures.js';
+import { awaitRcloneTurn } from '../../../../../node/data/file-sources/rclone/rclone-process.js';
 import { buildRemoteSettings, listSecretTexts } from '../../../../../node/data/file-sources/rclone/rclone-settings.js';
+import { checkSourcePath } from '../../../../../node/data/file-sources/source-paths.js';
 import { isRetryableSourceError } from '../../../../../node/data/file-sources/sources.js';
 import { createDeferred } from '../../../../../protocol/runtime/waiting/deferred.js';
 import {
@@ -12,6 +14,7 @@ import {
   SourceClient,
   streamOf,
 } from '../../../../fixtures/node/data/source-client.js';
+import { buildBucketSource } from '../../../../support/file-servers/bucket-server.js';
 import { buildRemoteSource } from '../../../../support/file-servers/file-servers.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
@@ -88,10 +91,45 @@ it('repeats a transfer whose process ended before or after the rename', async ()
   expect(readdirSync(folder)).toEqual(['a']);
 });
 
-it.each(['', '../a', 'a/../../b', '/a', 'a//b', 'a\\b', 'a\nb', '．．/a', 'a／..／..', '.. /a', 'é'.repeat(128)])(
-  'rejects the path %j',
-  (path) => expectFailure(setUp().client.write(path, 'x'), 'bad-path'),
-);
+it('keeps apart two nodes that run the same transfer', async () => {
+  const { folder, source, client } = setUp();
+  const failing = streamOf('old', () => Promise.reject(new Error('moved')));
+  const oldHome = () => new SourceClient(source).write('a', failing, { transferId: 'same' }).catch(() => {});
+  await client.write('a', streamOf('new ', oldHome, 'home'), { transferId: 'same' });
+  expect(readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))).toEqual(['new home']);
+});
+
+it("reads a bucket's keys that only other servers could take for a parent folder", () => {
+  const source = buildBucketSource({ endpoint: 'http://127.0.0.1:1' });
+  for (const path of ['a\\..\\b', '.. /a', '．．']) checkSourcePath({ source, path }, 'read');
+  expect(() => checkSourcePath({ source, path: 'a/../b' }, 'read')).toThrow('must stay inside');
+});
+
+it("leaves turns of rclone to others, however many of one user's requests wait", async () => {
+  const stop = new AbortController();
+  const ask = (owner: string) => awaitRcloneTurn({ kind: 'command', owner, hasUserHost: true }, stop.signal);
+  const greedy = Promise.allSettled(Array.from({ length: 9 }, () => ask('ada')));
+  (await ask('ben'))();
+  stop.abort();
+  const granted = (await greedy).filter((turn) => turn.status === 'fulfilled');
+  for (const { value: leave } of granted) leave();
+  expect(granted).toHaveLength(3);
+});
+
+it.each([
+  '',
+  '..;/a',
+  '../a',
+  'a/../../b',
+  '/a',
+  'a//b',
+  'a\\b',
+  'a\nb',
+  '．．/a',
+  'a／..／..',
+  '.. /a',
+  'é'.repeat(128),
+])('rejects the path %j', (path) => expectFailure(setUp().client.write(path, 'x'), 'bad-path'));
 
 it('follows no symbolic link out of the folder, even one that appears during the transfer', async () => {
   const { folder, outside, client } = setUp();
@@ -134,6 +172,7 @@ it("says when rclone is missing, or too old to check a user's host", async () =>
 it.each([
   ['Update ReadFrom failed: sftp: "Failure" (SSH_FX_FAILURE)', 'full'],
   ['unchunked simple update failed: Method Not Allowed: 405 Method Not Allowed', 'full'],
+  ['update stor: 2 errors occurred:\n\t* write: broken pipe\n\t* 552 Disk full\n\n', 'full'],
   ['unchunked simple update failed: Not Found: 404 Not Found', 'access-denied'],
 ])('takes %j from a full or read-only server for %s', (message, name) => {
   expect(classifyRcloneFailure({ code: 1, messages: [message] }, { path: 'a', secrets: [] }).name).toBe(name);
