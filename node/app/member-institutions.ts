@@ -134,8 +134,10 @@ export function createCourseCalls(
   };
   return new CourseRpcEndpoint({
     ...{ host, directory, homeOf, secondHolder },
+    courses: domain.courses,
     enrolments: domain.enrolments,
     tally: domain.courseTally,
+    logOfNode: (peer) => core.institutions.idOfNode(peer),
     writersOf: (log) =>
       institutionNodes
         .nodesOf(log)

@@ -48,17 +48,28 @@ export type CourseTally = z.output<typeof tally>;
 const enrolment = z.object({ course: entityId, account: entityId, secret: courseSecretSchema.optional() });
 export type EnrolmentRequest = z.output<typeof enrolment>;
 
+const tallyRequest = z.object({
+  course: entityId,
+  accounts: z.array(entityId).max(COURSE_ACCOUNTS_PER_CALL),
+  trainer: entityId.optional(),
+});
+export type CourseTallyRequest = z.output<typeof tallyRequest>;
+
 export const courseCalls = {
   /**
    * Adds or removes a participant. The caller must be the user's home, and the callee a node of the course's institution.
    * @throws `courses/…`, `accounts/elsewhere`, `accounts/institution-frozen`
    */
   enrol: defineCall({ protocol: 'course', name: 'enrol', request: enrolment, response: z.object({}) }),
-  /** Returns the jobs that the callee's users have submitted since they joined the course. */
+  /**
+   * Returns the jobs that the callee's participants have submitted since they joined a course that is running. The caller
+   * must be a node of the course's institution, or the home of `trainer`.
+   * @throws `courses/not-found`
+   */
   tally: defineCall({
     protocol: 'course',
     name: 'tally',
-    request: z.object({ course: entityId, accounts: z.array(entityId).max(COURSE_ACCOUNTS_PER_CALL) }),
+    request: tallyRequest,
     response: tally,
   }),
 };

@@ -7,6 +7,7 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { CourseFields, CourseRecord } from '../../../protocol/account/kinds/course.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { Accounts } from '../accounts.js';
 import type { InstitutionRoleGroupQuotaLogs } from '../institution/institutions.js';
@@ -181,8 +182,11 @@ export class Courses {
           ? [createDraftEntry('course.updated', { id, trainers: trainers.filter((one) => one !== account) })]
           : []),
       ]);
-    // A draining node cannot append, even nothing.
-    if (buildDrafts(institutions.loaded()).length > 0) await institutions.append(buildDrafts);
+    if (buildDrafts(institutions.loaded()).length === 0) return;
+    await institutions.append(buildDrafts).catch((error: unknown) => {
+      // A draining node cannot write the log, and must still erase the user's data. Reports omit erased users anyway.
+      if (!isDomainError(error, 'accounts/institution-frozen')) throw error;
+    });
   }
 
   /** Returns what the API and the commands show to administrators and trainers. It includes the secret link. */

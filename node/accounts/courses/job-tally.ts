@@ -117,6 +117,8 @@ export class CourseJobTally {
     const rows = getSortedJobIndex(view)?.by('create_time') ?? Array.from(view.list('job'), toJobIndexRow);
     const toolNames = new Map<string, string>();
     for (const row of rows.slice(rows.findLastIndex(({ create_time }) => create_time < since) + 1).reverse()) {
+      // The jobs of a copied history are another user's, who has agreed to nothing.
+      if (row.isImported) continue;
       const tool = toolNames.get(row.tool) ?? this.nameTool(row.tool);
       toolNames.set(row.tool, tool);
       const isRecent = logged.recent.length < RECENT_PER_PARTICIPANT;

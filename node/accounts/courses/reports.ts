@@ -1,6 +1,11 @@
 /** Builds what a trainer sees, from the tallies of the participants' home nodes. */
 import type { CourseRecord } from '../../../protocol/account/kinds/course.js';
-import { COURSE_ACCOUNTS_PER_CALL, type CourseJobCounts, type CourseTally } from '../../../protocol/calls/course.js';
+import {
+  COURSE_ACCOUNTS_PER_CALL,
+  type CourseJobCounts,
+  type CourseTally,
+  type CourseTallyRequest,
+} from '../../../protocol/calls/course.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
@@ -11,7 +16,7 @@ import { findDateObstacle } from './rules.js';
 export interface RemoteTallyClient {
   /** Returns the public name and the home of a user of another node, as far as they are known. */
   locate(account: string): Promise<UserLocation>;
-  tally(home: string, course: string, accounts: string[], signal: AbortSignal): Promise<CourseTally>;
+  tally(home: string, request: CourseTallyRequest, signal: AbortSignal): Promise<CourseTally>;
   nameOf(peer: string): string;
 }
 
@@ -98,7 +103,7 @@ export class CourseReports {
     const failures = new Map<string, string>();
     const [here, there] = await Promise.all([
       this.deps.tally.tally(course.id, local),
-      this.askHomes(course.id, [...remote], failures),
+      this.askHomes(course, [...remote], failures),
     ]);
     const { participants: reported, tools, recent } = mergeTallies([here, ...there]);
     const byAccount = new Map(reported.map((one) => [one.account, one]));
@@ -134,8 +139,12 @@ export class CourseReports {
   }
 
   /** Returns the tallies of the homes that respond, and adds the reason for each other account to `failures`. */
-  private async askHomes(course: string, accounts: string[], failures: Map<string, string>): Promise<CourseTally[]> {
-    const { elsewhere, clock } = this.deps;
+  private async askHomes(
+    course: CourseRecord,
+    accounts: string[],
+    failures: Map<string, string>,
+  ): Promise<CourseTally[]> {
+    const { isHome, elsewhere, clock } = this.deps;
     const client = elsewhere();
     if (client === undefined || accounts.length === 0) return [];
     await this.locate(client, accounts);
@@ -145,10 +154,14 @@ export class CourseReports {
       const home = this.locations.get(account)?.home;
       if (home !== undefined) (byHome.get(home) ?? byHome.set(home, []).get(home))?.push(account);
     }
+    const trainer = course.trainers.find(isHome);
+    const subject = { course: course.id, ...(trainer === undefined ? {} : { trainer }) };
     const ask = async (home: string, left: string[], signal: AbortSignal) => {
       try {
         while (left.length > 0) {
-          tallies.push(await client.tally(home, course, left.slice(0, COURSE_ACCOUNTS_PER_CALL), signal));
+          tallies.push(
+            await client.tally(home, { ...subject, accounts: left.slice(0, COURSE_ACCOUNTS_PER_CALL) }, signal),
+          );
           left.splice(0, COURSE_ACCOUNTS_PER_CALL);
         }
       } catch (error) {

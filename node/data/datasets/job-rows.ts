@@ -2,6 +2,7 @@
 
 import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
+import { looksImported } from '../../../protocol/ops/usage/origin.js';
 import { AccountRecordReindexQueue } from '../histories/backlog.js';
 
 /** The fields by which jobs are filtered and sorted without loading their records. */
@@ -12,6 +13,7 @@ export interface JobIndexRow {
   create_time: number;
   update_time: number;
   outcome: NonNullable<JobRecord['outcome']>['state'] | undefined;
+  isImported?: boolean;
 }
 
 export type JobOrder = 'create_time' | 'update_time';
@@ -20,7 +22,15 @@ const ORDERS: readonly JobOrder[] = ['create_time', 'update_time'];
 
 export function toJobIndexRow(job: JobRecord): JobIndexRow {
   const { id, history, tool, createdAt, outcome } = job;
-  return { id, history, tool, create_time: createdAt, update_time: getLastChangeTime(job), outcome: outcome?.state };
+  return {
+    id,
+    history,
+    tool,
+    create_time: createdAt,
+    update_time: getLastChangeTime(job),
+    outcome: outcome?.state,
+    isImported: looksImported(job),
+  };
 }
 
 export function compareJobRowsOldestFirst(order: JobOrder): (a: JobIndexRow, b: JobIndexRow) => number {

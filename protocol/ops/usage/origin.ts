@@ -26,7 +26,8 @@ export function isCopiedInvocation(run: InvocationRecord, writtenAt: number): bo
   return !hasOwnId(run) && run.ended !== undefined && run.ended.endedAt < writtenAt;
 }
 
-function looksImported({ outcome, attempts, createdAt }: JobRecord): boolean {
+/** Whether a job has the outcome that imports and copies write. A standalone node's instant operations have it too. */
+export function looksImported({ outcome, attempts, createdAt }: JobRecord): boolean {
   if (outcome === undefined || outcome.metrics !== undefined || Object.keys(attempts).length > 0) return false;
   return outcome.epoch === 0 && outcome.startedAt === createdAt && Object.keys(outcome.outputs).length === 0;
 }

@@ -142,3 +142,28 @@ it("is known at the institution's other nodes, which carry on after a drain", ()
     },
     { Lyon: { institution: 'Uppsala' } },
   ));
+
+it('tells other nodes of jobs only for a trainer, a current participant and a running course', () =>
+  play(async (scene) => {
+    const [uppsala, freiburg, lyon] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+    const [ada, ben] = [await person(scene, 'ada', 'Uppsala'), await person(scene, 'ben', 'Freiburg')];
+    const course = await command(scene, 'create', { name: 'RNA', trainers: ['ada'], end: inMinutes(uppsala, 600) });
+    const ask = async (node: NodeMachine) => {
+      await scene.world.pass(10_000);
+      const request = { course: course.id, accounts: [ben.id], trainer: ada.id };
+      const tally = await at(scene, node, async ({ neighbours }) =>
+        neighbours.now.courseCalls?.tally(freiburg.key.peerId, request, new AbortController().signal),
+      );
+      return tally?.participants.map(({ is }) => is);
+    };
+    await ben.send('POST', course.join_url);
+    expect(await ask(uppsala)).toEqual(['shown']);
+    await expect(ask(lyon)).rejects.toMatchObject({ code: 'courses/not-found' });
+    await scene.rehome(ada.user, lyon);
+    expect(await ask(lyon)).toEqual(['shown']);
+    await command(scene, 'change', { course: 'RNA', remove_participants: ['ben'] });
+    expect(await ask(uppsala)).toEqual([]);
+    await ben.send('POST', course.join_url);
+    await command(scene, 'end', { course: 'RNA' });
+    await expect(ask(uppsala)).rejects.toMatchObject({ code: 'courses/not-found' });
+  }));

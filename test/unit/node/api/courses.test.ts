@@ -1,6 +1,8 @@
 /** Tests the API of courses, what a report reveals, and what it costs. */
 import { afterEach, expect, it, vi } from 'vitest';
+import { accountErrors } from '../../../../node/accounts/errors.js';
 import { createCourseServices } from '../../../../node/app/course-services.js';
+import { buildImportedJob } from '../../../../node/data/model-store/imported-jobs.js';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
@@ -50,6 +52,14 @@ it('a tally names no tool that a user has named, and reads only the accounts tha
     await submit(account);
     accounts.push(account);
   }
+  // This is the job of a history that the participant has copied from another user.
+  await core.log.append(accounts[0] as string, () => {
+    const job = { tool_id: 'cat1', encoded_id: '1', state: 'ok' } as Parameters<typeof buildImportedJob>[0];
+    const ids = { datasets: new Map(), collections: new Map() };
+    const context = { history: core.ids.next(), node: 'n', ids, timeOf: () => core.runtime.clock.now() };
+    const { submitted, outcome } = buildImportedJob(job, core.ids.next(), context);
+    return [createDraftEntry('job.submitted', submitted), createDraftEntry('job.outcome', outcome)];
+  });
   const first = await courseTally.tally(found.course.id, accounts);
   expect(first.tools).toEqual([{ name: 'Own or unlisted tool', counts: { new: 3 } }]);
   expect(JSON.stringify(first)).not.toContain('confidential');
@@ -59,4 +69,15 @@ it('a tally names no tool that a user has named, and reads only the accounts tha
   expect((await courseTally.tally(found.course.id, accounts)).tools[0]?.counts).toEqual({ new: 4 });
   expect(reads.mock.calls.map(([account]) => account)).toEqual([accounts[1]]);
   reads.mockRestore();
+});
+
+it('a draining node still erases a participant', async () => {
+  const { core, user } = await openTestApi();
+  const [jobs, toolbox] = [{ local: () => undefined }, { tool: () => undefined }];
+  const { courses, enrolments } = createCourseServices(core, { jobs, toolbox, siteUrl: () => '' });
+  const { account } = await user('ada');
+  await enrolments.join(await courses.create({ name: 'RNA', end: Date.parse(END) }), account);
+  const append = vi.spyOn(core.institutions, 'append').mockRejectedValueOnce(accountErrors('institution-frozen'));
+  await courses.erase(account);
+  expect(append).toHaveBeenCalledOnce();
 });
