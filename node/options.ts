@@ -88,7 +88,7 @@ export const NODE_OPTIONS = {
   'accounts.proxySignIn': defineOption(
     proxySignInSchema.nullable(),
     null,
-    'Signs in the user whom the reverse proxy names in a header, as for Shibboleth: {secretFile, header, mailDomain, logoutUrl}. The proxy\nmust also send the secret in GX-Secret. null: such headers are ignored.',
+    'Signs in the user whom the reverse proxy names in a header, as for Shibboleth: {secretFile, header, mailDomain, logoutUrl, lapseDays}.\nThe proxy must also send the secret in GX-Secret. null: such headers are ignored.',
   ),
   'accounts.recheckSeconds': defineLiveOption(
     z.number().int().min(1).max(86_400),

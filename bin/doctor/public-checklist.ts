@@ -79,7 +79,10 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
     if (options.requireLogin === false) {
       return createDoctorWarning('Anonymous users can run jobs.', 'Set requireLogin to true.');
     }
-    if (!options.allowRegistration) return createDoctorOkResult('Only administrators create accounts.');
+    if (!options.allowRegistration) {
+      const others = options['accounts.authConf'] || options['accounts.proxySignIn'] ? ' and your own login' : '';
+      return createDoctorOkResult(`Only administrators${others} create accounts.`);
+    }
     if (options['accounts.providerOnly']) return createDoctorOkResult('Users sign up through your provider.');
     if (options['mail.server'] === null || !options['accounts.verifyEmail']) {
       return createDoctorWarning(

@@ -60,7 +60,7 @@ import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failove
 import { installHealthAndMetricsRoutes } from './site/monitor.js';
 import { getApiResourceName, isUnimplementedGalaxyApiPath } from './site/unimplemented.js';
 import { installEmailAndTermsCheck } from './users/admission.js';
-import { installProxySignIn } from './users/proxy-sign-in.js';
+import { installProxyLapseCheck, installProxySignIn } from './users/proxy-sign-in.js';
 
 /** Serves the web client. Injected by the composition root, because adapters do not import each other. */
 export interface WebClientServer {
@@ -226,6 +226,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installJsonStreaming(app, log);
   if (options.secondHolder) installWaitForReplication(app, options.secondHolder);
   installAuth(app, deps, options);
+  installProxyLapseCheck(app, context);
   installInteractiveToolOriginGuard(app, context);
   installDirectDownloads(app, context);
   installEmailAndTermsCheck(app, deps);

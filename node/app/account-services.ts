@@ -71,7 +71,10 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
   );
   const proxy = options['accounts.proxySignIn'];
   const proxySignIn = proxy
-    ? new ProxySignIn({ vouched: accounts.vouched, secret: await readProxySignInSecret(proxy.secretFile) }, proxy)
+    ? new ProxySignIn(
+        { vouched: accounts.vouched, clock, secret: await readProxySignInSecret(proxy.secretFile) },
+        proxy,
+      )
     : undefined;
   return {
     ldap,

@@ -31,11 +31,6 @@ const checkAuthConf: ConfigFileCheck = async (options) => {
   if (file === null) return undefined;
   const { readAuthConf } = await import('../accounts/ldap/auth-conf.js');
   const { authenticators, problems } = await readAuthConf(file);
-  if (!options.allowRegistration && authenticators.some(({ directory }) => directory?.registration.isAutomatic)) {
-    const message =
-      'It has no effect while allowRegistration is false. To stop only the sign-up form, use allow-register.';
-    problems.push({ level: 'warning', file, entity: 'auto-register', message });
-  }
   const entries = authenticators.filter(({ kind, directory }) => kind === 'local' || directory).length;
   return { subject: 'authenticators', entries, problems };
 };
@@ -65,8 +60,6 @@ const checkProxySignIn: ConfigFileCheck = async (options) => {
   await readProxySignInSecret(file).catch((error: unknown) => add('error', describeError(error)));
   if (options['jobs.isolation'] !== 'required')
     add('warning', 'A job that runs without isolation can read the secret. Set jobs.isolation to required.');
-  if (!options.allowRegistration)
-    add('warning', 'Newcomers get no account while allowRegistration is false. Use accounts.providerOnly instead.');
   return { subject: 'sign-in by a proxy', problems };
 };
 

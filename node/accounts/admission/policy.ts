@@ -23,8 +23,11 @@ export const OPEN_SIGN_UP_AND_SIGN_IN_RULES: SignUpAndSignInRules = {
   'mail.server': null,
 };
 
-/** The source of an e-mail address. A `verifying-provider` also stated that it has verified the address. */
-export type EmailAddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
+/**
+ * The source of an e-mail address. A `verifying-provider` also stated that it has verified the address, and `institution`
+ * is the institution's directory or proxy.
+ */
+export type EmailAddressSource = 'user' | 'provider' | 'verifying-provider' | 'institution' | 'admin';
 
 export type SignUpOrSignInPolicyRequest =
   | { action: 'sign-up' | 'change-email'; email: string; source: EmailAddressSource }
@@ -44,7 +47,9 @@ export function getSignUpOrSignInRuleError(
   if (!('email' in request)) return providerOnly ? accountErrors('provider-only') : undefined;
   const { action, email, source } = request;
   if (source === 'admin') return undefined;
-  if (action === 'sign-up' && !rules.allowRegistration) return accountErrors('no-registration');
+  // As in Galaxy, closing the registration does not stop the newcomers of a directory or proxy.
+  if (action === 'sign-up' && !rules.allowRegistration && source !== 'institution')
+    return accountErrors('no-registration');
   if (providerOnly && source === 'user') return accountErrors(action === 'sign-up' ? 'provider-only' : 'email-fixed');
   const domains = rules['accounts.emailDomains'];
   if (domains === null || domains.some((domain) => isInDomain(email, domain))) return undefined;

@@ -57,6 +57,11 @@ export const vouchingErrors = defineErrors('vouching', {
     say: "Another person is now signed in at the institution's login, so this session has ended.",
     mend: 'Reload the page.',
   },
+  lapsed: {
+    kind: 'unauthenticated',
+    say: "You have not used your institution's login for too long, so your sessions and API keys are paused.",
+    mend: 'Open {url} in a browser. After you have signed in there, they work again.',
+  },
   'bad-secret': {
     kind: 'bad-request',
     say: 'The secretFile of accounts.proxySignIn, {file}, {reason}.',

@@ -137,6 +137,21 @@ export class PasswordRules {
     if (rights === 'use' && use === 'change') throw vouchingErrors('fixed-password');
   }
 
+  /** Whether this node's copy of the institution's log says that the user has not been vouched for in time. */
+  isOverdue(account: string, now: number): boolean {
+    const { institutions } = this.deps;
+    return now >= (institutions?.loaded(institutions.idOf(account))?.get('vouchedUser', account)?.lapsesAt ?? Infinity);
+  }
+
+  /** Returns an overdue user if the access has really lapsed. It does not while no node could renew it. */
+  async findLapsed(account: string, now: number): Promise<LoginOwner | undefined> {
+    const owner = await this.describe({ account, email: '', username: '' });
+    if (!owner.isVouched) return undefined;
+    // The user may have signed in at another node a moment ago.
+    await this.deps.institutions?.refresh(account, 0);
+    return this.isOverdue(account, now) ? owner : undefined;
+  }
+
   /** Finds the account with this login, even if only other members have its log and the coordinator is down. */
   async searchOwner(login: string, search: OwnerSearch): Promise<LoginOwner | undefined> {
     const owner = await this.findOwner(login);

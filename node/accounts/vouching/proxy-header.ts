@@ -6,6 +6,8 @@ import { vouchingErrors } from './errors.js';
 
 export const PROXY_SOURCE = 'proxy';
 export const PROXY_SECRET_CHARS_MIN = 16;
+export const PROXY_LAPSE_DAYS = 30;
+const DAY_MS = 86_400_000;
 /** Galaxy's name for the header with the secret. Its proxies spell it with an underscore or a hyphen. */
 const SECRET_HEADER = 'gx-secret';
 /** The node itself reads these headers, so they cannot be taken out of a request. */
@@ -27,6 +29,7 @@ export const proxySignInSchema = z.strictObject({
     .max(2048)
     .regex(/^(https?:\/\/|\/)[!-~]*$/, 'must be an HTTP address, or a path that starts with /')
     .optional(),
+  lapseDays: z.number().positive().max(3650).nullable().default(PROXY_LAPSE_DAYS),
 });
 export type ProxySignInOptions = z.output<typeof proxySignInSchema>;
 
@@ -35,6 +38,16 @@ export type ProxyClaim =
   | { is: 'nobody' | 'unproven' }
   | { is: 'person'; email: string }
   | { is: 'invalid'; error: DomainError };
+
+/**
+ * Returns when the access of a user whom the proxy names now lapses. It is rounded down to a tenth of the period, so that
+ * the institution's log gets no entry for each sign-in.
+ */
+export function getProxyLapseTime(now: number, lapseDays: number | null): number | null {
+  if (lapseDays === null) return null;
+  const stepMs = Math.ceil((lapseDays * DAY_MS) / 10);
+  return (Math.floor(now / stepMs) + 10) * stepMs;
+}
 
 export function hashProxySignInSecret(secret: string): Buffer {
   return hash('sha256', secret, 'buffer');

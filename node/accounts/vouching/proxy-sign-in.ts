@@ -1,8 +1,10 @@
 /** Signs in the users whom the institution's reverse proxy has authenticated (`accounts.proxySignIn`). */
 import { readFile, stat } from 'node:fs/promises';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { SignInResult } from '../accounts.js';
 import { vouchingErrors } from './errors.js';
 import {
+  getProxyLapseTime,
   hashProxySignInSecret,
   PROXY_SECRET_CHARS_MIN,
   PROXY_SOURCE,
@@ -18,7 +20,11 @@ export class ProxySignIn {
   private readonly secretHash: Buffer;
 
   constructor(
-    private readonly deps: { vouched: Pick<VouchedUsers, 'offer' | 'signIn' | 'isIdentityOf'>; secret: string },
+    private readonly deps: {
+      vouched: Pick<VouchedUsers, 'offer' | 'signIn' | 'isIdentityOf'>;
+      secret: string;
+      clock: Pick<Clock, 'now'>;
+    },
     readonly options: ProxySignInOptions,
   ) {
     this.secretHash = hashProxySignInSecret(deps.secret);
@@ -40,7 +46,15 @@ export class ProxySignIn {
    */
   signIn(email: string): Promise<SignInResult> {
     const username = email.split('@')[0] ?? '';
-    return this.deps.vouched.signIn({ source: PROXY_SOURCE, subject: email, email, username, mayCreate: true });
+    const lapsesAt = getProxyLapseTime(this.deps.clock.now(), this.options.lapseDays);
+    return this.deps.vouched.signIn({
+      source: PROXY_SOURCE,
+      subject: email,
+      email,
+      username,
+      mayCreate: true,
+      lapsesAt,
+    });
   }
 }
 

@@ -36,6 +36,8 @@ export interface VouchedIdentity {
   mayCreate: boolean;
   /** Omitted if the source maps no groups. */
   groups?: GroupMapping | undefined;
+  /** Given by a source that cannot be asked later whether the person has left. */
+  lapsesAt?: number | null;
 }
 
 export interface VouchedUsersDeps
@@ -48,7 +50,7 @@ const BY_SUBJECT: RecordGrouping<'vouchedUser'> = {
   keyOf: ({ state, subject }) => (state === 'released' ? undefined : subject),
 };
 const NAMES_TRIED_MAX = 50;
-const ADDRESS_SOURCE = 'verifying-provider';
+const ADDRESS_SOURCE = 'institution';
 
 export class VouchedUsers {
   private readonly methods = new Set<string>();
@@ -110,9 +112,12 @@ export class VouchedUsers {
   }
 
   /** Records that the source knows the user as this identity, and updates the roles and groups that it has granted. */
-  confirm(account: string, identity: Pick<VouchedIdentity, 'source' | 'subject' | 'handle' | 'groups'>): Promise<void> {
-    const { source, handle = '', groups = NO_GROUPS } = identity;
-    return this.change(account, { state: 'active', source, subject: hashSubject(identity), handle }, groups);
+  confirm(
+    account: string,
+    identity: Pick<VouchedIdentity, 'source' | 'subject' | 'handle' | 'groups' | 'lapsesAt'>,
+  ): Promise<void> {
+    const { source, handle = '', groups = NO_GROUPS, lapsesAt = null } = identity;
+    return this.change(account, { state: 'active', source, subject: hashSubject(identity), handle, lapsesAt }, groups);
   }
 
   /** Connects an account for an administrator. Whoever registered its address, or had it before, loses every way in. */
@@ -128,8 +133,14 @@ export class VouchedUsers {
   }
 
   /** Lets the person with this address claim an existing account of this institution, instead of any former person. */
-  async expect(account: string, email: string, source: string, state: 'optional' | 'expected'): Promise<void> {
-    await this.change(account, { state, source, subject: hashAddress(email), handle: '' });
+  async expect(
+    account: string,
+    email: string,
+    source: string,
+    state: 'optional' | 'expected',
+    lapsesAt: number | null = null,
+  ): Promise<void> {
+    await this.change(account, { state, source, subject: hashAddress(email), handle: '', lapsesAt });
   }
 
   /**
@@ -150,7 +161,8 @@ export class VouchedUsers {
 
   /** Makes the account an ordinary one, which can get a password. It keeps its roles. */
   async release(account: string): Promise<void> {
-    if (this.get(account) !== undefined) await this.change(account, { state: 'released', subject: '', handle: '' });
+    if (this.get(account) !== undefined)
+      await this.change(account, { state: 'released', subject: '', handle: '', lapsesAt: null });
   }
 
   private async find(subject: string): Promise<VouchedUser | undefined> {
@@ -249,8 +261,15 @@ export class VouchedUsers {
   }
 
   private async save(id: string, fields: Partial<VouchedUser>): Promise<void> {
-    const { state = 'released', source = '', subject = '', handle = '', granted = [] } = this.get(id) ?? {};
-    const before = { id, state, source, subject, handle, granted };
+    const {
+      state = 'released',
+      source = '',
+      subject = '',
+      handle = '',
+      granted = [],
+      lapsesAt = null,
+    } = this.get(id) ?? {};
+    const before = { id, state, source, subject, handle, granted, lapsesAt };
     const after = { ...before, ...fields };
     if (JSON.stringify(after) === JSON.stringify(before)) return;
     await this.institutions().append(() => [createDraftEntry('vouched_user.saved', after)]);

@@ -95,6 +95,29 @@ export function installProxySignIn(app: FastifyInstance, context: ApiRouteDepsAn
   });
 }
 
+/**
+ * Pauses the sessions and keys of a user whom the proxy has not named for `lapseDays`, because it never reports who has
+ * left. Every node needs this, since it may be such a user's home. Install it after authentication.
+ */
+export function installProxyLapseCheck(app: FastifyInstance, { accounts, clock }: ApiRouteDepsAndOptions): void {
+  app.addHook('onRequest', (request, reply, done) => {
+    const { account } = request.caller.actingAdmin ?? request.caller;
+    const rules = accounts.passwordRules;
+    if (account === undefined || !rules.isOverdue(account, clock.now())) return done();
+    // The browser must still be able to sign out, or in as another user.
+    if (request.session && request.routeOptions.config?.beforeAdmission) return done();
+    rules.findLapsed(account, clock.now()).then((owner) => {
+      if (owner === undefined) return done();
+      const url = `${owner.site?.url.replace(/\/$/, '') ?? ''}${SIGN_IN_PATH}`;
+      const error = vouchingErrors('lapsed', { url });
+      if (!request.session || !isPageLoad(request)) return done(error);
+      const link = { url: `${url}?${new URLSearchParams({ to: toSafeRedirectPath(request.url) })}`, text: 'Sign in' };
+      const page = renderInterstitialPage({ title: 'Sign in again', text: [error.message], link });
+      void reply.code(401).header('cache-control', 'no-store').type('text/html; charset=utf-8').send(page);
+    }, done);
+  });
+}
+
 export const proxySignInRoutes: ApiRouteModuleInstaller = (app, context) => {
   const { proxySignIn: proxy, accounts, options, audit, log } = context;
 

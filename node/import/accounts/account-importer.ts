@@ -22,7 +22,7 @@ import { getNextSessionCutoff } from '../../accounts/auth/revocations.js';
 import type { UserDirectory } from '../../accounts/directory.js';
 import { ANY_LDAP_SOURCE } from '../../accounts/ldap/recheck.js';
 import { type PurgeUserDeps, purgeUser } from '../../accounts/purge-user.js';
-import { PROXY_SOURCE } from '../../accounts/vouching/proxy-header.js';
+import { getProxyLapseTime, PROXY_LAPSE_DAYS, PROXY_SOURCE } from '../../accounts/vouching/proxy-header.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { reconcileDrafts } from '../reconcile.js';
 import { listNumbers, splitIntoPages } from '../records/row-values.js';
@@ -166,8 +166,10 @@ export class GalaxyAccountImporter {
     if (state === undefined) return;
     const { vouched } = this.deps.accounts;
     const before = vouched.get(account)?.state ?? state;
-    if (before === 'expected' || before === 'optional')
-      await vouched.expect(account, email, ldap ? ANY_LDAP_SOURCE : PROXY_SOURCE, state);
+    if (before !== 'expected' && before !== 'optional') return;
+    // The imported keys of a proxy's user who left long ago must not work for ever.
+    const lapsesAt = ldap ? null : getProxyLapseTime(this.deps.clock.now(), PROXY_LAPSE_DAYS);
+    await vouched.expect(account, email, ldap ? ANY_LDAP_SOURCE : PROXY_SOURCE, state, lapsesAt);
   }
 
   /** Writes the names and password to the directory, and returns the entries that bring the log up to date. */

@@ -66,7 +66,8 @@ export function proposeSourceOptions(context: GalaxySetupContext, setting: strin
 
 function allowsRegistration({ written }: GalaxyServerSettings): boolean {
   const { allow_user_creation: mayRegister = true, allow_local_account_creation: isAllowed = mayRegister } = written;
-  return isTrue(isAllowed);
+  // Behind a proxy that signs users in, Galaxy has no sign-up form.
+  return isTrue(isAllowed) && !isTrue(written.use_remote_user);
 }
 
 /** Galaxy uses the sources in galaxy.yml only if their own file is missing. */

@@ -35,9 +35,9 @@ export async function planRemoteUser(context: GalaxySetupContext): Promise<void>
   const change = await planFile(dataFolder, path, `${secret}\n`, 0o600);
   context.propose({ ...change, apply: () => change.apply().then(() => true) });
   context.propose(planOption(config, OPTION, data));
-  report(
-    `The old server had no passwords and no sign-up form. For the same: ${formatConfigCommand('accounts.providerOnly', true)}`,
-  );
+  const closing = [formatConfigCommand('allowRegistration', false), formatConfigCommand('accounts.providerOnly', true)];
+  report(`The old server had no sign-up form and no passwords. For the same: ${closing.join(' && ')}`);
+  report(`API keys work only while their user has signed in with a browser within ${data.lapseDays} days (lapseDays).`);
   report(
     `Jobs may be able to read the secret in the old server's files. Replace it in ${data.secretFile} and at the proxy.`,
   );

@@ -39,8 +39,8 @@ const toList = (value: unknown) =>
 const text = (option: string): Counterpart => ({ option, convert: String, isAdvised: always });
 const registration: Counterpart = {
   option: 'allowRegistration',
-  // Galaxy creates the accounts of a proxy's users regardless.
-  convert: (value, { settings }) => isTrue(value) || isTrue(settings.written.use_remote_user),
+  // Behind a proxy that signs users in, Galaxy has no sign-up form.
+  convert: (value, { settings }) => isTrue(value) && !isTrue(settings.written.use_remote_user),
   isAdvised: isOff,
 };
 

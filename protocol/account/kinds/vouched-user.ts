@@ -9,6 +9,7 @@ import {
   defineLogEntryType,
   defineRecordKind,
   entityId,
+  timestampSchema,
 } from '../kind.js';
 
 export const VOUCHED_USER_GRANTS_MAX = 2000;
@@ -30,6 +31,8 @@ const saved = z.object({
   handle: z.string().max(2048),
   /** The roles and groups that the user has only because the source said so. */
   granted: z.array(entityId).max(VOUCHED_USER_GRANTS_MAX),
+  /** When sessions and keys stop working unless the source vouches again. Only for a source that cannot be asked. */
+  lapsesAt: timestampSchema.nullish(),
 });
 export type VouchedUser = z.output<typeof saved>;
 

@@ -182,6 +182,8 @@ describe('headers', () => {
         upgrade: 'h2c',
         'proxy-authorization': 'Basic x',
         'x-mine': '1',
+        'GX-Secret': 'of a sign-in proxy',
+        GX_SECRET: 'of a sign-in proxy',
         'x-kept': '1',
         'x-forwarded-for': '203.0.113.9',
         'x-forwarded-host': 'evil.example',
@@ -194,6 +196,7 @@ describe('headers', () => {
     for (const name of ['keep-alive', 'te', 'upgrade', 'proxy-authorization', 'x-mine', 'forwarded', 'x-real-ip']) {
       expect([name, seen[name]]).toEqual([name, undefined]);
     }
+    expect(Object.values(seen)).not.toContain('of a sign-in proxy');
     expect(seen).toMatchObject({
       'x-kept': '1',
       'x-forwarded-for': '192.0.2.1',

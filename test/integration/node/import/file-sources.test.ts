@@ -35,19 +35,22 @@ it('brings the file, the import folders and the FTP folders, with the paths that
   expect(ignored.map(({ table }) => table)).toEqual(['ftp_upload_purge', 'file_sources_config_file']);
 });
 
-it('offers the sources of a closed server only once registration is closed here too', async () => {
-  const { apply, config, readOptions } = await createSetupFixture({
-    'old/config/galaxy.yml': toGalaxyYml({
-      allow_user_creation: false,
-      file_sources: [{ type: 'posix', id: 'a', root: '/srv/a' }],
-    }),
-  });
-  expect((await apply()).findings).toContainEqual(expect.objectContaining({ rule: 'source-withheld' }));
-  expect(readOptions()['uploads.fileSourcesConf']).toBeNull();
-  await config.set('allowRegistration', false);
-  expect((await apply()).options).toContain('uploads.fileSourcesConf');
-  expect((await readFileSourceConf(readOptions()))?.sources).toMatchObject([{ isForOwnUsers: true }]);
-});
+it.each([{ allow_user_creation: false }, { use_remote_user: true }])(
+  'offers the sources of a server with %j only once registration is closed here too',
+  async (closed) => {
+    const { apply, config, readOptions } = await createSetupFixture({
+      'old/config/galaxy.yml': toGalaxyYml({
+        ...closed,
+        file_sources: [{ type: 'posix', id: 'a', root: '/srv/a' }],
+      }),
+    });
+    expect((await apply()).findings).toContainEqual(expect.objectContaining({ rule: 'source-withheld' }));
+    expect(readOptions()['uploads.fileSourcesConf']).toBeNull();
+    await config.set('allowRegistration', false);
+    expect((await apply()).options).toContain('uploads.fileSourcesConf');
+    expect((await readFileSourceConf(readOptions()))?.sources).toMatchObject([{ isForOwnUsers: true }]);
+  },
+);
 
 it("does not adopt FTP folders that contain the node's data", async () => {
   const { apply, readOptions } = await createSetupFixture({

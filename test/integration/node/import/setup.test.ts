@@ -410,9 +410,9 @@ it("brings the sign-in by a proxy's header, with its secret in a private file an
   server.write('old/config/galaxy.yml', `galaxy: {use_remote_user: true, remote_user_secret: ${secret}, ${more}}`);
   const report = await server.apply();
   const { secretFile = '', ...rest } = server.readOptions()['accounts.proxySignIn'] ?? {};
-  expect(rest).toEqual({ header: 'HTTP_REMOTE_USER', mailDomain: 'uni.example', logoutUrl: '/bye' });
+  expect(rest).toEqual({ header: 'HTTP_REMOTE_USER', mailDomain: 'uni.example', logoutUrl: '/bye', lapseDays: 30 });
   expect([readFileSync(secretFile, 'utf8'), statSync(secretFile).mode & 0o777]).toEqual([`${secret}\n`, 0o600]);
-  expect(report.settings.map(({ outcome }) => outcome)).toEqual(Array(5).fill('option'));
+  expect(report.settings.map(({ outcome }) => outcome)).toEqual([...Array(4).fill('option'), 'recommended']);
   expect(JSON.stringify(report)).not.toContain(secret);
   expect((await server.apply()).options).toEqual([]);
 });

@@ -93,9 +93,10 @@ it("lets the proxy's user into the imported account, instead of creating another
   const { galaxy, accounts, run, accountOf } = await openAccountHarness({ settings: { use_remote_user: true } });
   await galaxy.addUser('ada', { external: true });
   await run();
+  expect(accounts.vouched.get(accountOf(1) ?? '')?.lapsesAt).toEqual(expect.any(Number));
   const proxy = new ProxySignIn(
-    { vouched: accounts.vouched, secret: 'x' },
-    { secretFile: '/x', header: 'Remote-User' },
+    { vouched: accounts.vouched, secret: 'x', clock: { now: () => 0 } },
+    { secretFile: '/x', header: 'Remote-User', lapseDays: null },
   );
   expect(await proxy.signIn('ada@example.org')).toMatchObject({ account: accountOf(1) });
 });
