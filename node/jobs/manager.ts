@@ -366,6 +366,7 @@ export class JobManager implements JobService, LifecycleService {
 
   lock(active: boolean): void {
     this.keeper.dispatcher.intake.lock(active);
+    if (!active) this.keeper.wakeOperations();
   }
 
   throttleStarts(): void {

@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import type { JobHandlerProcessPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { PostJobAction } from '../../../../../node/workflows/definition.js';
@@ -29,6 +29,7 @@ import {
   type TestWorkflowEngine,
   uploadTextDataset,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+import { PROCESS_HANG_MS } from '../../../../support/deadlines.js';
 import { createHandlerPool } from '../../jobs/real-handlers.js';
 
 let toolbox: Toolbox;
@@ -417,6 +418,23 @@ it("fails with the reason if a tool's parameters are invalid", async () => {
       { reason: 'unexpected_failure', workflow_step_id: 0, details: expect.stringContaining('"File" (one): ') },
     ],
   });
+});
+
+it('starts a job that the node runs itself when the job lock is lifted', async () => {
+  const list = await createList(['a'], 'list:list');
+  fixture.jobs.lock(true);
+  const flatten = buildToolStep(
+    '__FLATTEN__',
+    { input: [0, 'output'] },
+    { tool: { id: '__FLATTEN__', version: '1.0.0' } },
+  );
+  const id = await engine.run(buildTestWorkflow(buildWorkflowStep('data_collection_input'), flatten), {
+    inputs: { 0: list },
+  });
+  const job = deriveStepJobId(id, 1, 0);
+  await vi.waitUntil(() => fixture.jobs.local(job)?.reason.includes('not starting jobs'), PROCESS_HANG_MS);
+  fixture.jobs.lock(false);
+  expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
 });
 
 it('cancels the jobs of a cancelled invocation', async () => {
