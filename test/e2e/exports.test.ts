@@ -1,6 +1,6 @@
 /** Exports and the tool `export_remote` on real nodes, across a crash, drains and an erasure. The tests build on each other. */
 
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
@@ -181,6 +181,49 @@ it('runs the tool in a workflow, and exports the run when it ends', async () => 
     'result.txt': 'ACGT\n',
     'run.zip': expect.stringContaining('Exported 1 file.'),
   });
+});
+
+it("exports to another author's target only if the user chooses it", async () => {
+  const preset = 'gxfiles://disk/preset';
+  const send = (target: object) => ({
+    tool_id: 'export_remote',
+    state: { export_type: { export_type_selector: 'datasets_auto' } },
+    in: { 'export_type|infiles': 'reads', ...target },
+  });
+  const fixed = {
+    inputs: { reads: 'data' },
+    steps: { send: { ...send({}), state: { ...send({}).state, d_uri: preset } } },
+  };
+  const byDefault = {
+    inputs: { reads: 'data', target: { type: 'text', default: preset } },
+    steps: { send: send({ d_uri: 'target' }) },
+  };
+  const nested = {
+    inputs: fixed.inputs,
+    steps: { in: { run: { class: 'GalaxyWorkflow', ...fixed }, in: { reads: 'reads' } } },
+  };
+  const create = async (workflow: object) =>
+    (await ada.importWorkflow({ class: 'GalaxyWorkflow', label: 'preset', ...workflow })).id;
+  const run = (id: string, more: object = {}) =>
+    post(`/api/workflows/${id}/invocations`, { history_id: history, inputs_by: 'name', inputs: { reads }, ...more });
+  const arrival = (folder: string) =>
+    eventually('the file has arrived', () => existsSync(join(local, folder, 'reads.txt')));
+  // A download from another account has this mark.
+  const mark = { has_foreign_ids: true };
+  const foreign = [await create({ ...byDefault, ...mark }), await create({ ...fixed, ...mark })] as const;
+  for (const id of foreign) {
+    await expect(run(id)).rejects.toThrow('which you did not choose');
+    const form = await ada.api(`/api/workflows/${id}/download?style=run&history_id=${history}`);
+    expect(JSON.stringify(form)).not.toContain(preset);
+  }
+  const { id } = await run(await create({ ...nested, ...mark }));
+  await eventually('the run has failed', async () => (await ada.invocation(id)).state === 'failed');
+  expect(existsSync(join(local, 'preset'))).toBe(false);
+  await run(foreign[1], { parameters: { 1: { d_uri: 'gxfiles://disk/chosen' } } });
+  await arrival('chosen');
+  // The same subworkflow would be recognised as the other author's.
+  await run(await create(JSON.parse(JSON.stringify(nested).replace(preset, 'gxfiles://disk/own'))));
+  await arrival('own');
 });
 
 const arrived = { 'h.tar': expect.stringContaining('ACGT\n'), 'reads.txt': 'ACGT\n' };

@@ -20,6 +20,7 @@ import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.j
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { listElementInputs, resolveElementInputs } from '../../workflows/invocations/element-inputs.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
+import { rejectForeignTargets } from '../../workflows/invocations/export-targets.js';
 import type { WorkflowVersionRefWithDrafts } from '../../workflows/invocations/import.js';
 import { checkSheetColumns } from '../../workflows/invocations/input-rules.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
@@ -143,6 +144,7 @@ export async function prepareInvocations(
   }
   await slices.each(complete, (run) => rejectWithheldLinks(deps, caller.view, definition, run));
   await rejectForeignDefaults(deps, caller.view, { ...authored, isShared }, runs, complete);
+  await rejectForeignTargets(deps.toolbox, caller.view, { ...authored, isShared }, runs);
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
   for (const run of complete) {

@@ -13,6 +13,7 @@ import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
+import { blankForeignTargets } from '../../workflows/invocations/export-targets.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
 import {
   getDefaultStepTitle,
@@ -144,7 +145,14 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
         const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
         // The form sends its values back, which would make another author's ids the user's own choice.
         const authored = { workflow: record.id, version: workflow.versions[found.version]?.id ?? '', definition };
-        if (request.caller.view) found.definition = await blankForeignStepIds(request.caller.view, authored, isShared);
+        if (request.caller.view) {
+          const blanked = await blankForeignStepIds(request.caller.view, authored, isShared);
+          found.definition = await blankForeignTargets(request.caller.view, {
+            ...authored,
+            definition: blanked,
+            isShared,
+          });
+        }
         const tools = createEditorStepModelDeps(deps, request.caller, history);
         return runFormsInSlices(generateWorkflowRunForm(view, workflow, found, tools));
       }

@@ -14,6 +14,11 @@ export const invocationErrors = defineErrors('invocations', {
     say: 'The workflow cannot be run: {place} names data that you did not choose, and you did not write that part of the workflow.',
     mend: 'Choose the data yourself, in the expanded run form or in the inputs or parameters of the request.',
   },
+  'foreign-target': {
+    kind: 'bad-request',
+    say: 'The workflow cannot be run: it would export your data to {uri}, which you did not choose.',
+    mend: 'Choose the target folder yourself, in the expanded run form or in the inputs or parameters of the request.',
+  },
   'withheld-link': {
     kind: 'bad-request',
     say: 'The workflow cannot be run: {place} needs a link to {link}, whose password or token stays with the author.',

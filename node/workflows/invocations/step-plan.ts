@@ -27,6 +27,7 @@ import { migrateRequestedParams } from '../former-steps.js';
 import { isConditionOrOrderingInput } from '../step-parameters.js';
 import { ChosenStepData, rejectWithheldLink } from './chosen-data.js';
 import { invocationErrors } from './errors.js';
+import { createTargetCheck } from './export-targets.js';
 import { type MappedJobInput, mapStepOverCollections, type StepInputsForCollectionElement } from './mapping.js';
 import { type ResolvedWorkflowInvocation, resolveInputStepValue } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
@@ -130,6 +131,10 @@ export class WorkflowStepJobPlanner {
       if (bytes - yieldedAt < BYTES_PER_TURN) continue;
       yieldedAt = bytes;
       await yieldToEventLoop();
+    }
+    if (this.tool.action === 'export') {
+      const checkTarget = await createTargetCheck(this.invocation, this.requested.d_uri);
+      for (const { job, isSkipped } of jobs) if (!isSkipped) checkTarget(job.state.d_uri);
     }
     // Without elements there is no job, but the empty outputs need their names and types.
     const unmapped = new Map([...connected].filter(([path]) => !mapOver?.over.some((one) => one.path === path)));
