@@ -17,8 +17,6 @@ import { BENCH_STEP_TIMEOUT_MS, MiB } from './small-network.js';
 export interface ExportBenchOptions {
   runs: number;
   largeMib: number;
-  /** Whether to measure `tar.gz` too, whose time is that of the compression. */
-  gzip?: boolean;
   say: (line: string) => void;
   signal: AbortSignal;
 }
@@ -73,7 +71,7 @@ async function compare(scene: Scene, mib: number, results: BenchResults, options
   await writeFile(file, blocks(), { signal, flush: true });
   const post = (path: string, json: object) => user.api<{ id: string }>(path, { method: 'POST', json });
   const history = (await post('/api/histories', { name: `${mib} MiB` })).id;
-  const dataset = (await user.uploadFile(history, file, 'random', { ext: 'binary' })).id;
+  const dataset = (await user.uploadFile(history, file, 'random', { ext: 'pod5' })).id;
   await user.waitForDataset(dataset, BENCH_STEP_TIMEOUT_MS);
 
   const untilState = async (path: string, wanted: string, failed: string) => {
@@ -92,12 +90,12 @@ async function compare(scene: Scene, mib: number, results: BenchResults, options
   };
   const cases: Record<string, (target: string) => Promise<string>> = {
     'RO-Crate': archive('rocrate.zip'),
-    ...(options.gzip && { 'tar.gz': archive('tar.gz') }),
+    'tar.gz': archive('tar.gz'),
     async export_remote(target) {
       const inputs = { 'export_type|infiles': [{ src: 'hda', id: dataset }], d_uri: `gxfiles://lab/${target}` };
       const { id } = await post('/api/histories', { name: 'logs' });
       await untilState(`/api/jobs/${(await user.runTool(id, 'export_remote', inputs)).jobs[0]?.id}`, 'ok', 'error');
-      return 'random.binary';
+      return 'random.pod5';
     },
   };
   const env = await getRcloneEnvironment(server);

@@ -1,7 +1,6 @@
 /** Streams export archives as they are generated, without storing them on the node. */
 
-import { pipeline, Readable } from 'node:stream';
-import { createGzip } from 'node:zlib';
+import { Readable } from 'node:stream';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -15,6 +14,7 @@ import type {
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder, type RoCrateDatasetDescriber, type RoCrateRoot } from '../../data/model-store/ro-crate.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
+import { computeStoredGzipLength, streamGzip } from '../../formats/archives/gzip-writer.js';
 import { computeTarLength, streamTarArchive, type TarFileToWrite } from '../../formats/archives/tar.js';
 import { computeZipLength, streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
@@ -60,7 +60,9 @@ export function toPreparedDownload(id: string): components['schemas']['AsyncFile
 }
 
 const SMALL_HISTORY_ITEMS = 1000;
-const GZIP_CHUNK_BYTES = 256 * 1024;
+/** The common datatypes whose files are compressed. `streamGzip` recognises the others by their content. */
+const COMPRESSED_FILE = /[._](?:gz|tgz|bz2|xz|zip|bgzip|bam|cram|bcf|bigwig|bigbed|sra|pod5|qza|rds|rdata|png|jpg)$/;
+const COMPRESSED_SHARE_MIN = 0.95;
 
 /** Reserves an export slot for a large history, because an archive's item lists stay in memory until they are sent. */
 export async function reserveExportSlot({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
@@ -111,9 +113,16 @@ export function addRoCrateMetadata(
   return { name, format, members: [crate.member(), ...members] };
 }
 
-/** Returns the size of an archive, unless it is compressed. */
+/** Whether compression could save at most 5 %. Without it the size is known, so WebDAV needs no copy on this node. */
+function isMostlyCompressed(members: ExportArchive['members']): boolean {
+  const sum = (some: ExportArchive['members']) => some.reduce((total, { size }) => total + size, 0);
+  return sum(members.filter(({ path }) => COMPRESSED_FILE.test(path))) > sum(members) * COMPRESSED_SHARE_MIN;
+}
+
+/** Returns the size of an archive, unless that depends on its compression. */
 export function computeArchiveLength({ format, members }: ExportArchive): number | undefined {
-  if (format === 'tar.gz') return undefined;
+  if (format === 'tar.gz')
+    return isMostlyCompressed(members) ? computeStoredGzipLength(computeTarLength(members)) : undefined;
   return format === 'zip' ? computeZipLength(members) : computeTarLength(members);
 }
 
@@ -141,8 +150,7 @@ export async function* streamExportArchive(
     }),
   );
   const plain = coalesceChunks(format === 'zip' ? streamZipArchive(opened) : streamTarArchive(opened));
-  // An error of the pipeline destroys the compressor, and so reaches its reader.
-  yield* format === 'tar.gz' ? pipeline(plain, createGzip({ level: 1, chunkSize: GZIP_CHUNK_BYTES }), () => {}) : plain;
+  yield* format === 'tar.gz' ? streamGzip(plain, { storesAll: isMostlyCompressed(members) }) : plain;
 }
 
 export function sendModelStore(

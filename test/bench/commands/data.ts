@@ -107,9 +107,8 @@ export function addDataBenchmarks(program: Command): void {
   addBenchmark(program, 'export')
     .description('Measure exports to a WebDAV server; compare with rclone copy. Needs rclone.')
     .option('--large-mib <size>', 'size of the larger dataset; the smaller has a quarter of it', parseCount, 1024)
-    .option('--gzip', 'also measure the format tar.gz')
     .addHelpText('after', '\nExample:\n  npm run bench -- export --large-mib 256')
-    .action(async (options: CommonOptions & { largeMib: number; gzip?: boolean }): Promise<void> => {
+    .action(async (options: CommonOptions & { largeMib: number }): Promise<void> => {
       const machine = getBenchMachineInfo();
       const rows = await benchExport({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'export', machine, rows }, options);
