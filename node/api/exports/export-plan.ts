@@ -99,10 +99,14 @@ function requireEnded({ jobs }: ExportPlanDeps, invocation: ResolvedWorkflowInvo
   if (wanted.isOnCompletion && record.ended.state !== 'scheduled') {
     throw exportErrors('run-stopped', { state: record.ended.state === 'failed' ? 'failed' : 'was cancelled' });
   }
-  const own = new Set(getAllInvocationJobs(invocation));
-  const open = view.openJobs().filter(({ id, cancelled }) => own.has(id) && !cancelled);
-  const active = open.findLast(({ id }) => jobs.local(id)?.state !== 'paused');
-  if (active) throw unfinished(active.id);
+  // Each run of a batch has its own export, so listing all of the account's open jobs would take quadratic time.
+  const own = getAllInvocationJobs(invocation);
+  const isOpen = (id: string) => {
+    const job = view.get('job', id);
+    return job !== undefined && job.outcome === undefined && !job.cancelled;
+  };
+  const active = own.findLast((id) => isOpen(id) && jobs.local(id)?.state !== 'paused');
+  if (active) throw unfinished(active);
   // Intermediate datasets are about to be deleted.
-  if (open.length === 0 && record.tidy && hasPendingCompletionActions(record)) throw unfinished(record.id);
+  if (record.tidy && hasPendingCompletionActions(record) && !own.some(isOpen)) throw unfinished(record.id);
 }

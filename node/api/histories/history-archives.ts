@@ -111,7 +111,10 @@ export const historyExportRoutes: ApiRouteRegistrar<
 
   app.post('/api/histories/:id/write_store', async (request) => {
     const item = entityIdParam(request.params);
-    const { view } = await histories.readableOrNotFound(requireUserOrAnonymousAccount(request), item);
+    const { view } = await histories.readableOrNotFound(
+      { ...requireUserOrAnonymousAccount(request), admin: false },
+      item,
+    );
     requireUnpurged(view, item);
     return acceptWriteStore(deps, request, view, { of: 'history', item });
   });

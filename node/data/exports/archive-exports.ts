@@ -175,7 +175,7 @@ export class ArchiveExports implements LifecycleService {
     return this.deps.leases.current(account) !== undefined;
   }
 
-  private isTemporaryHome(account: string): boolean {
+  isTemporaryHome(account: string): boolean {
     return this.deps.leases.current(account)?.standIn !== undefined;
   }
 

@@ -42,6 +42,8 @@ export class ArchiveOmissions {
       if (!this.options.ignoresErrors) throw exportErrors('unfinished', { what, awaited: item.job?.id });
       this.isLossy = true;
     }
+    // A failed job can leave useful output, which archives never have.
+    if (item.kind === 'dataset' && !item.deleted && item.state === 'error' && item.size > 0) this.isLossy = true;
     this.lines.push(`${what.replace(/\s/g, ' ')}: ${reason}`);
     if (!item.deleted) this.notable += 1;
   }

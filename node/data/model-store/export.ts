@@ -242,7 +242,8 @@ function serializeDataset(facts: ComputedDatasetState, files: readonly ExportArc
     metadata_deferred: false,
     dataset_uuid: record.uuid,
     create_time: formatModelStoreTime(record.createdAt),
-    update_time: formatModelStoreTime(facts.updatedAt),
+    // `facts.updatedAt` differs between nodes and after a restart, and a repeated export must have the same bytes.
+    update_time: formatModelStoreTime(Math.max(getLastChangeTime(record), facts.job?.outcome?.endedAt ?? 0)),
     validated_state: 'unknown',
     validated_state_message: null,
     tool_version: null,

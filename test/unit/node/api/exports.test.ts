@@ -1,7 +1,9 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { gunzipSync } from 'node:zlib';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { UnloggedJobStateChangeTracker } from '../../../../node/data/datasets/activity.js';
 import { buildWorkflowVersionDrafts } from '../../../../node/workflows/versions.js';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { closeTestApis, type TestUser } from '../../../fixtures/node/api/data-api.js';
@@ -111,6 +113,24 @@ it('never replaces a file, and notifies the user, but accepts a file that anothe
   expect((await readdir(folder)).sort()).toEqual(['same.tar', 'taken.tar']);
 });
 
+it("accepts its own finished file although the node's memory of the job is gone", async () => {
+  await scene.paste('a\n');
+  expect((await scene.write(scene.historyPath, `${OUT}/h.tar`, tar)).state).toBe('SUCCESS');
+  const touched = vi.spyOn(UnloggedJobStateChangeTracker.prototype, 'touchedAt').mockReturnValue(2 ** 42);
+  onTestFinished(() => touched.mockRestore());
+  expect((await scene.write(scene.historyPath, `${OUT}/h.tar`, tar)).state).toBe('SUCCESS');
+});
+
+it('does not compress a history of compressed datatypes again', async () => {
+  const size = 200_000;
+  const id = await scene.paste('a'.repeat(size));
+  await scene.api.core.log.append(ana.account, () => [{ type: 'dataset.updated', payload: { id, extension: 'bam' } }]);
+  expect((await scene.write(scene.historyPath, `${OUT}/h`)).state).toBe('SUCCESS');
+  const file = await readFile(join(folder, 'h'));
+  expect(file.length).toBeGreaterThan(size);
+  expect(gunzipSync(file).includes('a'.repeat(size))).toBe(true);
+});
+
 it('waits for unfinished datasets, and names failed and purged ones in the archive', async () => {
   const purged = await scene.paste('gone\n');
   await ana.delete(`${scene.historyPath}/contents/${purged}?purge=true`);
@@ -217,6 +237,21 @@ it('purges an archived history only if its export is whole, current and still th
   expect((await purge(await write(historyPath, `${OUT}/5`, all))).body).toMatchObject(archived);
   expect((await ana.get('/api/histories/archived')).body).toMatchObject([archived]);
   expect((await ana.put(`${historyPath}/archive/restore`)).status).toBe(400);
+});
+
+it('purges no history at a temporary home, or with the output of a failed job', async () => {
+  const { api, historyPath, write } = scene;
+  const purge = async (name: string) => {
+    const { id } = await write(historyPath, `${OUT}/${name}`);
+    return (await ana.post(`${historyPath}/archive`, { archive_export_id: id, purge_history: true })).text;
+  };
+  const temporary = vi.spyOn(api.archiveExports, 'isTemporaryHome').mockReturnValue(true);
+  expect(await purge('1')).toContain('temporary home');
+  temporary.mockRestore();
+  api.jobs.endsUploads = false;
+  const job = (await ana.paste(scene.history, 'x')).body.jobs[0].id;
+  await api.jobs.finish(ana.account, job, { output0: 'half a result\n' }, { message: 'no' });
+  expect(await purge('2')).toContain('Delete its failed datasets');
 });
 
 it('exports a workflow run once, when its last job has finished', async () => {
