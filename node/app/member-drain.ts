@@ -5,6 +5,7 @@ import { createDrainProcedure, type DrainProcedure } from '../network/drain/proc
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
+import { listHoldersWithinInstitution } from '../network/replication/holders.js';
 import type { Replicators } from '../network/replication/replicators.js';
 import type { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -25,6 +26,9 @@ interface DrainedServices {
   placement: NodeDataPlacementServices;
   replicators: Replicators;
 }
+
+const LAST_KEYS_WARNING =
+  "no other node of this institution is serving, so the secrets of users' own file sources may be lost with this node's data folder; let its successor join while this node runs";
 
 export function createNodeDrainProcedure(
   deps: JoinedNodeServicesDeps,
@@ -68,6 +72,12 @@ export function createNodeDrainProcedure(
       },
       unserved: parts.fit.unserved,
       blobRules,
+      listWarnings: () => {
+        const siblings = listHoldersWithinInstitution(record.name, parts.holders.list());
+        return deps.domain.institutionKeys?.isInUse && !siblings.some(({ serving }) => serving)
+          ? [LAST_KEYS_WARNING]
+          : [];
+      },
       staying: (signal) => summarizeLinkedInPlaceFiles(log, core.key.peerId, signal),
       clock,
       logger,

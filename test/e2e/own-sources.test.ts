@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { runProgramToExit } from '../../bin/demo/processes.js';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { FULL_FAULT, startFaultyFront } from '../support/file-servers/faulty-front.js';
 import {
   FILE_SERVER_LOGIN,
   type FileServer,
@@ -14,8 +16,9 @@ import {
 } from '../support/file-servers/file-servers.js';
 import { killAllPrograms, scratchFolder, spawnProgram } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
+import { S3_TEST_CREDENTIALS, startS3 } from '../support/s3-server.js';
 import { WEBDAV_TEMPLATE, writeTemplates } from '../support/source-templates.js';
-import { buildNodeStartArguments } from '../support/stand-alone.js';
+import { buildNodeStartArguments, eventually, getTestPassword } from '../support/stand-alone.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
 const PATH = '/api/file_source_instances';
@@ -25,14 +28,21 @@ const it = itWithPrograms('rclone');
 const scratch = scratchFolder('galaxy-own-sources-');
 const inScratch = (...names: string[]) => join(scratch.path, ...names);
 const folder = inScratch('node');
-const servers: FileServer[] = [];
+const servers: Pick<FileServer, 'stop'>[] = [];
 const responses: string[] = [];
 let node: ReturnType<typeof spawnProgram>;
 let url: string;
 let ada: UpgradeTestUser;
 let cloud: Reply;
 
-type Reply = { uuid: string; uri_root: string; id: string; err_msg: string; status: number };
+type Reply = {
+  uuid: string;
+  uri_root: string;
+  id: string;
+  err_msg: string;
+  status: number;
+  variables: { url: string };
+};
 
 const ADDRESS = { host: { type: 'string' }, port: { type: 'integer' }, user: { type: 'string' } };
 const FROM_ADDRESS = { host: '{{ variables.host }}', port: '{{ variables.port }}', user: '{{ variables.user }}' };
@@ -60,6 +70,15 @@ const TEMPLATES = [
     id: 'project',
     variables: { name: { type: 'string' } },
     configuration: { type: 'posix', root: `${inScratch('projects')}/{{ user.username }}/{{ variables.name }}` },
+  },
+  {
+    id: 's3',
+    variables: { url: { type: 'string' } },
+    secrets: { id: {}, key: {} },
+    configuration: {
+      ...{ type: 's3fs', endpoint_url: '{{ variables.url }}', bucket: 'galaxy', writable: true },
+      ...{ key: '{{ secrets.id }}', secret: '{{ secrets.key }}' },
+    },
   },
   { id: 'box', configuration: { type: 'dropbox' } },
 ];
@@ -93,6 +112,15 @@ const list = ({ uri_root }: Reply, headers?: object) =>
 const failed = (reason: RegExp) => ({ state: 'not_ok', message: expect.stringMatching(reason) });
 const failure = (reason: RegExp) => ({ err_msg: expect.stringMatching(reason) });
 
+async function exportHistory({ uri_root }: Reply) {
+  const history = await send('POST', '/api/histories', { name: 'Empty' });
+  const { id } = await send('POST', `/api/histories/${history.id}/write_store`, { target_uri: `${uri_root}/h.tar.gz` });
+  return eventually('the export has ended', async () => {
+    const result = JSON.stringify(await send('GET', `/api/tasks/${id}/result`));
+    return /SUCCESS|FAILURE/.test(result) && result;
+  });
+}
+
 function putFile(...names: string[]): void {
   mkdirSync(inScratch(...names.slice(0, -1)), { recursive: true });
   writeFileSync(inScratch(...names), 'text\n');
@@ -114,7 +142,7 @@ it('`config validate` names the template that is not offered', async () => {
   const { code, stdout, stderr } = await runProgramToExit('galaxy-node', ['config', 'validate', '--data', folder]);
   expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/template "box".*dropbox/)]);
   const offered = (await send('GET', '/api/file_source_templates')) as unknown as Reply[];
-  expect(offered.map(({ id }) => id)).toEqual(['webdav', 'webdav', 'ftp', 'ssh', 'project']);
+  expect(offered.map(({ id }) => id)).toEqual(['webdav', 'webdav', 'ftp', 'ssh', 'project', 's3']);
   expect(JSON.stringify(offered)).not.toMatch(/configuration|follow_account/);
 });
 
@@ -174,6 +202,38 @@ it('another user cannot use it, and an administrator cannot redirect its secret'
   }
 });
 
+it('a new address does not get the stored password, and a full server fails an export', async () => {
+  const { url: first } = (await send('GET', `${PATH}/${cloud.uuid}`)).variables;
+  const front = await startFaultyFront(first);
+  servers.push(front);
+  const source = await send('POST', PATH, describeNew('webdav', { url: first, login, writable: true }, { password }));
+  const [path, variables] = [`${PATH}/${source.uuid}`, { url: front.url }];
+  await send('PUT', path, { variables: { root: '/' } });
+  expect(await list(source)).toMatchObject([{ name: 'runs' }]);
+  expect(await send('POST', `${path}/test`, { variables })).toMatchObject({
+    template_settings: failed(/deletes them/),
+  });
+  expect(await send('PUT', path, { variables })).toMatchObject({ secrets: ['password'] });
+  expect(await list(source)).toMatchObject(failure(/has to be entered/));
+  expect(front.requests).toEqual([]);
+  await send('PUT', path, { secret_name: 'password', secret_value: password });
+  front.fault = FULL_FAULT;
+  expect(await exportHistory(source)).toMatch(/FAILURE.*(full|space)/);
+});
+
+itWithPrograms('rclone', 'weed')('a bucket takes an export after its two secrets were entered singly', async () => {
+  const server = await startS3(inScratch('s3'));
+  servers.push(server);
+  const secrets = { id: S3_TEST_CREDENTIALS.AWS_ACCESS_KEY_ID, key: S3_TEST_CREDENTIALS.AWS_SECRET_ACCESS_KEY };
+  const source = await send('POST', PATH, describeNew('s3', { url: `${server.endpoint}/mistyped` }, secrets));
+  const put = (body: object) => send('PUT', `${PATH}/${source.uuid}`, body);
+  await put({ variables: { url: server.endpoint } });
+  for (const [secret_name, secret_value] of Object.entries(secrets)) await put({ secret_name, secret_value });
+  expect(await exportHistory(source)).toContain('SUCCESS');
+  expect(await list(source)).toMatchObject([{ name: 'h.tar.gz' }]);
+  await server.stop();
+});
+
 itWithPrograms('rclone', 'ssh-keygen')('FTP and SFTP work, and a changed host key is refused at any node', async () => {
   const [ftp, ssh] = [
     await startFtpServer(inScratch('files')),
@@ -218,6 +278,14 @@ it('a hidden source leaves the dialogs, and an inactive or purged one stops work
   expect(await list(cloud)).toMatchObject({ status: 404 });
 });
 
+it('the web client\'s "Remove instance" deletes the secrets', async () => {
+  const { uuid } = await send('POST', PATH, describeNew('webdav', { url: 'http://127.0.0.1' }, { password }));
+  const browser = new SimulatedUser(url);
+  await browser.signIn('ada', getTestPassword('ada'));
+  const removed = await browser.api(`${PATH}/${uuid}`, { method: 'PUT', json: { hidden: true } });
+  expect(removed).toMatchObject({ purged: true, secrets: [] });
+});
+
 it('no response, log line or file of the node has the password', async () => {
   await node.stop();
   const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
@@ -225,5 +293,6 @@ it('no response, log line or file of the node has the password', async () => {
   const fragment = 'p@ss w0rd';
   expect(password).toContain(fragment);
   expect(paths.filter((path) => readFileSync(path).includes(fragment))).toEqual([]);
+  expect(readFileSync(inScratch('node.log'), 'utf8')).not.toContain('TypeError');
   expect(responses.join()).not.toContain(fragment);
 });

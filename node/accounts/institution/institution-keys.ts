@@ -29,33 +29,33 @@ export interface InstitutionKeysDeps {
 
 interface InstitutionMembers {
   institution: string;
-  members: Pick<NodeMembershipList, 'list' | 'onChange'>;
+  members: Pick<NodeMembershipList, 'list' | 'revoked' | 'onChange'>;
 }
 
 const getKeyId = (key: string) => hash('sha256', `institution key ${key}`).slice(0, 16);
 
 export class InstitutionKeys {
-  private readonly ownId: string;
   /** The keys that this node has decrypted, in hex, by id. */
   private readonly keys = new Map<string, string>();
   private network: InstitutionMembers | undefined;
 
   constructor(private readonly deps: InstitutionKeysDeps) {
-    const own = Buffer.from(new SecretCipher(deps.key.seed(), deps).keyFor('institution secrets')).toString('hex');
-    this.ownId = getKeyId(own);
-    this.keys.set(this.ownId, own);
+    this.addOwnKey();
   }
 
   /**
-   * Gives this node's key to the institution's nodes. Await it before storing what `seal` returns.
+   * Gives this node's current key to the institution's nodes, and encrypts with it.
    * @throws the errors of `InstitutionRoleGroupQuotaLogs.append`
    */
-  prepare(): Promise<void> {
-    return this.share([this.ownId]);
+  async seal(text: string, context: string): Promise<string> {
+    const id = this.addOwnKey();
+    await this.share([id]);
+    return `${id}:${this.cipherOf(id)?.seal(text, context)}`;
   }
 
-  seal(text: string, context: string): string {
-    return `${this.ownId}:${this.cipherOf(this.ownId)?.seal(text, context)}`;
+  /** Whether a secret has ever been encrypted for this institution. */
+  get isInUse(): boolean {
+    return [...(this.deps.institutions.loaded()?.list('institutionKey') ?? [])].length > 0;
   }
 
   /** Returns undefined if this node has not been given the key, or the text or its context was changed. */
@@ -95,12 +95,21 @@ export class InstitutionKeys {
     };
   }
 
+  /** Returns the id of this node's key. The key changes whenever one of the nodes that were given it is revoked. */
+  private addOwnKey(): string {
+    const revoked = this.network?.members.revoked().filter(({ name }) => name === this.network?.institution) ?? [];
+    const purpose = ['institution secrets', ...revoked.map(({ peerId }) => peerId)].join(' ');
+    const key = Buffer.from(new SecretCipher(this.deps.key.seed(), this.deps).keyFor(purpose)).toString('hex');
+    this.keys.set(getKeyId(key), key);
+    return getKeyId(key);
+  }
+
   private async share(added: readonly string[]): Promise<void> {
     const { institutions } = this.deps;
     if (this.listMissing(institutions.loaded(), added).length === 0) return;
     await institutions.append((view): DraftLogEntry[] =>
       this.listMissing(view, added).map(({ id, key, node }) =>
-        createDraftEntry('institution_key.shared', { id, node, sealed: sealForPeer(this.deps, node, key) }),
+        createDraftEntry('institution_key.sealed', { id, node, sealed: sealForPeer(this.deps, node, key) }),
       ),
     );
   }

@@ -131,6 +131,9 @@ export const userSourceRoutes: ApiRouteRegistrar<'userSources'> = (app, deps) =>
   app.put(`${PATH}/:uuid`, async (request) => {
     const { owner, record } = requireOwnSource(request);
     const body = parseRequestInput(changeBody, request.body);
+    // This is the client's "Remove instance". The client can neither show a hidden source again nor delete its secrets.
+    if (request.caller.via === 'session' && body.hidden && Object.keys(body).length === 1)
+      return serialize(owner.account, await service().purge(owner, record.uuid));
     return serialize(owner.account, await service().update(owner, record.uuid, toChange(body), toDetails(body)));
   });
 

@@ -68,7 +68,7 @@ export interface UserFileSourceProvider {
   isInUse(): boolean;
   readonly templates?: readonly Pick<FileSourceTemplate, 'trustsNames' | 'folder'>[];
   /** Returns a source that cannot be used as an `UnavailableFileSource`, so that it does not hide the others. */
-  sourcesFor(account: string): Promise<OfferedFileSource[]>;
+  sourcesFor(account: string, roots?: readonly string[]): Promise<OfferedFileSource[]>;
 }
 
 const ALL_OWN_SOURCES = { id: '_own', label: 'Your own storage', doc: '', uriRoot: USER_SOURCE_SCHEME, isHidden: true };
@@ -108,7 +108,7 @@ export class FileSourceCatalog {
     const hasOwn = account !== undefined && (uris === undefined || select([ALL_OWN_SOURCES]).length > 0);
     return [
       ...offers.filter((source) => source !== undefined),
-      ...select([...this.listPlainSources(account), ...(hasOwn ? await this.ownSources(account) : [])]),
+      ...select([...this.listPlainSources(account), ...(hasOwn ? await this.ownSources(account, roots) : [])]),
     ];
   }
 
@@ -197,9 +197,9 @@ export class FileSourceCatalog {
     return source.admits({ ...user, roles: [...user.roles, email] });
   }
 
-  private async ownSources(account: string): Promise<OfferedFileSource[]> {
+  private async ownSources(account: string, roots?: readonly string[]): Promise<OfferedFileSource[]> {
     try {
-      return (await this.provider?.sourcesFor(account)) ?? [];
+      return (await this.provider?.sourcesFor(account, roots)) ?? [];
     } catch (error) {
       return [{ ...ALL_OWN_SOURCES, problem: describeError(error) }];
     }

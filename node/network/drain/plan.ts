@@ -72,6 +72,8 @@ export interface DrainDryRunDeps {
   blobRules: BlobPlacementRules;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
+  /** Lists what the operator should know, although it does not prevent a drain. */
+  listWarnings?: (() => string[]) | undefined;
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
   terms: () => Promise<{ copies: number; domains: number } | undefined>;
   /** Returns the replication rate measured since startup, if any. */
@@ -147,7 +149,7 @@ export async function buildDrainDryRunReport(
     { all: deps.log.accounts(), isHome },
     copies,
   );
-  reasons.push(...obstacles);
+  reasons.push(...obstacles, ...(deps.listWarnings?.() ?? []));
   const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
   const isTooMuch = accounts.home + accounts.held + total.blobs > DRAIN_INVENTORY_ITEMS_MAX;

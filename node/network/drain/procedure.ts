@@ -57,6 +57,8 @@ export interface DrainProcedureDeps {
   holders: ReplicaHolderList;
   /** Programs written against 0.2.0 may omit it. */
   blobRules: BlobPlacementRules;
+  /** Lists what else is lost with this node's data folder. */
+  listWarnings?: () => string[];
   /** Lists this node's linked files, which are never copied to other nodes. */
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
   /** Programs written against 0.2.0 may omit it. */
@@ -150,6 +152,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
           holders,
           jobs,
           staying: deps.staying,
+          listWarnings: deps.listWarnings,
           blobRules: deps.blobRules,
           terms: () =>
             runWithTimeout(clock, REQUIREMENTS_TIMEOUT_MS, signal, (limit) => fetchRequirements(handover, limit)),
@@ -167,7 +170,8 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
       const summary = formatDrainReceiptSummary(
         verifyOwnDrainReceipt(receipt, { coordinator, node, root: inventory.root, boot }),
       );
-      const lines = [...summary, ...formatLinkedFilesSummary(await deps.staying())];
+      const notes = (deps.listWarnings?.() ?? []).map((warning) => `Note: ${warning}.`);
+      const lines = [...summary, ...formatLinkedFilesSummary(await deps.staying()), ...notes];
       const local = accounts.local();
       if (local.length === 0) return lines;
       logger.warn({ accounts: local.slice(0, 100) }, 'accounts that are not in the directory have no new home');

@@ -84,7 +84,7 @@ export interface InstitutionKeyRecord extends AccountLogRecordBase {
 export const institutionKeyKind = defineRecordKind<InstitutionKeyRecord, unknown>()({
   defaults: { copies: {} },
   entries: {
-    'institution_key.shared': defineLogEntryType({
+    'institution_key.sealed': defineLogEntryType({
       said: "stores a key of an institution's secrets in its log, encrypted for one of its nodes",
       schema: z.object({ id: entityId, node: z.string().max(64), sealed: z.string().max(1024) }),
       patches: ({ id, node, sealed }) => [

@@ -18,7 +18,13 @@ const UPPSALA = {
     'uploads.fileSourceTemplates': writeTemplates(
       scratch.path,
       { ...WEBDAV_TEMPLATE, configuration: FIXED_HOST },
-      { ...WEBDAV_TEMPLATE, id: 'service', configuration: { ...FIXED_HOST, password: 'of the administrator' } },
+      {
+        ...WEBDAV_TEMPLATE,
+        id: 'service',
+        variables: { ...WEBDAV_TEMPLATE.variables, root: { type: 'path_component', default: 'own' } },
+        secrets: { password: { optional: true } },
+        configuration: { ...FIXED_HOST, password: 'of the administrator' },
+      },
     ),
   },
 };
@@ -71,7 +77,14 @@ it('another institution can use only the sources that follow, until the consent 
       const [staying, following, edited] = [await ada.add({}), await ada.add(consent), await ada.add(consent)];
       const [forged, redirected] = [await ada.add({}), await ada.add({})];
       expect((await ada.add(consent, 'service')).err_msg).toContain('cannot follow');
+      const service = await ada.add({}, 'service');
       const put = ({ uuid }: Record<string, string>, body: object) => ada.send('PUT', `${PATH}/${uuid}`, body);
+      // An API key is not enough to give the consent for a stored secret.
+      const late = await ada.add({});
+      await put(late, { variables: consent });
+      expect(await ada.source(late.uuid)).toMatchObject(unavailable('has to be entered'));
+      const dryRun = await scene.world.until(uppsala.command('drain', { dryRun: true }));
+      expect(JSON.stringify(dryRun)).toContain('let its successor join');
 
       await ada.moveTo(freiburg);
       expect(await ada.source(staying.uuid)).toMatchObject(unavailable('stay within your institution'));
@@ -96,8 +109,10 @@ it('another institution can use only the sources that follow, until the consent 
       };
       await tamper(forged, { carried: 'anything' });
       await tamper(redirected, { variables: { url: '', root: 'elsewhere', login: '', writable: false } });
+      await tamper(service, { sealed: null, variables: { url: '', root: 'a/b', login: '', writable: false } });
 
       await ada.moveTo(uppsala);
+      expect(await ada.source(service.uuid)).toMatchObject(unavailable('single name'));
       for (const { uuid } of [staying, following]) expect(await ada.source(uuid)).toMatchObject(withPassword('first'));
       expect(await ada.source(edited.uuid)).toMatchObject(withPassword('second'));
       expect(await ada.source(redirected.uuid)).toHaveProperty('problem');
@@ -110,7 +125,8 @@ it('another institution can use only the sources that follow, until the consent 
         );
       }
       expect(await ada.record(edited.uuid)).toMatchObject({ purged: true, sealed: null, carried: null });
-      scene.forget(user);
+      await scene.erase(user, uppsala);
+      expect(await ada.record(edited.uuid).catch(() => undefined)).toBeUndefined();
     },
   }));
 
@@ -134,6 +150,7 @@ it('the secrets of a standalone node reach each later node of its institution, t
       const second = world.addNode(institution);
       await world.until(world.join(second));
       await world.pass(10_000);
+      expect(JSON.stringify(await world.until(first.command('drain', { dryRun: true })))).not.toContain('successor');
       await scene.drain(first);
       await ada.moveTo(second);
       expect(await ada.source(uuid)).toMatchObject(withPassword('first'));
@@ -147,5 +164,18 @@ it('the secrets of a standalone node reach each later node of its institution, t
       await world.pass(2 * 60_000);
       await ada.moveTo(third);
       expect(await ada.source(uuid)).toMatchObject(withPassword('first', true));
+
+      // A revoked node was given the key that was in use until then.
+      const saveUnderKey = async () => {
+        await ada.send('PUT', `${PATH}/${uuid}`, { secret_name: 'password', secret_value: 'second' });
+        return (await ada.record(uuid))?.sealed?.split(':')[0];
+      };
+      const before = await saveUnderKey();
+      await scene.revoke(second);
+      await world.pass(10_000);
+      expect(await saveUnderKey()).not.toBe(before);
+      await scene.restart(third);
+      await world.pass(10_000);
+      expect(await ada.source(uuid)).toMatchObject(withPassword('second', true));
     },
   }));

@@ -75,8 +75,7 @@ const webdav: ConfSourceType = {
   userType: 'webdav',
   build(values, identity) {
     requireKey(values, 'url');
-    const source = buildAs('webdav', values, identity) as RemoteFileSource;
-    return { ...source, connection: { ...source.connection, ...(values.token && { bearerToken: values.token }) } };
+    return buildAs('webdav', values, identity);
   },
 };
 

@@ -15,15 +15,15 @@ export const userSourceErrors = defineErrors('user-sources', {
   invalid: { kind: 'bad-request', say: 'These settings cannot be used: {reason}.', mend: '' },
   many: {
     kind: 'bad-request',
-    say: 'You have reached the limit of {max} file sources, including those that you removed from the list.',
-    mend: 'Purge those that you no longer need, with DELETE /api/file_source_instances/UUID.',
+    say: 'You have reached the limit of {max} file sources, including hidden ones.',
+    mend: 'Remove those that you no longer need. Scripts use DELETE /api/file_source_instances/UUID.',
   },
   purged: { kind: 'conflict', say: 'This file source was purged, with its secrets.', mend: 'Add it again.' },
   inactive: { kind: 'conflict', say: 'This file source is deactivated.', mend: 'Activate it, or add it again.' },
   elsewhere: {
     kind: 'conflict',
     say: "Its secrets stay within your institution, and your account is now at another institution's server.",
-    mend: 'The source works again when your account is back. To use it anywhere, then turn on "{label}" in its settings.',
+    mend: 'The source works again when your account is back. To use it anywhere, then turn on "{label}" in its settings, and enter its secrets again.',
   },
   'key-missing': {
     kind: 'conflict',
@@ -39,6 +39,11 @@ export const userSourceErrors = defineErrors('user-sources', {
     kind: 'forbidden',
     say: "Only its owner can change the settings of a file source, because they decide where the owner's secrets are sent.",
     mend: '',
+  },
+  'secrets-reset': {
+    kind: 'conflict',
+    say: 'Another server, or turning on "{label}", would give your secrets to somebody new, so this change deletes them.',
+    mend: 'Send them with the change, or enter them afterwards under "Secrets".',
   },
   'bad-template': { kind: 'bad-request', say: 'The template cannot be used: {reason}.', mend: '' },
   'bad-file': {

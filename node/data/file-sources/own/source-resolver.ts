@@ -15,7 +15,7 @@ import { invalidSettingsError, userSourceErrors } from './errors.js';
 import { buildFileSource } from './source-settings.js';
 import { type UserSourceContent, UserSourceVault, type UserSourceVaultDeps } from './source-vault.js';
 import { FileSourceTemplate } from './template.js';
-import { requireSecrets, type TemplateVariables } from './template-fields.js';
+import { mergeVariables, requireSecrets, type TemplateVariables } from './template-fields.js';
 
 export interface UserSourceResolverDeps extends UserSourceVaultDeps {
   accountLog: { view(account: string): Promise<AccountView> };
@@ -58,7 +58,7 @@ export class UserSourceResolver implements UserFileSourceProvider {
     return this.templates.length > 0;
   }
 
-  async sourcesFor(account: string): Promise<OfferedFileSource[]> {
+  async sourcesFor(account: string, roots?: readonly string[]): Promise<OfferedFileSource[]> {
     const view = await this.deps.accountLog.view(account);
     const offer = async (record: UserSourceRecord): Promise<OfferedFileSource> => {
       try {
@@ -70,7 +70,9 @@ export class UserSourceResolver implements UserFileSourceProvider {
         return { ...identify(record), pluginType: record.type, problem };
       }
     };
-    return Promise.all(listUserSources(view).flatMap((record) => (record.purged ? [] : offer(record))));
+    const isWanted = ({ uuid, purged }: UserSourceRecord) =>
+      !purged && (roots?.some((root) => root.endsWith(uuid)) ?? true);
+    return Promise.all(listUserSources(view).filter(isWanted).map(offer));
   }
 
   /** Lists this node's templates for a user. Another institution's user gets none with local folders or secrets. */
@@ -114,6 +116,9 @@ export class UserSourceResolver implements UserFileSourceProvider {
   /** @throws `user-sources/invalid` */
   async resolve(view: AccountView, names: SourceNames, state: UserSourceState): Promise<FileSource> {
     requireSecrets(state.template.definition.secrets, state.secrets);
+    // Another institution's node can write a record, and so could skip the administrator's validators.
+    if (this.templates.includes(state.template))
+      mergeVariables(state.template.definition.variables, {}, state.variables);
     if (state.template.trustsNames) await this.deps.personal?.namesOf(view.account);
     const source = this.build(view, names, state);
     if (!('folder' in source)) return source;

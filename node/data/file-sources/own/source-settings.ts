@@ -18,7 +18,15 @@ export type SettingRole = 'server' | 'path' | 'name' | 'secret' | 'flag';
 export const SETTING_ROLES: Record<UserSourceType, Readonly<Record<string, SettingRole>>> = {
   posix: { root: 'path', writable: 'flag' },
   s3fs: { endpoint_url: 'server', bucket: 'path', key: 'name', secret: 'secret', anon: 'flag', writable: 'flag' },
-  webdav: { url: 'server', base_url: 'server', root: 'path', login: 'name', password: 'secret', writable: 'flag' },
+  webdav: {
+    url: 'server',
+    base_url: 'server',
+    root: 'path',
+    login: 'name',
+    password: 'secret',
+    token: 'secret',
+    writable: 'flag',
+  },
   ftp: { host: 'server', port: 'server', root: 'path', user: 'name', passwd: 'secret', tls: 'flag', writable: 'flag' },
   ssh: {
     host: 'server',
@@ -71,6 +79,7 @@ export function buildFileSource(
         type: 'webdav',
         url: toServerUrl(texts.base_url || texts.url || '', texts.root),
         ...account(texts.login, texts.password),
+        ...(texts.token && { bearerToken: texts.token }),
       });
     case 'ftp':
       return remote(

@@ -16,7 +16,7 @@ interface TextCipher {
 }
 
 export interface UserSourceVaultDeps {
-  institutionKeys: TextCipher & { prepare(): Promise<void> };
+  institutionKeys: Pick<TextCipher, 'open'> & { seal(text: string, context: string): Promise<string> };
   keyRing: TextCipher & { readonly hasNetworkKey: boolean };
   isOwnUser(account: string): boolean;
 }
@@ -49,10 +49,9 @@ export class UserSourceVault {
     const { institutionKeys, keyRing, isOwnUser } = this.deps;
     const isOwn = isOwnUser(account);
     if (!isOwn && !content.follows) throw userSourceErrors('consent-needed', { label: FOLLOW_VARIABLE.label });
-    if (isOwn) await institutionKeys.prepare();
     const [text, context] = [JSON.stringify(content), cipherContext(account, place)];
     return {
-      sealed: isOwn ? institutionKeys.seal(text, context) : null,
+      sealed: isOwn ? await institutionKeys.seal(text, context) : null,
       carried: content.follows ? keyRing.seal(text, context) : null,
     };
   }

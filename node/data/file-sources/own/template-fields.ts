@@ -58,6 +58,7 @@ export const FOLLOW_VARIABLE = {
     "Your account can move to another institution's server, for example when your own is down.",
     "If this is off, only your institution's servers can read your password or key, and the source works only there.",
     'If it is on, the source works wherever your account is, and the operators of every server in the network could read them.',
+    'If you turn it on later, or change the server, enter your password or key again under "Secrets".',
     'Turning it off later stops that use, but cannot recall copies, so change the password too.',
     'Secrets that you entered at another institution must then be entered again.',
   ].join(' '),
@@ -93,18 +94,22 @@ export function mergeSecrets(
   stored: Readonly<Record<string, string>> = {},
 ): Record<string, string> {
   const known = checkNames(fields, given, stored, 'secret');
-  const entries = fields.flatMap(({ name }) => (known.has(name) ? [[name, known.get(name) ?? ''] as const] : []));
+  const entries = fields.flatMap((field) =>
+    known.has(field.name) || isOptional(field) ? [[field.name, known.get(field.name) ?? ''] as const] : [],
+  );
   return checkSize(Object.fromEntries(entries), SECRETS_BYTES_MAX, 'the secrets');
 }
 
 /** @throws `user-sources/invalid` */
 export function requireSecrets(fields: readonly SecretField[], secrets: Readonly<Record<string, string>>): void {
-  const missing = fields.find(
-    (field) => !field.optional && field.default == null && !Object.hasOwn(secrets, field.name),
-  );
-  if (missing !== undefined) throw invalidSettingsError(`the secret ${quoteLabel(missing)} has to be entered`);
+  const missing = fields.find((field) => !isOptional(field) && !Object.hasOwn(secrets, field.name));
+  if (missing !== undefined)
+    throw invalidSettingsError(
+      `the secret ${quoteLabel(missing)} has to be entered under "Secrets" in the source's configuration`,
+    );
 }
 
+const isOptional = (field: SecretField) => field.optional || field.default != null;
 const quoteLabel = ({ name, label }: { name: string; label?: string | null | undefined }) => `"${label ?? name}"`;
 
 function checkNames<T>(

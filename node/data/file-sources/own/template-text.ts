@@ -55,7 +55,8 @@ export function requirePathComponent(text: string, what: string): string {
 export function compileTemplateText(text: string, start = '{{', end = '}}'): TemplatePart[] {
   if (!text.includes(start) || !text.includes(end)) return [literal(text)];
   if (/\{[%#]/.test(text)) throw badTemplateError("Jinja's statements and comments are not supported");
-  const [first = '', ...rest] = text.split(start);
+  // Jinja drops the line break that ends a YAML block.
+  const [first = '', ...rest] = text.replace(/\n$/, '').split(start);
   const parts = rest.flatMap((piece) => {
     const at = piece.indexOf(end);
     if (at < 0) throw badTemplateError(`an expression has no closing ${end}`);

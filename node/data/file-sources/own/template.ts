@@ -102,6 +102,13 @@ export class FileSourceTemplate {
     return { texts, flags };
   }
 
+  /** Returns a text that differs whenever the secrets would go to another address, or travel with other encryption. */
+  describeServer(variables: TemplateVariables): string {
+    const scope = this.scopeOf({ variables, secrets: {}, user: { username: 'user', email: 'user', id: 'user' } });
+    const texts = this.withRole('server').map(([, parts]) => renderTemplateText(parts, scope));
+    return JSON.stringify([this.type, texts, toBoolean(renderTemplateText(this.settings.get('tls') ?? [], scope))]);
+  }
+
   /** Returns the folder that a user's values must not lead out of: what precedes the first of them. */
   fixedFolder(user: TemplateInputs['user']): string {
     return resolve(this.renderRootBefore(FROM_FORM, user));

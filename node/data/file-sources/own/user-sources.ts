@@ -146,18 +146,19 @@ export class UserSources {
       const settings =
         isWithdrawal && changed[0] === FOLLOW_VARIABLE.name && !this.deps.isOwnUser(owner.account)
           ? { type, templateId, templateVersion, variables, secretNames, sealed, carried: null }
-          : await this.seal(view, record, this.planChange(owner.account, record, change));
+          : await this.seal(view, record, this.planChange(view, record, change).state);
       return [...drafts, createDraftEntry('file_source.configured', { id, ...settings })];
     });
   }
 
   /** @throws `user-sources/unknown` */
-  async purge(owner: UserSourceOwner, uuid: string): Promise<void> {
-    await this.write(owner, uuid, async (view) => {
+  async purge(owner: UserSourceOwner, uuid: string): Promise<UserSourceRecord> {
+    const record = await this.write(owner, uuid, async (view) => {
       const { id, purged } = requireUserSource(view, uuid);
       return purged ? [] : [createDraftEntry('file_source.purged', { id })];
     });
     await this.deps.forgetHostKeys(uuid);
+    return record;
   }
 
   /** Connects with the settings of a source that has not been saved. */
@@ -177,9 +178,12 @@ export class UserSources {
   testChange(owner: UserSourceOwner, uuid: string, change: UserSourceChange) {
     const record = requireUserSource(owner.view, uuid);
     const isChanged = this.findChanges(owner, record, change).length > 0;
-    return this.test(owner.view, record, () =>
-      isChanged ? this.planChange(owner.account, record, change) : this.resolver.open(owner.account, record),
-    );
+    return this.test(owner.view, record, () => {
+      if (!isChanged) return this.resolver.open(owner.account, record);
+      const { state, isReset } = this.planChange(owner.view, record, change);
+      if (isReset) throw userSourceErrors('secrets-reset', { label: FOLLOW_VARIABLE.label });
+      return state;
+    });
   }
 
   private async test(
@@ -224,11 +228,25 @@ export class UserSources {
     return this.merge({ template, variables: {}, secrets: {}, follows: false }, given);
   }
 
-  private planChange(account: string, record: UserSourceRecord, change: UserSourceChange): UserSourceState {
+  /**
+   * A change that would show stored secrets to somebody new deletes them. Signing in as the user proves too little,
+   * because an administrator, or a node that has hosted the account, can create an API key for it.
+   */
+  private planChange(view: AccountView, record: UserSourceRecord, change: UserSourceChange) {
+    const { account } = view;
     const state = this.resolver.open(account, record);
     const { templateVersion: version } = change;
     const template = version === undefined ? state.template : this.requireTemplate(account, record.templateId, version);
-    return this.merge({ ...state, template }, change);
+    const next = this.merge({ ...state, template }, change);
+    const isMoved = template.describeServer(next.variables) !== state.template.describeServer(state.variables);
+    const isExposed = isMoved || (next.follows && !state.follows);
+    const stored = Object.entries(next.secrets);
+    const kept = stored.filter(
+      ([name, value]) => !isExposed || value === '' || Object.hasOwn(change.secrets ?? {}, name),
+    );
+    // This is the last chance to check the settings before their secrets are entered again.
+    if (hasAllSecrets(next)) this.resolver.build(view, record, next);
+    return { state: { ...next, secrets: Object.fromEntries(kept) }, isReset: kept.length < stored.length };
   }
 
   private merge(state: UserSourceState, change: UserSourceChange): UserSourceState {
@@ -254,7 +272,8 @@ export class UserSources {
     state: UserSourceState,
   ): Promise<UserSourceSettings> {
     const { template, variables, secrets, follows } = state;
-    const hostKey = await this.learnHostKey(this.resolver.build(view, names, state), state);
+    const source = hasAllSecrets(state) ? this.resolver.build(view, names, state) : undefined;
+    const hostKey = source ? await this.learnHostKey(source, state) : state.hostKey;
     const place = { templateId: template.definition.id, templateVersion: template.definition.version, variables };
     const content = { secrets, follows, hostKey, template: template.portable };
     const copies = await this.resolver.vault.seal(view.account, { ...place, uuid: names.uuid }, content);
@@ -262,6 +281,7 @@ export class UserSources {
       ...place,
       ...copies,
       type: template.type,
+      // Missing secrets are named too, because the client shows the tab for entering them only if there is a name.
       secretNames: template.definition.secrets.map(({ name }) => name),
     };
   }
@@ -298,7 +318,9 @@ export class UserSources {
   }
 
   private toForm(template: FileSourceTemplate): TemplateForm {
-    const { configuration: _, variables, ...texts } = template.definition;
+    // The client shows help texts as HTML, so those of a template that another node stored are left out.
+    const shown = this.resolver.templates.includes(template) ? undefined : template.portable;
+    const { configuration: _, variables, ...texts } = shown ?? template.definition;
     const consent = this.canFollow(template) ? [FOLLOW_VARIABLE] : [];
     return { ...texts, type: template.type, variables: [...variables, ...consent] };
   }
@@ -309,6 +331,10 @@ export function requireUserSource(view: AccountView, uuid: string): UserSourceRe
   const record = listUserSources(view).find((one) => one.uuid === uuid);
   if (record === undefined) throw userSourceErrors('unknown', { uuid });
   return record;
+}
+
+function hasAllSecrets({ template, secrets }: UserSourceState): boolean {
+  return template.definition.secrets.every(({ name }) => Object.hasOwn(secrets, name));
 }
 
 /** Galaxy's schema requires version 4. */

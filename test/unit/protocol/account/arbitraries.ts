@@ -381,7 +381,7 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'file_source.updated': fc.record({ id: id(13), ...sourceDetails }, { requiredKeys: ['id'] }),
   'file_source.configured': fc.record({ id: id(13), ...sourceSettings }),
   'file_source.purged': fc.record({ id: id(13) }),
-  'institution_key.shared': fc.record({ id: id(13), node: name, sealed: name }),
+  'institution_key.sealed': fc.record({ id: id(13), node: name, sealed: name }),
   'genome_build.deleted': fc.record({ id: id(13) }),
   'visualization.revised': fc.record({
     id: id(13),

@@ -48,6 +48,7 @@ it.each([
   ["{{ variables['host'] | lower ~ '.org' }}", 'lab.org'],
   ["{{ variables.unset | default('a') }}{{ variables.empty | default('b') }}{{ variables.empty or 'c' }}", 'ac'],
   ["{{ not variables.on }} {{ 'yes' | asbool }}", 'False True'],
+  ['{{ variables.host }}\n', 'Lab'],
   ['{{ variables.braces }}', '{{ variables.host }}'],
 ])('renders %s as Jinja does', (text, expected) => {
   const values = { on: true, host: 'Lab', port: 443, empty: '', braces: '{{ variables.host }}' };
@@ -115,6 +116,10 @@ describe("a user's values", () => {
     expect(await build(WEBDAV_TEMPLATE, values, { password: 'a,b="c"' })).toMatchObject({
       writable: true,
       connection: { url: 'https://cloud.example.org/dav/a%20b%3F', user: values.login, password: 'a,b="c"' },
+    });
+    const door = withSettings({ type: 'webdav', base_url: '{{ variables.x }}', token: '{{ secrets.s }}' });
+    expect(await build(door, { x: 'lab' }, { s: 'macaroon' })).toMatchObject({
+      connection: { bearerToken: 'macaroon' },
     });
     const bucket = withSettings({ type: 's3fs', bucket: '{{ variables.x }}', key: 'id', secret: '{{ secrets.s }}' });
     expect(await build(bucket, { x: 's3://runs/2024' }, { s: 'secret' })).toMatchObject({
