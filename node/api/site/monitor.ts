@@ -18,6 +18,8 @@ export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: Hea
   if (countRequest === undefined) return;
   app.addHook('onRequest', (request, reply, done) => {
     const route = request.routeOptions.url ?? 'unrouted';
+    // A streamed file is already at the threshold of Node's listener warning, and counting adds a listener.
+    reply.raw.setMaxListeners(reply.raw.getMaxListeners() + 1);
     // Do not count probes, whose 503 responses are not failed requests.
     if (!MONITOR_PATHS.includes(route)) countRequest(route, request.method, reply.raw);
     done();
