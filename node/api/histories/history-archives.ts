@@ -27,6 +27,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { pagingQuerySchemas } from '../http/queries.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import {
   findSharedInvocationHolder,
   type InvocationArchiveDepKeys,
@@ -185,11 +186,13 @@ export const historyExportRoutes: ApiRouteRegistrar<
   app.get('/api/histories/:id/exports', async (request) => {
     const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
-    if (request.headers.accept?.includes(EXPORT_RECORDS_TYPE)) {
+    const written = request.headers.accept?.includes(EXPORT_RECORDS_TYPE) && listItemExports(view, history.id);
+    const download = downloads.get(history.id);
+    // Version 0.3.0 ignored the media type, so a script gets records only once it has requested an export that has one.
+    if (written && (written.length > 0 || download || isWebClient(request) || deps.options['api.strictGalaxy'])) {
       const { limit, offset = 0 } = parseRequestInput(z.object(pagingQuerySchemas), request.query);
-      const download = downloads.get(history.id);
       const records = [
-        ...(await serializeExportRecords(deps, view, listItemExports(view, history.id))),
+        ...(await serializeExportRecords(deps, view, written)),
         ...(download ? serializeDownloadRecord(download) : []),
       ].reverse();
       records.sort((a, b) => b.create_time.localeCompare(a.create_time));
