@@ -4,6 +4,7 @@
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { mapSelectedTexts } from '../../../protocol/account/url-secrets.js';
 import { isFileSourceUri } from '../../data/file-sources/file-sources.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { type AuthoredWorkflow, findOwnSelectors, listSelectors } from '../authorship.js';
@@ -40,13 +41,11 @@ export async function createTargetCheck(
   requested: Value,
 ): Promise<(target: Value) => void> {
   // The inputs of a subworkflow may come from the defaults of its parent.
-  let root = record;
-  for (
-    let outer: typeof record | undefined = record;
-    outer;
-    outer = view.get('invocation', outer.parent?.invocation ?? '')
-  )
-    root = outer;
+  const findRoot = (inner: typeof record): typeof record => {
+    const outer = inner.parent && view.get('invocation', inner.parent.invocation);
+    return outer ? findRoot(outer) : inner;
+  };
+  const root = findRoot(record);
   const inputs = Object.values(root.inputs).map((input) => (input.kind === 'value' ? input.value : undefined));
   const own = await listOwnUris(view, { ...root, definition: loadWorkflowDefinition(view, root.version) });
   const chosen = [...own, ...[requested, ...inputs].flatMap(listUris)];
@@ -84,9 +83,9 @@ export async function rejectForeignTargets(
 export async function blankForeignTargets(view: AccountView, workflow: Workflow): Promise<WorkflowDefinition> {
   if (!hasExportStep(workflow)) return workflow.definition;
   const own = new Set(await listOwnUris(view, workflow));
-  const blank = (_key: string, value: unknown) => (listUris(value).every((uri) => own.has(uri)) ? value : '');
+  const blank = (text: string) => (listUris(text).every((uri) => own.has(uri)) ? text : '');
   return mapWorkflowSteps(workflow.definition, (step) => {
-    if (step.type === 'parameter_input') return { ...step, state: JSON.parse(JSON.stringify(step.state), blank) };
+    if (step.type === 'parameter_input') return { ...step, state: mapSelectedTexts(step.state, true, blank) };
     const { d_uri: target, ...others } = step.state;
     const isOwn = own.has(listUris(target)[0] ?? '');
     return !isExportStep(step) || isOwn || isConnectedOrRuntimeValue(target) ? step : { ...step, state: others };

@@ -2,7 +2,7 @@
  * Runs a step whose inputs are known: submits the jobs of a tool step, or creates the invocation of a subworkflow step.
  */
 
-import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -55,7 +55,7 @@ import {
   requireDataTableEntries,
   StepToolOrDataMissingError,
 } from './step-requirements.js';
-import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
+import { buildStepStateWithoutDatasets, groupSubworkflowParameters, isDataParameter } from './step-state.js';
 import { findStepTool, findUnknownOutput } from './step-tool.js';
 import { requireDownloads, WorkflowStepDatasetValueReader } from './step-values.js';
 import { countExtraCollectionLevels } from './subcollections.js';
@@ -379,16 +379,4 @@ function inputName(
   // If one job receives a whole collection as multiple datasets, use the collection's name.
   const input = own.length > 1 && given?.kind === 'collection' ? given : (own[0] ?? given);
   return input === undefined || input.kind === 'value' ? undefined : view.get(input.kind, input.id)?.name;
-}
-
-/** Groups a subworkflow's flat parameters by inner step index: `1|lines` is the parameter `lines` of step 1. */
-export function groupSubworkflowParameters(flat: JsonObject): JsonObject {
-  const inner: { [step: string]: { [path: string]: JsonValue } } = {};
-  for (const [key, value] of Object.entries(flat)) {
-    const [, step, path] = /^(\d+)\|(.+)$/.exec(key) ?? [];
-    if (step === undefined || path === undefined) continue;
-    inner[step] ??= {};
-    inner[step][path] = value;
-  }
-  return inner;
 }

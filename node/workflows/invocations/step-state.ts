@@ -156,3 +156,15 @@ function groupIn(at: JsonObject, name: string): JsonObject | undefined {
   const item = list[index];
   return isObject(item) ? item : undefined;
 }
+
+/** Groups a subworkflow's flat parameters by inner step index: `1|lines` is the parameter `lines` of step 1. */
+export function groupSubworkflowParameters(flat: JsonObject): JsonObject {
+  const inner: { [step: string]: { [path: string]: JsonValue } } = {};
+  for (const [key, value] of Object.entries(flat)) {
+    const [, step, path] = /^(\d+)\|(.+)$/.exec(key) ?? [];
+    if (step === undefined || path === undefined) continue;
+    inner[step] ??= {};
+    inner[step][path] = value;
+  }
+  return inner;
+}

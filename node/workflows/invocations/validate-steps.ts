@@ -28,8 +28,7 @@ import { getPostJobActions, POST_JOB_ACTION_TYPES } from './actions.js';
 import { invocationErrors } from './errors.js';
 import { getStepInputConnections, OMITTED_WORKFLOW_INPUT, resolveInputStepValue } from './progress.js';
 import type { WorkflowStepInputsByPath } from './step-readiness.js';
-import { groupSubworkflowParameters } from './step-run.js';
-import { buildStepStateWithoutDatasets, isDataParameter } from './step-state.js';
+import { buildStepStateWithoutDatasets, groupSubworkflowParameters, isDataParameter } from './step-state.js';
 import { findStepTool } from './step-tool.js';
 
 const PROBLEMS_SHOWN_MAX = 200;

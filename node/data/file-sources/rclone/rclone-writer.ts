@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import { parseUserJson } from '../../../../protocol/runtime/input/json.js';
 import { KeyedMutex } from '../../../../protocol/runtime/waiting/keyed-mutex.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
 import { formatFileSourceUri, type RemoteFileSource } from '../file-sources.js';
@@ -115,7 +116,7 @@ export class RcloneWriter implements FileSourceWriter {
     if (type === 'rclone') {
       const args = ['backend', 'features', formatRemotePath(this.source, '')];
       const output = await callRclone(this.deps, this.locate(path), args, { signal });
-      return featuresSchema.parse(JSON.parse(output)).Features.PutStream;
+      return featuresSchema.parse(parseUserJson(output, "rclone's list of features")).Features.PutStream;
     }
     if (type !== 'webdav') return true;
     // Some servers reject such an upload, and PHP behind FastCGI stores an empty file, which rclone notices.
