@@ -32,6 +32,7 @@ const LOCAL_READERS: Record<string, string> = {
   'coordinator/members/location.ts#openIpLocator': 'options and a local file',
   'protocol/blobs/blob-index.ts#parseBlobRecordRow': 'the local store',
   'protocol/blobs/integrity.ts#verifyBlobContent': 'local blobs',
+  'protocol/blobs/location-file.ts#readBlobLocations': 'the data folder',
   'protocol/blobs/shared-folder.ts#readExternalBlobFolders': 'the data folder',
   'protocol/erasure/log-rows.ts#readEmailFromLog': 'the local store',
   'protocol/ops/backup/record.ts#readBackupStatus': 'the data folder',
