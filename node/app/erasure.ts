@@ -11,6 +11,7 @@ import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/wait
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import { LOGIN_NAME_DB_NAMESPACES } from '../accounts/local-directory.js';
 import { createUserEraseHandler } from '../commands/user-erase.js';
+import { eraseHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { createSingleNodeErasureAuthority } from '../network/erasure/authority.js';
 import { removeErasedAccountFromShares } from '../network/erasure/shares.js';
@@ -105,6 +106,7 @@ async function eraseLocalState(
   await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, (limit) =>
     raceWithAbortSignal(core.fileSourceCatalog.erase(account), limit),
   );
+  await eraseHostKeys(getFileSourceDeps({ clock: core.runtime.clock, options: core.options }), account);
   await domain.landings.erase(account);
   await domain.volunteers.erase(account);
   const address = await readEmailFromLog(store, account);

@@ -28,7 +28,7 @@ export async function createUserSourceServices(core: NodeCore) {
     personal: core.fileSourceCatalog.deps.personal,
     ownFolders: () => listOwnFolders({ ...options, dataFolder: core.folder.path }),
     checkSource: (source) => checkFileSource(getFileSourceDeps({ clock, options }), source),
-    forgetHostKeys: (id) => forgetHostKeys(getFileSourceDeps({ clock, options }), id),
+    forgetHostKeys: (id, owner) => forgetHostKeys(getFileSourceDeps({ clock, options }), id, owner),
     ids,
     clock,
     random,

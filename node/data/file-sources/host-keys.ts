@@ -42,7 +42,7 @@ export async function findHostKeys(deps: FileSourceDeps, server: SshServer, sign
     const reason = 'its host key is neither like "ssh-ed25519 AAAA…" nor like "SHA256:…"';
     throw fileSourceErrors('failed', { uri, reason });
   }
-  const file = join(getKeyFolder(deps, source.id), hashName(`${url.host} ${fingerprints}`));
+  const file = join(getKeyFolder(deps, source.id, source.owner), hashName(`${url.host} ${fingerprints}`));
   const stored = await readFile(file, 'utf8').catch(async (error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;
     await storeFirstKey(file, `${url.host} ${await askForKey(deps, server, fingerprints, signal)}\n`);
@@ -54,14 +54,19 @@ export async function findHostKeys(deps: FileSourceDeps, server: SshServer, sign
 }
 
 /** Forgets the keys that this node has remembered for a source, and returns how many there were. */
-export async function forgetHostKeys(deps: FileSourceDeps, sourceId: string): Promise<number> {
-  const folder = getKeyFolder(deps, sourceId);
+export async function forgetHostKeys(deps: FileSourceDeps, sourceId: string, owner?: string): Promise<number> {
+  const folder = getKeyFolder(deps, sourceId, owner);
   const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;
     return [];
   });
   await rm(folder, { recursive: true, force: true });
   return names.length;
+}
+
+/** Forgets the keys of all sources that an account has added, since they name its servers. */
+export function eraseHostKeys(deps: FileSourceDeps, owner: string): Promise<void> {
+  return rm(getOwnerFolder(deps, owner), { recursive: true, force: true });
 }
 
 export function listKeyAlgorithms(keys: readonly string[]): string[] {
@@ -127,8 +132,13 @@ async function storeFirstKey(file: string, text: string): Promise<void> {
   }
 }
 
-function getKeyFolder(deps: FileSourceDeps, sourceId: string): string {
-  return join(getStateSubfolder(deps, 'host-keys'), hashName(sourceId));
+function getKeyFolder(deps: FileSourceDeps, sourceId: string, owner: string | undefined): string {
+  return join(getOwnerFolder(deps, owner), hashName(sourceId));
+}
+
+/** A user's keys share a folder, because an erased account's log no longer lists its sources. */
+function getOwnerFolder(deps: FileSourceDeps, owner: string | undefined): string {
+  return join(getStateSubfolder(deps, 'host-keys'), owner === undefined ? '' : `of-${hashName(owner)}`);
 }
 
 function hashName(text: string): string {

@@ -27,7 +27,7 @@ import { listBucket, readFromBucket } from './source-store.js';
 import { FileSourceWrite, type FileSourceWriteOptions, type WrittenSourceFile } from './source-write.js';
 import { TransferRecord } from './transfer-record.js';
 
-export { forgetHostKeys } from './host-keys.js';
+export { eraseHostKeys, forgetHostKeys } from './host-keys.js';
 export {
   type FileSourceContent,
   type FileSourceDeps,

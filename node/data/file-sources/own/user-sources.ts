@@ -34,7 +34,7 @@ import {
 export interface UserSourcesDeps extends UserSourceResolverDeps {
   accountLog: Pick<AccountLog, 'view' | 'append'>;
   checkSource(source: FileSource): Promise<{ hostKey?: string }>;
-  forgetHostKeys(sourceId: string): Promise<unknown>;
+  forgetHostKeys(sourceId: string, owner: string): Promise<unknown>;
   ids: { next(): string };
   random: Random;
 }
@@ -157,7 +157,7 @@ export class UserSources {
       const { id, purged } = requireUserSource(view, uuid);
       return purged ? [] : [createDraftEntry('file_source.purged', { id })];
     });
-    await this.deps.forgetHostKeys(uuid);
+    await this.deps.forgetHostKeys(uuid, owner.account);
     return record;
   }
 
@@ -167,7 +167,7 @@ export class UserSources {
     try {
       return await this.test(view, names, () => this.planNew(account, given));
     } finally {
-      await this.deps.forgetHostKeys(names.uuid);
+      await this.deps.forgetHostKeys(names.uuid, account);
     }
   }
 

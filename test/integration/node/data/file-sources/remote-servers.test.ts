@@ -14,7 +14,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished } from 'vitest';
+import { eraseHostKeys } from '../../../../../node/data/file-sources/host-keys.js';
 import { buildRemoteSettings } from '../../../../../node/data/file-sources/rclone/rclone-settings.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import {
   createTestFolder,
@@ -249,6 +251,17 @@ describe('an SFTP server', () => {
     expect(await once(program, 'exit')).toEqual([0, null]);
     await client.write('a', 'x');
     expect(second.output()).not.toMatch(/session: (command|shell)/);
+  });
+
+  it('is forgotten with the user who added it', async () => {
+    const server = await stopAfterTest(startOpenSshServer(createTestFolder(), createTestFolder()));
+    const stateFolder = createTestFolder();
+    await new SourceClient({ ...buildRemoteSource(server), owner: 'ada' }, { stateFolder }).check();
+    const countAfterErasing = async (owner: string) => {
+      await eraseHostKeys({ clock: systemClock, stateFolder }, owner);
+      return readdirSync(join(stateFolder, 'host-keys')).length;
+    };
+    expect([await countAfterErasing('ben'), await countAfterErasing('ada')]).toEqual([1, 0]);
   });
 
   it('must have the configured key or fingerprint', async () => {
