@@ -57,6 +57,8 @@ export interface FileSourceConf {
   /** The entries that users fill in, as templates for their own sources. */
   templates: readonly FileSourceTemplate[];
   secretFiles: readonly string[];
+  /** The local folders of the entries that are left out. A mistake must not show them to jobs. */
+  closedFolders?: readonly string[];
   problems: readonly ConfigFileProblem[];
 }
 
@@ -135,10 +137,10 @@ export class FileSourceCatalog {
     return [...shared.map(({ build }) => build({})), ...this.options.sources].filter((source) => 'folder' in source);
   }
 
-  /** Every local folder that a source exposes. */
+  /** Every local folder that a source exposes, or would expose without its error. */
   get exposedFolders(): string[] {
     const all = [...this.conf.sources, ...this.options.sources, ...(this.provider?.templates ?? [])];
-    return all.flatMap((one) => ('folder' in one && one.folder) || []);
+    return [...all.flatMap((one) => ('folder' in one && one.folder) || []), ...(this.conf.closedFolders ?? [])];
   }
 
   /** Whether users' addresses or public names decide what they can reach. */

@@ -140,6 +140,18 @@ export async function readConfEntry(
   }
 }
 
+/** Returns the local folder of an entry that cannot be used, if its type and root are enough to tell. */
+export async function findEntryFolder(entry: ConfEntry, context: ConfEntryContext): Promise<string | undefined> {
+  const { type = null, root = null, disable_templating = null } = entry;
+  const silent = { ...context, warn: () => {}, ignoreKeys: () => {} };
+  try {
+    return (await readConfEntry({ id: 'closed', type, root, disable_templating }, silent)).folder;
+  } catch (error) {
+    if (error instanceof ConfEntryError) return undefined;
+    throw error;
+  }
+}
+
 function requireType(name: string | undefined): ConfSourceType {
   if (name === undefined) throw new ConfEntryError('"type" is missing.');
   const type = CONF_SOURCE_TYPES.get(name);

@@ -11,7 +11,13 @@ import { type ConfiguredSource, type FileSourceConf, namesPrivateRole } from '..
 import { SOURCE_ID_PATTERN } from '../file-sources.js';
 import { FileSourceTemplate } from '../own/template.js';
 import { isWithin } from '../source-folder.js';
-import { type ConfEntry, type ConfEntryContext, describeConfEntry, readConfEntry } from './conf-entry.js';
+import {
+  type ConfEntry,
+  type ConfEntryContext,
+  describeConfEntry,
+  findEntryFolder,
+  readConfEntry,
+} from './conf-entry.js';
 import { ConfEntryError, type ConfTextPart, listUserFields, parseConfText } from './conf-text.js';
 
 export interface FileSourceConfOptions {
@@ -51,23 +57,26 @@ export async function loadFileSourceConf(options: FileSourceConfOptions, text?: 
   const secretFiles = new Set(file === undefined ? [] : [file]);
   const results: (PlacedEntry & { result: ConfiguredSource | FileSourceTemplate | ConfEntryError })[] = [];
   const taken = new Set(options.takenIds);
+  const leftOut: (string | undefined)[] = [];
   for (const { entry, place } of [...(isImplied ? [implied] : []), ...entries]) {
     const { id, uriRoot } = describeConfEntry(entry).identity;
     const names = [id, uriRoot ?? ''].filter(Boolean);
-    if (names.some((name) => taken.has(name))) {
-      problems.add('error', place, 'An earlier source has the same id, or is of the same stock type. It is left out.');
-      continue;
-    }
-    for (const name of names) taken.add(name);
     const context: ConfEntryContext = {
       ...{ environment: options.environment, userFolder, secretFiles, folder: dirname(file ?? '.') },
       warn: (message) => problems.add('warning', place, message),
       ignoreKeys: (keys) => problems.addIgnoredKeys(place, keys),
     };
+    if (names.some((name) => taken.has(name))) {
+      problems.add('error', place, 'An earlier source has the same id, or is of the same stock type. It is left out.');
+      leftOut.push(await findEntryFolder(entry, context));
+      continue;
+    }
+    for (const name of names) taken.add(name);
     const result = await readConfEntry(entry, context).catch((error: unknown) => {
       if (error instanceof ConfEntryError) return error;
       throw error;
     });
+    if (result instanceof ConfEntryError) leftOut.push(await findEntryFolder(entry, context));
     results.push({ entry, place, result });
   }
 
@@ -96,7 +105,12 @@ export async function loadFileSourceConf(options: FileSourceConfOptions, text?: 
       if (unproven.length > 0) problems.add('warning', place, formatUnprovenNames(unproven));
     }
   }
-  return { ...conf, secretFiles: [...secretFiles], problems: problems.list() };
+  const closedFolders: string[] = [];
+  for (const folder of leftOut) {
+    // A folder that contains the node's own, such as the root, would hide what jobs need.
+    if (folder !== undefined && (await findOverlap({ folder }, ownPaths)) === undefined) closedFolders.push(folder);
+  }
+  return { ...conf, closedFolders, secretFiles: [...secretFiles], problems: problems.list() };
 }
 
 /** Whether a source without rules contains the folder of one that is restricted or personal. */

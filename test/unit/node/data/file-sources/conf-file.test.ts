@@ -180,6 +180,15 @@ it('lists the folders and the files with secrets that jobs must not see', async 
   ]);
 });
 
+it("hides the folder of an entry that is left out, unless it contains the node's own", async () => {
+  const text = `
+- {type: posix, id: a, root: /srv/patients, require_roles: clinic}
+- {type: posix, id: a, root: /srv/home/$user.username}
+- {type: posix, id: b, root: /, writable: perhaps}
+- {type: webdav, id: c, root: /srv/remote}`;
+  expect((await openCatalog(text, {})).exposedFolders).toEqual(['/srv/patients', '/srv/home']);
+});
+
 it('offers an entry with preferences as a template whose host is checked', async () => {
   const { templates, sources } = await load(`
 - type: webdav
