@@ -32,6 +32,9 @@ export interface EnrolmentsDeps {
   clock: Pick<Clock, 'now'>;
 }
 
+/** Each return adds two entries to the institution's log, which is never shortened. */
+export const COURSE_DEPARTURES_MAX = 20;
+
 export class Enrolments {
   constructor(private readonly deps: EnrolmentsDeps) {}
 
@@ -47,15 +50,17 @@ export class Enrolments {
 
   /**
    * Joins a course. Repeating it changes nothing.
-   * @throws `courses/not-started`, `courses/ended`, `courses/full`, `courses/unreachable`
+   * @throws `courses/not-started`, `courses/ended`, `courses/full`, `courses/left-often`, `courses/unreachable`
    */
   async join({ course, log }: FoundCourse, account: string): Promise<void> {
     const now = this.deps.clock.now();
     const obstacle = findJoinObstacle(course, account, now);
     if (obstacle) throw obstacle;
-    await this.deps.log.append(account, (view) =>
-      hasJoined(course, view) ? [] : [createDraftEntry('enrolment.saved', { id: course.id, joinedAt: now })],
-    );
+    await this.deps.log.append(account, (view) => {
+      if ((view.get('enrolment', course.id)?.departures ?? 0) >= COURSE_DEPARTURES_MAX)
+        throw courseErrors('left-often', { max: COURSE_DEPARTURES_MAX });
+      return hasJoined(course, view) ? [] : [createDraftEntry('enrolment.saved', { id: course.id, joinedAt: now })];
+    });
     await this.send(log, { course: course.id, account, secret: course.secret });
   }
 
@@ -64,11 +69,12 @@ export class Enrolments {
    * @throws `courses/unreachable`, after the consent has been withdrawn
    */
   async leave({ course, log }: FoundCourse, account: string): Promise<void> {
-    await this.deps.log.append(account, (view) =>
-      view.get('enrolment', course.id)?.joinedAt
-        ? [createDraftEntry('enrolment.saved', { id: course.id, joinedAt: null })]
-        : [],
-    );
+    await this.deps.log.append(account, (view) => {
+      const enrolment = view.get('enrolment', course.id);
+      if (!enrolment?.joinedAt) return [];
+      const departures = (enrolment.departures ?? 0) + 1;
+      return [createDraftEntry('enrolment.saved', { id: course.id, joinedAt: null, departures })];
+    });
     await this.send(log, { course: course.id, account });
   }
 

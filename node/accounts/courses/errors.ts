@@ -24,6 +24,11 @@ export const courseErrors = defineErrors('courses', {
     say: 'All places in this course are taken.',
     mend: 'Ask your trainer whether places can be added.',
   },
+  'left-often': {
+    kind: 'conflict',
+    say: 'You have left this course {max} times, and cannot join it again.',
+    mend: 'Tell your trainer if you need the resources of the course.',
+  },
   'bad-dates': {
     kind: 'bad-request',
     say: 'The end of the course ({end}) must be after its start, and in the future.',

@@ -67,6 +67,8 @@ export const courseRecordKind = defineRecordKind<CourseRecord, CourseFields>()({
 export interface EnrolmentRecord extends AccountLogRecordBase {
   /** The time from which the course's trainers may see the user's jobs. Null once the user has left. */
   joinedAt: number | null;
+  /** How often the user has left the course. */
+  departures?: number;
 }
 
 export const enrolmentRecordKind = defineRecordKind<EnrolmentRecord, Pick<EnrolmentRecord, 'joinedAt'>>()({
@@ -74,7 +76,11 @@ export const enrolmentRecordKind = defineRecordKind<EnrolmentRecord, Pick<Enrolm
   entries: {
     'enrolment.saved': defineLogEntryType({
       said: "gives or withdraws the user's consent that a course's trainers see the states of jobs",
-      schema: z.object({ id: entityId, joinedAt: timestampSchema.nullable() }),
+      schema: z.object({
+        id: entityId,
+        joinedAt: timestampSchema.nullable(),
+        departures: z.number().int().nonnegative().optional(),
+      }),
       patches: (payload) => [createUpsertPatch('enrolment', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',

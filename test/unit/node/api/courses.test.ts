@@ -1,5 +1,6 @@
 /** Tests the API of courses, what a report reveals, and what it costs. */
 import { afterEach, expect, it, vi } from 'vitest';
+import { COURSE_DEPARTURES_MAX } from '../../../../node/accounts/courses/enrolments.js';
 import { accountErrors } from '../../../../node/accounts/errors.js';
 import { createCourseServices } from '../../../../node/app/course-services.js';
 import { buildImportedJob } from '../../../../node/data/model-store/imported-jobs.js';
@@ -69,6 +70,19 @@ it('a tally names no tool that a user has named, and reads only the accounts tha
   expect((await courseTally.tally(found.course.id, accounts)).tools[0]?.counts).toEqual({ new: 4 });
   expect(reads.mock.calls.map(([account]) => account)).toEqual([accounts[1]]);
   reads.mockRestore();
+});
+
+it('a user cannot join and leave without end', async () => {
+  const { core, user } = await openTestApi();
+  const [jobs, toolbox] = [{ local: () => undefined }, { tool: () => undefined }];
+  const { courses, enrolments } = createCourseServices(core, { jobs, toolbox, siteUrl: () => '' });
+  const { account } = await user('ada');
+  const found = await courses.create({ name: 'RNA', end: Date.parse(END) });
+  for (let n = 0; n < COURSE_DEPARTURES_MAX; n += 1) {
+    await enrolments.join(found, account);
+    await enrolments.leave(found, account);
+  }
+  await expect(enrolments.join(found, account)).rejects.toMatchObject({ code: 'courses/left-often' });
 });
 
 it('a draining node still erases a participant', async () => {
