@@ -5,6 +5,7 @@
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { NODE_DATABASE_NAMESPACES } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
@@ -151,7 +152,10 @@ export class UserAdministration {
   async erase(account: string): Promise<void> {
     const { accounts } = this.deps;
     await accounts.admins.revoke(account);
-    await accounts.vouched.release(account);
+    await accounts.vouched.release(account).catch((error: unknown) => {
+      // A draining node cannot write the institution's log, and must still erase. An erased user's record opens nothing.
+      if (!isDomainError(error, 'accounts/institution-frozen')) throw error;
+    });
     await accounts.roles.removeUser(account);
     await accounts.quotas.removeUser(account);
     await accounts.visitors.signedUp(account);

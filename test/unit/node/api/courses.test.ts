@@ -95,3 +95,12 @@ it('a draining node still erases a participant', async () => {
   await courses.erase(account);
   expect(append).toHaveBeenCalledOnce();
 });
+
+it("a draining node still erases a directory's user", async () => {
+  const { core, user } = await openTestApi();
+  const { account } = await user('ada');
+  await core.accounts.vouched.confirm(account, { source: 'ldap', subject: 'ada' });
+  const append = vi.spyOn(core.institutions, 'append').mockRejectedValueOnce(accountErrors('institution-frozen'));
+  await core.accounts.administration.erase(account);
+  expect(append).toHaveBeenCalledOnce();
+});
