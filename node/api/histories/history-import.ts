@@ -22,7 +22,7 @@ import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, releaseUploadedFiles } from '../http/form-body.js';
 import { parseRequestInput } from '../http/validation.js';
 import { serializeJobSummary } from '../serializers/job.js';
-import { getCallerFileSources } from '../uploads/allowed-sources.js';
+import { loadCallerFileSources } from '../uploads/allowed-sources.js';
 import { resumableUploadRefSchema } from '../uploads/fetch-request.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
 
@@ -165,7 +165,7 @@ async function obtainArchiveFile(
   const bytes = isFileSourceUri(planned.url)
     ? readFromFileSource(
         getFileSourceDeps(deps),
-        parseFileSourceUri(await getCallerFileSources(deps, { account }, [planned.url]), planned.url),
+        parseFileSourceUri(await loadCallerFileSources(deps, { account }, [planned.url]), planned.url),
         limits,
       )
     : download({ clock }, planned, { ...limits, privateHosts });

@@ -1,6 +1,10 @@
 /** Returns the file sources that a caller may use. Routes must not read the options, which include restricted sources. */
 import { FileSourceCatalog } from '../../data/file-sources/catalog.js';
-import type { OfferedFileSource } from '../../data/file-sources/file-sources.js';
+import {
+  type FileSource,
+  filterAllowedFileSources,
+  type OfferedFileSource,
+} from '../../data/file-sources/file-sources.js';
 import type { ApiDeps } from '../http/context.js';
 
 export type FileSourceAccessDeps = Pick<ApiDeps, 'options' | 'fileSourceCatalog'> & Partial<Pick<ApiDeps, 'accounts'>>;
@@ -23,10 +27,19 @@ export function getFileSourceCatalog({
 }
 
 /** Pass the `uris` that a request names, so that the caller's other sources are left untouched. */
-export function getCallerFileSources(
+export function loadCallerFileSources(
   deps: FileSourceAccessDeps,
   { account }: { account?: string | undefined },
   uris?: readonly string[],
 ): Promise<OfferedFileSource[]> {
   return getFileSourceCatalog(deps).sourcesFor(account, uris);
+}
+
+/** @deprecated Knows only `uploads.fileSources`. Use `loadCallerFileSources`. */
+export function getCallerFileSources(
+  { options, accounts }: FileSourceAccessDeps,
+  { account }: { account?: string | undefined },
+): FileSource[] {
+  const user = account === undefined ? undefined : accounts?.membershipsOf(account);
+  return filterAllowedFileSources(options['uploads.fileSources'], user ?? NO_MEMBERSHIPS);
 }

@@ -20,7 +20,7 @@ import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
-import { getCallerFileSources } from './allowed-sources.js';
+import { loadCallerFileSources } from './allowed-sources.js';
 
 type Plugin = components['schemas']['BrowsableFilesSourcePlugin'] | components['schemas']['FilesSourcePlugin'];
 type Entry = components['schemas']['RemoteFile'] | components['schemas']['RemoteDirectory'];
@@ -73,7 +73,7 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
     if (request.caller.via === 'visitor' && isWebClient(request)) return [];
     const caller = requireSignedInUser(request);
     const query = parseRequestInput(pluginsQuery, request.query);
-    return (await getCallerFileSources(deps, caller))
+    return (await loadCallerFileSources(deps, caller))
       .filter(({ isHidden, browsable = true }) => !isHidden && (browsable || !query.browsable_only))
       .filter(
         (source) =>
@@ -89,7 +89,7 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
       const query = parseRequestInput(listQuery, request.query);
       const isStock = !query.target.includes('://');
       const target = STOCK_TARGETS.get(query.target) ?? query.target;
-      const sources = await getCallerFileSources(deps, caller, [target]);
+      const sources = await loadCallerFileSources(deps, caller, [target]);
       if (isStock && sources.length === 0) {
         throw uploadErrors('not-offered', {
           what: `Browsing files in "${query.target.slice(0, 50)}"`,
@@ -111,7 +111,7 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
   app.post('/api/remote_files', async (request): Promise<components['schemas']['CreatedEntryResponse']> => {
     const caller = requireSignedInUser(request);
     const { target, name } = parseRequestInput(folderBody, request.body);
-    const sources = await getCallerFileSources(deps, caller, [target]);
+    const sources = await loadCallerFileSources(deps, caller, [target]);
     const parent = parseFileSourceUri(sources, target);
     const place = parseFileSourceUri(
       sources,

@@ -21,7 +21,7 @@ import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { type FileSourceAccessDeps, getCallerFileSources, getFileSourceCatalog } from './allowed-sources.js';
+import { type FileSourceAccessDeps, getFileSourceCatalog, loadCallerFileSources } from './allowed-sources.js';
 
 export interface FileSourceFileToImport {
   uri: string;
@@ -155,7 +155,7 @@ class Expansion {
       };
     }
     const { url: ____, ...others } = rest;
-    const place = parseFileSourceUri(await getCallerFileSources(this.deps, this.caller, [uri]), uri);
+    const place = parseFileSourceUri(await loadCallerFileSources(this.deps, this.caller, [uri]), uri);
     const found = await listFileSourceFolder(getFileSourceDeps(this.deps), place, true);
     this.files += found.length;
     if (this.files > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();

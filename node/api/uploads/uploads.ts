@@ -24,7 +24,7 @@ import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { serializeCollectionDetailed } from '../serializers/collection.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
-import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
+import { type FileSourceAccessDeps, loadCallerFileSources } from './allowed-sources.js';
 import { planFetchTargets, resumableUploadRefSchema } from './fetch-request.js';
 import { expandServerFileTargets } from './server-files.js';
 import { rewriteTusResponse } from './tus-responses.js';
@@ -136,7 +136,7 @@ export async function resolveUploadItems(
   files: Map<string, UploadedFile>,
 ): Promise<UploadJobItem[]> {
   const uris = listSourceUris(planned);
-  const sources = await getCallerFileSources(deps, caller, uris);
+  const sources = await loadCallerFileSources(deps, caller, uris);
   if (uris.some((uri) => uri.startsWith(USER_FOLDER_URI)) && !findUriSource(sources, USER_FOLDER_URI))
     throw uploadErrors('not-offered', {
       what: 'Uploading by FTP',

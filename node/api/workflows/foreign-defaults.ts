@@ -12,7 +12,7 @@ import type { NormalizedInvocationRequest } from '../../workflows/invocations/re
 import { findStepTool } from '../../workflows/invocations/step-tool.js';
 import { getStepStatesBeforeRun } from '../../workflows/invocations/validate-steps.js';
 import { findWithheldLink } from '../../workflows/withheld-links.js';
-import { type FileSourceAccessDeps, getCallerFileSources } from '../uploads/allowed-sources.js';
+import { type FileSourceAccessDeps, loadCallerFileSources } from '../uploads/allowed-sources.js';
 
 /**
  * Rejects a default that another author wrote, if it names stored data or a restricted file source. `completed` has the
@@ -36,7 +36,7 @@ export async function rejectForeignDefaults(
     addDefaults(inputs, given?.inputs, (step) => step);
     for (const [step, values] of Object.entries(parameters)) addDefaults(values, given?.parameters[step], () => step);
   }
-  const open = await getCallerFileSources(deps, {});
+  const open = await loadCallerFileSources(deps, {});
   let own: ReadonlySet<string> | undefined;
   for (const [value, step] of defaults) {
     // Without a `src` other than `url`, the default is a download, and an id in it is only a part of a name.
