@@ -117,6 +117,8 @@ export type JobRunWorkload =
       /** Whether every output is validated against its datatype. */
       validates?: boolean;
       links?: JobInputFileLink[];
+      /** For a batch job, one input in each added storage folder. The job fails if its machine lacks one. */
+      storageProbes?: string[];
       /** Absolute path of the HOME folder for tools that use a shared one. */
       sharedHome?: string;
       /** The administrator's shell code to run before the command. The job fails if this code fails. */
@@ -472,6 +474,8 @@ export function getJobRunFolderPaths(folder: string) {
     entered: `${folder}/tmp/.entered`,
     /** Marker file that is created if the `setUp` script fails. */
     setUpFailed: `${folder}/tmp/.set_up_failed`,
+    /** Marker file that is created if the job's machine lacks a storage folder. */
+    storageMissing: `${folder}/tmp/.storage_missing`,
     /**
      * Log in which an isolated run's shell reports a signal that killed the tool, since bubblewrap does not pass it on.
      */

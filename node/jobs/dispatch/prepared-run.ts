@@ -20,6 +20,7 @@ import type { JobDestination } from '../destination.js';
 import { adaptSpecForInteractiveTool } from '../interactive/interactive-run.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
 import type { DataTableRowList } from '../isolation/reference-files.js';
+import { pickStorageProbes } from '../isolation/staged-inputs.js';
 import type { SpooledUploadItem } from '../job.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
@@ -276,6 +277,7 @@ export async function prepareJobRun(
   // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
   const isIsolated = isolation || batchIsolation || isClusterLoan || (place !== undefined && deps.isolation?.isWanted);
   const credentials = tool.credentials && deps.toolCredentials?.buildEnvironment(view, tool, job.credentials ?? []);
+  const storageProbes = run.batch !== undefined && place === undefined ? pickStorageProbes(reads) : [];
   const work: JobRunWorkload = {
     kind: 'command',
     command,
@@ -283,6 +285,7 @@ export async function prepareJobRun(
     outputs,
     ...(collections.length > 0 ? { collections } : {}),
     ...(links.length > 0 ? { links } : {}),
+    ...(storageProbes.length > 0 ? { storageProbes } : {}),
     ...(command.home === 'shared' && !isIsolated ? { sharedHome } : {}),
     ...(place ? { place: addEngineArguments(place, destination?.engineArguments) } : {}),
     ...(isolation ? { isolation } : {}),

@@ -73,6 +73,14 @@ export function planInputStaging(
   return { groups, single: blobs.filter((blob) => !staged.has(dirname(dirname(blob)))) };
 }
 
+/** Picks one input in each added storage folder, which a cluster's machine may not have mounted. */
+export function pickStorageProbes(blobs: Iterable<string>): string[] {
+  const byFolder = new Map([...blobs].map((blob) => [dirname(dirname(blob)), blob] as const));
+  return [...byFolder]
+    .filter(([folder]) => basename(folder).startsWith(STORAGE_SUBFOLDER_PREFIX))
+    .map(([, blob]) => blob);
+}
+
 /** An added storage folder may be read-only or unmounted. */
 function canStageIn(blobFolder: string): boolean {
   try {

@@ -183,6 +183,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     sharedHome: z.string().optional(),
     validates: z.boolean().optional(),
     setUp: z.string().optional(),
+    storageProbes: texts.optional(),
     hasWrapperEnvironment: z.boolean().optional(),
     renamedPrograms: textsByName.optional(),
     environment: textsByName.optional(),

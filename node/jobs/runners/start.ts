@@ -3,7 +3,7 @@
  * administrator's set-up code, and writes the required files to the run's folder.
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-folders.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
@@ -122,6 +122,10 @@ export function describeLaunchFailure(
       : '';
     return `The container for this tool (${engine}, ${image}) could not be started${reason}.${hint}`;
   }
+  if (work.storageProbes !== undefined && existsSync(paths.storageMissing)) {
+    const remedy = "Ask the administrator to mount it at the same path on the cluster's machines.";
+    return `The job could not read its inputs: ${lastLine(lastWords())}. ${remedy}`;
+  }
   if (work.setUp !== undefined && existsSync(paths.setUpFailed)) {
     const errorLine = lastLine(lastWords());
     return `The programs of this tool could not be set up on this node${errorLine === '' ? '' : `: ${errorLine.replace(/\.$/, '')}`}.`;
@@ -144,6 +148,12 @@ export function isVanishedMountError(reason: string): boolean {
 function writeSetUp(spec: JobRunSpec, work: ToolCommandWorkload, { script, purpose }: JobScriptLaunchRequest): string {
   const paths = getJobRunFolderPaths(spec.folder);
   const lines: string[] = [];
+  // A missing input must not go unnoticed, as it would in the first command of a pipeline.
+  for (const input of purpose === 'tool' ? (work.storageProbes ?? []) : []) {
+    const problem = quoteForShell(`the storage folder ${dirname(dirname(dirname(input)))} is missing on `);
+    const fail = `echo ${problem}"$(uname -n)" >&2; : >${quoteForShell(paths.storageMissing)}; exit 1`;
+    lines.push(`[ -f ${quoteForShell(input)} ] || { ${fail}; }`);
+  }
   if (work.setUp !== undefined) {
     writeFileWithoutFollowingLink(paths.setUp, work.setUp);
     const failed = quoteForShell(paths.setUpFailed);

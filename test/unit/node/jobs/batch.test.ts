@@ -2,12 +2,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ActiveJobRun } from '../../../../node/jobs/handler/active-run.js';
 import { waitForRunExit } from '../../../../node/jobs/handler/follow-run.js';
 import { determineToolExit } from '../../../../node/jobs/handler/tool-exit.js';
+import { pickStorageProbes } from '../../../../node/jobs/isolation/staged-inputs.js';
 import {
   getJobRunStateFilePath,
   getJobRunStateFolder,
@@ -19,7 +20,11 @@ import { buildAllocationExports } from '../../../../node/jobs/runners/batch-allo
 import { HtcondorBatchSystem } from '../../../../node/jobs/runners/htcondor.js';
 import { BATCH_SYSTEM_OOM_SHELL_HOOKS } from '../../../../node/jobs/runners/resource-limits.js';
 import { SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
-import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
+import {
+  describeLaunchFailure,
+  prepareLaunchCommand,
+  type ToolCommandWorkload,
+} from '../../../../node/jobs/runners/start.js';
 import { buildSupervisorScript } from '../../../../node/jobs/runners/supervisor.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -127,6 +132,24 @@ describe('a batch job whose processes are killed one by one', () => {
     const script = buildSupervisorScript(spec, { start, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: false });
     spawnSync('/bin/sh', ['-c', script], { stdio: 'ignore', timeout: 20_000 });
     expect(readJobRunMarkerFiles(spec.folder).stopped).toBe('signal');
+  });
+});
+
+describe('a batch job without isolation', () => {
+  it.each([true, false])("starts its tool only if its machine has the inputs' storage folder: %s", (isMounted) => {
+    const spec = createSpec();
+    const [input, script] = [join(spec.folder, 'disk/blobs-1/aa/input'), join(spec.folder, 'tool.sh')];
+    for (const folder of [dirname(input), getJobRunFolderPaths(spec.folder).temporary])
+      mkdirSync(folder, { recursive: true });
+    if (isMounted) writeFileSync(input, '');
+    writeFileSync(script, `cat ${input} | cat; echo ran`);
+    const storageProbes = pickStorageProbes(['/shared/blobs/aa/other', input]);
+    const work = { ...(spec.work as ToolCommandWorkload), storageProbes };
+    const { argv } = prepareLaunchCommand(spec, work, { script, cwd: spec.folder, environment: {}, purpose: 'tool' });
+    const { status, stdout, stderr } = spawnSync('/bin/sh', argv.slice(1), { encoding: 'utf8' });
+    expect([stdout, describeLaunchFailure(spec, work, { exitCode: status, lastWords: () => stderr })]).toEqual(
+      isMounted ? ['ran\n', undefined] : ['', expect.stringContaining(`${spec.folder}/disk is missing on`)],
+    );
   });
 });
 
