@@ -384,6 +384,8 @@ export class JobDispatcher {
       return { ...(await prepareJobRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
       if (isOutOfSpaceError(error)) return decideNextDispatchStep(item, { is: 'noted', start: 'failed' });
+      // An input may have gone with its disk since the check. The job then waits for the file.
+      if (!this.events.mayRun(item, view)) return decideNextDispatchStep(item, { is: 'noted', start: 'refused' });
       return { do: 'end', as: isUnrunnableOnThisNodeError(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }

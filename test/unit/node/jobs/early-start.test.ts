@@ -1,4 +1,6 @@
 /** Tests that a job that can start immediately needs only one commit, and does not overtake earlier jobs. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { JobStartThrottle } from '../../../../node/jobs/dispatch/start-throttle.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
@@ -74,6 +76,28 @@ describe('the start of a job', () => {
     expect(await attempts((await fixture.submit('true', { input: first.output })).job)).toEqual([]);
     fixture.jobs.lock(true);
     expect(await attempts((await fixture.submit('true')).job)).toEqual([]);
+  });
+
+  it('waits for an input that is lost while the job is prepared', async () => {
+    const first = await fixture.submit('true');
+    await fixture.fake.until(1);
+    const file = join(fixture.folder, 'made');
+    writeFileSync(file, 'made\n');
+    const details = { peek: '', blurb: '', info: '', metadata: {} };
+    fixture.fake.finish(first.job, { outputs: [{ name: 'out', state: 'ok', extension: 'txt', file, ...details }] });
+    await fixture.ended(first.job);
+    let isLost = false;
+    vi.spyOn(fixture.toolbox, 'prepare').mockImplementationOnce(() => {
+      isLost = true;
+      vi.spyOn(fixture.blobs, 'has').mockReturnValue(false);
+      throw new Error('The blob is not on this node.');
+    });
+    const { job } = await fixture.submit('cat $in', { input: first.output });
+    const state = await fixture.until(async () => {
+      const isWaiting = isLost && fixture.jobs.local(job)?.state === 'waiting';
+      return isWaiting ? 'waiting' : (await fixture.view()).get('job', job)?.outcome?.state;
+    });
+    expect(state).toBe('waiting');
   });
 
   it('is spaced out for queued jobs while submissions are backed up, and resumes by itself', async () => {
