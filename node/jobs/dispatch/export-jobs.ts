@@ -66,7 +66,7 @@ export class ExportJobs {
 
   /** Starts the export of a job whose inputs are on this node, unless it is running. */
   begin(item: TrackedJob, mayStart: boolean): void {
-    const { keeper, background, clock, log } = this.deps;
+    const { keeper, background, clock } = this.deps;
     if (this.running.has(item.job)) return;
     keeper.move(item, 'waiting', mayStart ? 'preparing the export' : 'this node is not starting jobs at the moment');
     if (!mayStart) return;
@@ -78,12 +78,12 @@ export class ExportJobs {
       until: stop.signal,
       details: { job: item.job },
       pass: async (signal) => {
-        if (run === undefined && !(await keeper.verifyInputs(item))) {
+        run ??= await this.transferIfIntact(item, signal);
+        if (run === undefined) {
           this.abort(item.job);
           keeper.wake([item.job]);
           return 'done';
         }
-        run ??= await this.transfer(item, await log.view(item.account), signal);
         try {
           await this.finish(item, run, signal);
         } catch (error) {
@@ -100,6 +100,14 @@ export class ExportJobs {
   abort(job: string): void {
     this.running.get(job)?.abort();
     this.running.delete(job);
+  }
+
+  /** Returns undefined if an input must be fetched first. It can also go missing with its disk during the transfer. */
+  private async transferIfIntact(item: TrackedJob, signal: AbortSignal): Promise<ExportRun | undefined> {
+    const { keeper, log } = this.deps;
+    if (!(await keeper.verifyInputs(item))) return undefined;
+    const run = await this.transfer(item, await log.view(item.account), signal);
+    return run.failure === undefined || (await keeper.verifyInputs(item)) ? run : undefined;
   }
 
   private async transfer(item: TrackedJob, view: AccountView, signal: AbortSignal): Promise<ExportRun> {
