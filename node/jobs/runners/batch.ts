@@ -82,6 +82,8 @@ export const BATCH_SYSTEM_TIMING_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs
 
 /** How long a finished run waits for its final state, before accounting and the job's messages decide. */
 const FINAL_STATE_WAIT_MS = 3_600_000;
+/** How many cancellations are repeated after one job list, so that they do not crowd out other commands. */
+const REPEATED_CANCELS_MAX = 4;
 
 interface Listing {
   /** Monotonic time at which the job list was requested from the batch system. */
@@ -101,6 +103,8 @@ export class BatchSystemJobRunner implements JobRunner {
   private readonly since = new Map<string, number>();
   /** Monotonic time at which the supervisor in each run's folder was first seen to have finished. */
   private readonly doneAt = new Map<string, number>();
+  /** The names of the cancelled jobs that the system may still have, because it can miss a cancellation. */
+  private readonly unwanted = new Set<string>();
   private readonly closing = new AbortController();
 
   constructor(
@@ -117,6 +121,7 @@ export class BatchSystemJobRunner implements JobRunner {
     const supervision = { start, prologue, afterExports, fence: BATCH_SYSTEM_OOM_SHELL_HOOKS, isRemote: true };
     writeFileSync(script, buildSupervisorScript(spec, supervision), { mode: 0o600 });
     expectFileSizes(spec);
+    this.unwanted.delete(nameOf(spec));
     const job: BatchSystemJobSpec = {
       name: nameOf(spec),
       script,
@@ -183,7 +188,9 @@ export class BatchSystemJobRunner implements JobRunner {
   async release(spec: JobRunSpec, id: string): Promise<void> {
     this.since.delete(spec.folder);
     this.doneAt.delete(spec.folder);
-    if (this.findListed(spec, id)?.needsRemoval || !readJobRunMarkerFiles(spec.folder).isDone) this.cancel(spec, id);
+    if (!this.findListed(spec, id)?.needsRemoval && readJobRunMarkerFiles(spec.folder).isDone) return;
+    this.unwanted.add(nameOf(spec));
+    this.cancel(spec, id);
   }
 
   close(): void {
@@ -243,7 +250,15 @@ export class BatchSystemJobRunner implements JobRunner {
       .then((listing) => {
         this.listing = listing;
         this.isListing = false;
+        if (listing.jobs !== undefined && this.unwanted.size > 0) this.cancelAgain([...listing.jobs.values()]);
       });
+  }
+
+  private cancelAgain(listed: readonly BatchSystemJobStatus[]): void {
+    const left = listed.filter(({ name, needsRemoval }) => needsRemoval && this.unwanted.has(name));
+    this.unwanted.clear();
+    for (const { name } of left) this.unwanted.add(name);
+    for (const { id, name } of left.slice(0, REPEATED_CANCELS_MAX)) this.deps.system.cancel(id, name).catch(() => {});
   }
 }
 

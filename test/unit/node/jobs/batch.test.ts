@@ -119,6 +119,31 @@ describe('an HTCondor job whose id a schedd without its queue gave to another', 
   });
 });
 
+describe('an HTCondor job whose removal the schedd missed', () => {
+  it('is removed when a later list still shows it', async () => {
+    const [cancelled, other, clock] = [createSpec(), createSpec(), new ManualClock()];
+    const ads: { ClusterId: number; GalaxyRun: string; JobStatus: number }[] = [];
+    const removals: string[] = [];
+    const system = new HtcondorBatchSystem(async ([program, ...words]) => {
+      if (program === 'condor_q') return { exitCode: 0, stdout: JSON.stringify(ads), said: '' };
+      if (program === 'condor_rm') {
+        removals.push(words.at(-1) ?? '');
+        return NO_RESPONSE;
+      }
+      const name = words.find((word) => word.startsWith('batch_name='))?.split('=')[1] ?? '';
+      const id = ads.push({ ClusterId: ads.length + 1, GalaxyRun: name, JobStatus: 1 });
+      return { exitCode: 0, stdout: `${id}.0 - ${id}.0`, said: '' };
+    });
+    const runner = new BatchSystemJobRunner({ clock, system });
+    for (const spec of [cancelled, other])
+      await runner.start(spec, { argv: [], environment: {} }, { signal: new AbortController().signal, tell() {} });
+    await runner.release(cancelled, '1');
+    await runner.state(other, '2');
+    await setImmediate();
+    expect(removals).toEqual(Array(2).fill(`GalaxyRun == "${ads[0]?.GalaxyRun}"`));
+  });
+});
+
 describe('a batch job whose processes are killed one by one', () => {
   it('counts as interrupted, and not as short of space, if the copy of a log is first', () => {
     const spec = createSpec();
