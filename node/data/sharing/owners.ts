@@ -173,8 +173,12 @@ export class SharedItemOwnerLookup {
     await this.deps.otherHomes?.().refreshPublished();
   }
 
-  async find<K extends ShareableItemKind>(kind: K, id: string): Promise<ShareableItemWithOwner<K> | undefined> {
-    const view = await this.viewWith(id);
+  async find<K extends ShareableItemKind>(
+    kind: K,
+    id: string,
+    reader?: ItemReader,
+  ): Promise<ShareableItemWithOwner<K> | undefined> {
+    const view = await this.viewWith(id, reader);
     const record = view?.get(kind, id);
     return view && record ? { account: view.account, view, record } : undefined;
   }

@@ -80,7 +80,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
   async readable(reader: UserRequestingDataAccess, id: string): Promise<ShareableItemWithOwner<K>> {
     const mine = reader.view?.get(this.kind, id);
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
-    const found = await this.owners.find(this.kind, id);
+    const found = await this.owners.find(this.kind, id, reader);
     if (found === undefined) throw this.errors.notFound(id);
     if (!mayReadShareable(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
     auditNonOwnerRead(this.deps.community, reader, found.view, this.kind, id);

@@ -22,9 +22,9 @@ interface Item {
   how: keyof typeof LISTS;
 }
 
-async function clientAt(scene: SimScenarioDriver, at: NodeMachine) {
+async function clientAt(scene: SimScenarioDriver, at: NodeMachine, name = at.name.toLowerCase()) {
   const { world } = scene;
-  const user = await scene.user(at.name.toLowerCase(), at);
+  const user = await scene.user(name, at);
   const key = await world.until(user.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
   let node = at;
   const call = (method: string, path: string, body?: object) =>
@@ -201,12 +201,15 @@ it("a home that restarts cut off serves an item's owner, and others once it reac
     const { home, old, owner } = await setUp(scene);
     const { id } = old.find(({ kind, how }) => kind === 'histories' && how === 'published') as Item;
     const visit = () => world.until((scene.web as SimHttpServers).browser(home)('GET', `/api/histories/${id}`));
+    const admin = await clientAt(scene, home, 'grace');
+    await world.until(home.ask(({ accounts }) => accounts.grantAdmin(admin.user.account as string)));
+    await world.pass(10_000);
     world.coordinator.kill();
     home.kill();
     const reconnect = scene.cutOff(home);
     await scene.restart(home);
     await world.pass(20_000);
-    await owner.ok('GET', `histories/${id}`);
+    for (const reader of [owner, admin]) await reader.ok('GET', `histories/${id}`);
     expect((await visit()).status).toBe(503);
     reconnect();
     await world.pass(60_000);
