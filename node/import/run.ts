@@ -6,17 +6,14 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buildImportedServerDraft } from '../../protocol/account/kinds/imported.js';
-import { INDEXED_BLOBS_MAX } from '../../protocol/blobs/blob-index.js';
-import { describeError } from '../../protocol/runtime/errors.js';
-import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { isSignUpOpenToAnyone } from '../accounts/admission/policy.js';
-import { DIRECTORY_CALLS_PER_ACCOUNT, GalaxyAccountImporter } from './accounts/account-importer.js';
+import { GalaxyAccountImporter } from './accounts/account-importer.js';
 import { importLibraries } from './accounts/libraries.js';
 import { importRights } from './accounts/rights.js';
 import { createImportedRoles } from './accounts/roles.js';
 import { formatUserMapping } from './accounts/user-mapping.js';
 import {
-  DIRECTORY_CALLS_PER_SECOND,
   type ImportedUserPlan,
   LIBRARY_ACCOUNT_ROW,
   listNewAccounts,
@@ -26,16 +23,10 @@ import { AccountComparer, type AccountComparison, COMPARED_AMOUNTS } from './com
 import type { GalaxyImportContext, ImportFinding, ImportUnit, UserImportPart } from './context.js';
 import { importRunErrors } from './errors.js';
 import { createDatasetFileSource, type GalaxyFileSource } from './files/file-source.js';
-import { type DatasetFileProbe, estimateFileImportMs } from './files/totals.js';
+import type { DatasetFileProbe } from './files/totals.js';
 import { bringAccountHome, finishImport } from './finish.js';
 import { assertRoomToHold, holdImportedAccounts } from './holding.js';
-import {
-  countOpenItems,
-  type GalaxyTableMarks,
-  listChangedTables,
-  measureDatabaseAge,
-  readTableMarks,
-} from './old-server.js';
+import { type GalaxyTableMarks, measureDatabaseAge, readTableMarks } from './old-server.js';
 import { type PreparedImport, withPreparedImport } from './preparation.js';
 import { ImportProgressReporter } from './progress.js';
 import { reconcileDrafts } from './reconcile.js';
@@ -47,9 +38,10 @@ import { importVisualizations } from './records/visualizations.js';
 import { importWorkflows } from './records/workflows.js';
 import { ImportReportWriter, replaceFile } from './report.js';
 import type { GalaxyImportDeps, ImportProgress, ImportRequest } from './request.js';
+import { summariseImportRun } from './run-summary.js';
 import { applyGalaxySetup, type GalaxySetupReport, planGalaxySetup } from './setup/galaxy-setup.js';
 import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
-import { describeRules, formatImportSummary, type ImportSummary } from './summary.js';
+import { formatImportSummary, type ImportSummary } from './summary.js';
 import { AccountUnitWriter, readIfIntact, type UnitTotals } from './units.js';
 import type { RemovalOptions } from './vanished.js';
 
@@ -63,9 +55,6 @@ const USER_PARTS: Record<string, UserImportPart> = {
   preferences: importPreferences,
 };
 const USERS_PER_PAGE = 500;
-/** An entry is also stored as a record and in indexes, and takes this long to write. See `npm run bench -- import`. */
-const STORED_BYTES_PER_ENTRY_BYTE = 3;
-const MS_PER_ENTRY = 0.25;
 
 /** A preview, and the end of an interrupted finish, have no summary. */
 export type ImportResult = { text: string[]; isMatched: boolean } & Partial<ImportSummary>;
@@ -189,7 +178,12 @@ class GalaxyImportRun {
     );
     await this.bringData();
     progress.begin('writing the report');
-    return this.conclude(await this.summarise({ setup, rights, probe, conflicts }));
+    const { files, units, amounts, differingUsers, note } = this;
+    const results = { setup, rights, probe, conflicts, files, units, amounts, differingUsers };
+    const isOpenToStrangers = this.isOpenToStrangers();
+    return this.conclude(
+      await summariseImportRun(deps, { ...this.inputs, ...results, isDryRun, isOpenToStrangers, note }),
+    );
   }
 
   private readonly note = (finding: ImportFinding): void => {
@@ -341,85 +335,6 @@ class GalaxyImportRun {
       if (!context.isFinal && !comparer.hasIgnoredRows) await writer.saveComparison(comparer.amounts);
     });
     return comparer.amounts;
-  }
-
-  private async summarise(
-    results: Pick<ImportSummary, 'setup' | 'rights'> & { probe: DatasetFileProbe; conflicts: string | undefined },
-  ): Promise<ImportSummary> {
-    const { deps, isDryRun, units, amounts } = this;
-    const { request, plan, state, settings, database, schema, marks, report, folder, open } = this.inputs;
-    const { setup, rights, probe, conflicts } = results;
-    const changed =
-      request.finish && !isDryRun
-        ? listChangedTables(marks, await readTableMarks(await open(settings.databaseUrl)))
-        : [];
-    const elapsedMs = Math.round(deps.clock.monotonic() - this.inputs.startedAt);
-    const needs = isDryRun ? await this.estimate(elapsedMs, setup.bytes, probe) : undefined;
-    const shared = { published: 0, byLink: 0 };
-    if (!settings.requiresSignIn)
-      await readIfIntact('published items', this.note, async () =>
-        Object.assign(shared, await countOpenItems(database)),
-      );
-    const unsettled = Object.entries({ ...report.temporary, 'entry-invalid': report.counts['entry-invalid'] ?? 0 })
-      .filter(([, count]) => count > 0)
-      .map(([rule, count]) => `${count} × ${rule}`);
-    const missing =
-      unsettled.length > 0 && `Some data ${isDryRun ? 'would be' : 'is'} missing: ${unsettled.join(', ')}.`;
-    const problems = [
-      isDryRun && this.isOpenToStrangers() && describeError(importRunErrors('open-registration')),
-      conflicts &&
-        `The address or name of ${pluralise(plan.conflicts.length, 'user')} cannot be used. Decide in a copy of ${conflicts}, and give it with --mapping.`,
-      needs &&
-        needs.bytes > needs.freeBytes &&
-        `The import may need ${formatBytes(needs.bytes - needs.freeBytes)} more than is free. See --in-place and \`galaxy-node storage add\`.`,
-      isDryRun &&
-        deps.blobs.usage().blobs + this.files.totals().newFiles > INDEXED_BLOBS_MAX &&
-        `The import may exceed the ${INDEXED_BLOBS_MAX} different files that a node can store.`,
-      !isDryRun && missing,
-      changed.length > 0 &&
-        `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,
-    ];
-    const warnings = [
-      ...probe.warnings,
-      isDryRun && missing,
-      this.files.totals().missing > 0 &&
-        'Files are read with the permissions of the user that the node runs as. If they have moved, give --path OLD=NEW.',
-      state.hosts.length === 0 &&
-        "galaxy.yml does not name the server's address. Give it with --host, so that its links are told apart from those of other servers.",
-    ];
-    const name = join(folder, isDryRun ? 'dry-run' : 'report');
-    const { server, file, hosts, runs: run } = state;
-    return {
-      ...{ server, file, schema, hosts, run, isDryRun, isInNetwork: deps.isInNetwork, isFinished: false },
-      isMatched: !problems.some(Boolean),
-      problems: problems.filter((text) => typeof text === 'string'),
-      warnings: warnings.filter((text) => typeof text === 'string'),
-      users: { imported: plan.users.size, conflicts: plan.conflicts.length, differing: this.differingUsers },
-      ...{ rights, amounts, files: this.files.totals(), units, setup, elapsedMs, ...(needs && { needs }) },
-      shared,
-      findings: report.counts,
-      rules: describeRules(report.counts),
-      report: { json: `${name}.json`, text: `${name}.txt`, ...(conflicts && { conflicts }) },
-    };
-  }
-
-  private async estimate(readingMs: number, setupBytes: number, probe: DatasetFileProbe) {
-    const { clock, passwords, blobs, isInNetwork } = this.deps;
-    const totals = this.files.totals();
-    const newUsers = [...this.inputs.plan.users.values()].filter(({ state }) => state.account === undefined).length;
-    const before = clock.monotonic();
-    await passwords.hash('a password to time');
-    const userMs = Math.max(
-      clock.monotonic() - before,
-      isInNetwork ? (1000 * DIRECTORY_CALLS_PER_ACCOUNT) / DIRECTORY_CALLS_PER_SECOND : 0,
-    );
-    return {
-      bytes: totals.neededBytes + setupBytes + STORED_BYTES_PER_ENTRY_BYTE * this.units.entryBytes,
-      freeBytes: blobs.room(),
-      ms: Math.round(
-        readingMs + newUsers * userMs + this.units.entries * MS_PER_ENTRY + estimateFileImportMs(totals, probe),
-      ),
-    };
   }
 
   /** Writes the report before finishing, which cannot be repeated, and again to say that it has happened. */

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { isMap, isScalar, parseDocument } from 'yaml';
+import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
 import { parseGalaxyDatabaseUrl } from './database-url.js';
 import { galaxySourceErrors } from './errors.js';
 import type { GalaxyServerSettings } from './server.js';
@@ -68,7 +69,7 @@ export async function readGalaxyServerSettings(
   };
 }
 
-export const isTrue = (value: unknown) => /^(?:true|yes|on|1)$/i.test(String(value).trim());
+export const isTrue = (value: unknown) => parseXmlBoolean(String(value), false);
 const isSection = (value: unknown): value is Section =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
