@@ -15,8 +15,11 @@ export interface FileSourceDeps extends UrlDownloadDeps {
   idleMs?: number | undefined;
 }
 
-/** A local file, or a stream that is opened only when it is needed, and may be opened again. */
-export type FileSourceContent = { file: string } | { open: () => AsyncIterable<Uint8Array>; size?: number | undefined };
+/** A stream that is opened only when it is needed, and may be opened again. */
+export interface FileSourceContent {
+  open: () => AsyncIterable<Uint8Array>;
+  size?: number | undefined;
+}
 
 export interface FileSourceStat {
   isFolder: boolean;
@@ -27,8 +30,6 @@ export interface FileSourceStat {
 export interface MeteredContent {
   size: number | undefined;
   read(): AsyncIterable<Uint8Array>;
-  /** Set for a local file. A driver that reads it without `read` calls `report` instead. */
-  file: string | undefined;
   /** Restarts the idle deadline, and reports the progress if it is given. */
   report(progress?: { sent: number; size: number | undefined }): void;
 }

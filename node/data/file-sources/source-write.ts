@@ -1,6 +1,4 @@
 /** Writes one file through any driver: stages it, verifies its size and then commits it. */
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
 import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
@@ -12,7 +10,6 @@ import type { TransferRecord } from './transfer-record.js';
 export const WRITE_IDLE_MS = 5 * 60_000;
 const DISCARD_MS = 15_000;
 const SETTLE_MS = 3000;
-const FILE_CHUNK_BYTES = 2 ** 20;
 
 export interface FileSourceWriteOptions {
   /** Must be the same when a transfer is repeated, and differ between transfers. It may cover several paths. */
@@ -69,7 +66,7 @@ export class FileSourceWrite {
     const { writer, record } = this.deps;
     await record.update({ partialName: this.options.partialName });
     const size = await this.watch(async (signal, idle) => {
-      const metered = await meterContent(content, idle, this.options.onProgress);
+      const metered = meterContent(content, idle, this.options.onProgress);
       const stored = await writer.stage(path, metered, signal);
       const sent = metered.getCompleteSize();
       if (stored === sent) return stored;
@@ -79,7 +76,7 @@ export class FileSourceWrite {
     });
     await record.update({ size });
     if (!(await this.watch((signal) => writer.commit(path, signal)))) {
-      // A repeat must not take the other file for its own.
+      // A repeat must not mistake the other file for this transfer's.
       await record.update({ size: undefined });
       throw fileSourceErrors('exists', { uri: this.uri });
     }
@@ -112,13 +109,13 @@ export class FileSourceWrite {
   }
 }
 
-async function meterContent(
+function meterContent(
   content: FileSourceContent,
   idle: IdleDeadline,
   onProgress: FileSourceWriteOptions['onProgress'],
-): Promise<MeteredContent & { getCompleteSize(): number | undefined }> {
-  const size = 'file' in content ? (await stat(content.file)).size : content.size;
-  let completeSize = 'file' in content ? size : undefined;
+): MeteredContent & { getCompleteSize(): number | undefined } {
+  const { size } = content;
+  let completeSize: number | undefined;
   const report: MeteredContent['report'] = (progress) => {
     idle.restart();
     if (progress !== undefined) onProgress?.(progress.sent, progress.size);
@@ -127,9 +124,7 @@ async function meterContent(
     let bytes = 0;
     // A server finishes when it has the announced size, but the stream can still fail after its last byte.
     const heldBack: Uint8Array[] = [];
-    const stream: AsyncIterable<Uint8Array> =
-      'file' in content ? createReadStream(content.file, { highWaterMark: FILE_CHUNK_BYTES }) : content.open();
-    const chunks = stream[Symbol.asyncIterator]();
+    const chunks = content.open()[Symbol.asyncIterator]();
     try {
       for (;;) {
         idle.restart('the data to export did not arrive');
@@ -151,6 +146,5 @@ async function meterContent(
     completeSize = bytes;
     yield* heldBack;
   }
-  const file = 'file' in content ? content.file : undefined;
-  return { size, file, read, report, getCompleteSize: () => completeSize };
+  return { size, read, report, getCompleteSize: () => completeSize };
 }

@@ -49,9 +49,9 @@ export class RcloneWriter implements FileSourceWriter {
   }
 
   async stage(path: string, content: MeteredContent, signal: AbortSignal): Promise<number> {
-    const file = await this.openAsFile(path, content, signal);
+    const file = await this.spoolIfNeeded(path, content, signal);
     try {
-      const size = file === undefined ? content.size : (content.size ?? (await file.stat()).size);
+      const size = file === undefined ? content.size : (await file.stat()).size;
       const input = file
         ? { input: file.fd, onBytes: (bytes: number) => content.report({ sent: Math.min(bytes, size ?? bytes), size }) }
         : { input: content.read(), onBytes: () => content.report() };
@@ -129,13 +129,12 @@ export class RcloneWriter implements FileSourceWriter {
     }
   }
 
-  /** Opens a local file, which rclone then reads without this process. A server that cannot stream needs one. */
-  private async openAsFile(
+  /** Assembles content of unknown size in a local file for rclone to read, unless the server accepts a stream. */
+  private async spoolIfNeeded(
     path: string,
     content: MeteredContent,
     signal: AbortSignal,
   ): Promise<FileHandle | undefined> {
-    if (content.file !== undefined) return open(content.file);
     if (content.size !== undefined || (await this.canStream(path, signal))) return undefined;
     const folder = await createScratchFolder(this.deps);
     // The file has no name while it is in use, so a crash frees its space.

@@ -68,9 +68,8 @@ describe.each(Object.entries(SERVERS))('%s', (_, start) => {
   it("writes, lists and reads under the source's root, and keeps existing files", async () => {
     const server = await stopAfterTest(start());
     const client = new SourceClient(buildRemoteSource(server, { root: 'lab' }));
-    const [content, file] = [randomBytes(3_000_000), join(createTestFolder(), 'local')];
-    writeFileSync(file, content);
-    await client.write(`run/${ODD_NAME}`, { file });
+    const content = randomBytes(3_000_000);
+    await client.write(`run/${ODD_NAME}`, { ...streamOf(content), size: content.length });
     await expectFailure(client.write(`run/${ODD_NAME}`, 'other'), 'exists');
     await client.createFolder('new');
     expect(await client.list('', true)).toEqual(['new/', 'run/', `run/${ODD_NAME}`]);
@@ -210,22 +209,24 @@ describe('a WebDAV server', () => {
 
   it('gets no further bytes from a node that was killed, and the repeat replaces the leftover', async () => {
     const server = await stopAfterTest(startWebDavServer(createTestFolder(), { flags: ['--bwlimit=100k'] }));
-    const { PATH, log } = recordRcloneCalls();
+    // The failed trial makes rclone read an assembled file, which unlike a pipe does not end with the node.
+    const { PATH, log } = recordRcloneCalls('case "$*" in *--size-only*) /bin/cat >/dev/null; exit 1;; esac');
     const client = new SourceClient(buildRemoteSource(server), { environment: { PATH } });
     const file = join(PATH, 'large');
     writeFileSync(file, Buffer.alloc(50_000_000));
     const script = `
       const { writeToFileSource } = await import('./node/data/file-sources/sources.js');
       const { systemClock: clock } = await import('./protocol/runtime/clock.js');
+      const { createReadStream } = await import('node:fs');
       const { deps, source, file } = JSON.parse(process.argv[1]);
       const options = { transferId: 'same', signal: new AbortController().signal };
-      await writeToFileSource({ ...deps, clock }, { source, path: 'a' }, { file }, options);`;
+      await writeToFileSource({ ...deps, clock }, { source, path: 'a' }, { open: () => createReadStream(file) }, options);`;
     const args = ['--input-type=module', '-e', script, JSON.stringify({ ...client, file })];
     const node = spawn(process.execPath, args, { cwd: join(packageRoot(), 'dist'), stdio: 'inherit' });
     onTestFinished(() => void node.kill());
     await eventually('the upload has begun', () => readdirSync(server.folder).length > 0);
     node.kill('SIGKILL');
-    const status = `/proc/${/^(\d+) rcat/m.exec(readFileSync(log, 'utf8'))?.[1]}/status`;
+    const status = `/proc/${/^(\d+) rcat --size=/m.exec(readFileSync(log, 'utf8'))?.[1]}/status`;
     await eventually('rclone has ended', () => !existsSync(status) || /zombie/.test(readFileSync(status, 'utf8')));
     await server.stop();
     await stopAfterTest(startWebDavServer(server.folder, { port: server.port }));
