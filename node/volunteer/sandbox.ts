@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { homedir, hostname, tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { isInside } from '../../protocol/runtime/paths.js';
 import type { ConfinedJobNeeds, JobConfinement } from '../jobs/dispatch/run-sandbox.js';
 import { PRIVATE_FOLDERS } from '../jobs/isolation/private-folders.js';
 import { findReferenceFiles, listReferenceFileWithIndexes } from '../jobs/isolation/reference-files.js';
@@ -21,13 +22,7 @@ import { listCondaPrefixes, SANDBOX_PROGRAM } from '../toolbox/requirements/requ
 import { listToolDigestFiles } from '../toolbox/tool-digest.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import { volunteerMachineErrors } from './errors.js';
-import {
-  findRealPath,
-  isInside,
-  listProgramFiles,
-  listSharedProgramFolders,
-  type ProgramLocations,
-} from './visible-paths.js';
+import { findRealPath, listProgramFiles, listSharedProgramFolders, type ProgramLocations } from './visible-paths.js';
 
 /** Entries of /etc that the programs of distributions need, besides those that every sandbox has. None is private. */
 const SETTINGS =

@@ -4,6 +4,7 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { isInside } from '../../protocol/runtime/paths.js';
 
 /** The folders beside `bin` from which its programs load their libraries and data. */
 const INSTALLATION_PARTS = ['bin', 'lib', 'lib64', 'libexec', 'share'];
@@ -17,10 +18,6 @@ export interface ProgramLocations {
   searchFolders: readonly string[];
   /** The folders in which people keep their files. */
   homes: readonly string[];
-}
-
-export function isInside(path: string, folder: string): boolean {
-  return path === folder || path.startsWith(folder.endsWith('/') ? folder : `${folder}/`);
 }
 
 /** Returns a path without links, or undefined if it does not exist or cannot be reached. */

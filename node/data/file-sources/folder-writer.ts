@@ -6,10 +6,11 @@ import { constants, existsSync } from 'node:fs';
 import { link, lstat, mkdir, open, realpath, rename, rm, unlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
+import { isInside } from '../../../protocol/runtime/paths.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FolderFileSource, formatFileSourceUri } from './file-sources.js';
 import type { FileSourceStat, FileSourceWriter, MeteredContent } from './source-access.js';
-import { isWithin, resolveSourceRoot } from './source-folder.js';
+import { resolveSourceRoot } from './source-folder.js';
 import { getParentPath } from './source-paths.js';
 
 const DESCRIPTORS = '/proc/self/fd';
@@ -123,7 +124,7 @@ async function useFolder<T>(
     try {
       // Without /proc, as on macOS, only the moment between this check and the next call is unprotected.
       const pinned = existsSync(DESCRIPTORS) ? join(DESCRIPTORS, String(handle.fd)) : await realpath(folder);
-      if (!isWithin(root, await realpath(pinned)))
+      if (!isInside(await realpath(pinned), root))
         throw fileSourceErrors('bad-path', { uri, reason: 'the path must stay inside the file source' });
       if (name === undefined) return await work(pinned);
       if (mode === 'create') await mkdir(join(pinned, name)).then(() => syncFolder(pinned), ignoring('EEXIST'));

@@ -4,7 +4,8 @@
  */
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
-import { join, resolve, sep } from 'node:path';
+import { join, resolve } from 'node:path';
+import { isInside } from '../../../protocol/runtime/paths.js';
 import { downloadTooLargeError, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import {
@@ -160,7 +161,7 @@ export async function rejectDataFolderOverlap(sources: readonly FileSource[], da
     if (!('folder' in source)) continue;
     const { id, folder } = source;
     const real = await realOf(folder);
-    if (isWithin(own, real) || isWithin(real, own)) throw fileSourceErrors('own-data', { id, folder });
+    if (isInside(real, own) || isInside(own, real)) throw fileSourceErrors('own-data', { id, folder });
   }
 }
 
@@ -183,7 +184,7 @@ async function resolveInside(
   try {
     const root = await resolveSourceRoot(source);
     const real = await realpath(join(root, path));
-    if (isWithin(root, real)) return { root, real };
+    if (isInside(real, root)) return { root, real };
   } catch (error) {
     throw toSourceError(error, uri, what);
   }
@@ -191,14 +192,10 @@ async function resolveInside(
   throw fileSourceErrors('not-there', { uri, what });
 }
 
-export function isWithin(root: string, path: string): boolean {
-  return path === root || path.startsWith(root.endsWith(sep) ? root : root + sep);
-}
-
 async function isShown(root: string, path: string, entry: Dirent): Promise<boolean> {
   if (!entry.isSymbolicLink()) return entry.isFile() || entry.isDirectory();
   const real = await realpath(path).catch(() => undefined);
-  return real !== undefined && isWithin(root, real);
+  return real !== undefined && isInside(real, root);
 }
 
 /** Returns the listing entry for a path, or undefined if the file or folder no longer exists. */

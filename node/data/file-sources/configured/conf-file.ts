@@ -5,12 +5,12 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { isNode, isSeq, LineCounter, parseDocument } from 'yaml';
+import { isInside } from '../../../../protocol/runtime/paths.js';
 import { type ConfigFilePlace, ConfigProblemCollector } from '../../../formats/config-problems.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
 import { type ConfiguredSource, type FileSourceConf, namesPrivateRole } from '../catalog.js';
 import { SOURCE_ID_PATTERN } from '../file-sources.js';
 import { FileSourceTemplate } from '../own/template.js';
-import { isWithin } from '../source-folder.js';
 import {
   type ConfEntry,
   type ConfEntryContext,
@@ -118,7 +118,7 @@ function exposesFolder(outer: ConfiguredSource, inner: ConfiguredSource): boolea
   if (outer === inner || !outer.isOpen || outer.folder === undefined || inner.folder === undefined) return false;
   const isPersonal = inner.userFields.length > 0;
   if (isPersonal && outer.userFields.length > 0 && outer.folder === inner.folder) return false;
-  return (isPersonal || !inner.isOpen) && isWithin(outer.folder, inner.folder);
+  return (isPersonal || !inner.isOpen) && isInside(inner.folder, outer.folder);
 }
 
 function formatUnprovenNames(names: FileSourceConfOptions['unprovenNames']): string {
@@ -144,7 +144,7 @@ function toClosedSource(entry: ConfEntry, { level }: ConfEntryError): Configured
 async function findOverlap(read: object, ownPaths: readonly string[]): Promise<ConfEntryError | undefined> {
   if (!('folder' in read) || typeof read.folder !== 'string') return undefined;
   const folder = await findRealPath(read.folder);
-  const own = ownPaths.find((path) => isWithin(path, folder) || isWithin(folder, path));
+  const own = ownPaths.find((path) => isInside(folder, path) || isInside(path, folder));
   return own === undefined ? undefined : new ConfEntryError(`Its folder would expose this node's own data (${own}).`);
 }
 

@@ -5,8 +5,9 @@ import type { ConfinedJobNeeds } from '../../../../node/jobs/dispatch/run-sandbo
 import type { DataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
 import type { Tool } from '../../../../node/toolbox/tool.js';
 import { VolunteerSandbox } from '../../../../node/volunteer/sandbox.js';
-import { isInside, listSharedProgramFolders } from '../../../../node/volunteer/visible-paths.js';
+import { listSharedProgramFolders } from '../../../../node/volunteer/visible-paths.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
+import { isInside } from '../../../../protocol/runtime/paths.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const scratch = scratchFolder();
