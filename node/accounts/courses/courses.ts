@@ -146,7 +146,7 @@ export class Courses {
       const { role, drafts = [] } = given.role === undefined ? {} : this.resolveRole(view, given.role);
       const fields = Object.entries({
         ...{ name: given.name, role, trainers, startsAt: given.start, endsAt: given.end, places: given.places },
-        // An administrator's consent to the rights of one role is none to those of another.
+        // The administrator granted the access rights of the former role, not those of the new one.
         grantsAccess: given.grants_access ?? (role !== undefined && role !== before.role ? false : undefined),
         secret: given.new_link ? randomHex(random, 16) : undefined,
       });

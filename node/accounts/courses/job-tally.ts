@@ -117,7 +117,7 @@ export class CourseJobTally {
     const rows = getSortedJobIndex(view)?.by('create_time') ?? Array.from(view.list('job'), toJobIndexRow);
     const toolNames = new Map<string, string>();
     for (const row of rows.slice(rows.findLastIndex(({ create_time }) => create_time < since) + 1).reverse()) {
-      // The jobs of a copied history are another user's, who has agreed to nothing.
+      // The jobs of a copied history belong to another user, who has not agreed to show them.
       if (row.isImported) continue;
       const tool = toolNames.get(row.tool) ?? this.nameTool(row.tool);
       toolNames.set(row.tool, tool);

@@ -248,7 +248,7 @@ export class VouchedUsers {
       const newIds = new Map<string, string>();
       const idFor = (key: string) => newIds.get(key) ?? (newIds.set(key, ids.next()).get(key) as string);
       const plan = () => planMemberships(accounts.rights.own(), { account: id, granted: before, groups, idFor });
-      // A grant is recorded before it is made, and forgotten after it is withdrawn, so a crash leaves none for ever.
+      // A grant is recorded before it is made, and its record is removed last, so a crash leaves no untracked role.
       let { granted } = plan();
       await this.save(id, { ...fields, granted: [...new Set([...before, ...granted])].sort() });
       await accounts.rights.update(() => {

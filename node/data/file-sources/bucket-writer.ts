@@ -90,7 +90,7 @@ export class BucketWriter implements FileSourceWriter {
     const { uploadId } = (await this.record.read()) ?? {};
     const key = this.source.prefix + path;
     if (uploadId) await this.send(path, { method: 'DELETE', key, query: { uploadId }, accepted: [404], signal });
-    // Stores also confirm the abortion of an upload that is already complete.
+    // Stores also report success for aborting an upload that is already complete.
     return false;
   }
 

@@ -1,7 +1,7 @@
 /**
- * This folder implements Galaxy's file sources: folders and S3 buckets, configured by the administrator, that users can
- * browse and import files from. This file defines their options and their URIs, `gxfiles://ID/path`. The path is not
- * URL-encoded, because clients send it back that way.
+ * This folder implements Galaxy's file sources: folders, S3 buckets and remote servers that users browse, import from
+ * and export to. This file defines their types, their options and their URIs, such as `gxfiles://ID/path`. The path is
+ * not URL-encoded, because clients send it back that way.
  */
 import { z } from 'zod';
 import { fileSourceErrors } from '../../remote/errors.js';

@@ -83,7 +83,7 @@ const shape = z.object({
       accept: jobRoutingNameListSchema,
       reject: jobRoutingNameListSchema,
     })
-    // Published files have stray keys without a value here, which say nothing.
+    // Published files have stray keys without a value here, which have no effect.
     .catchall(z.null({ error: 'is not one of require, prefer, accept and reject' }))
     .nullish(),
   rules: z.array(z.record(z.string(), z.unknown())).nullish(),

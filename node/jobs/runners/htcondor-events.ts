@@ -41,7 +41,7 @@ export function describeHold(reason: string, code: number): TerminatedJobRunStat
 export function describeRemoval(reason: string): TerminatedJobRunState {
   if (reason.startsWith(OWN_REMOVAL_REASON))
     return { is: 'gone', why: 'the node removed the job from HTCondor', isInterrupted: true };
-  // What a person writes, such as "memory upgrade", says nothing about the job.
+  // A reason that a person wrote, such as "memory upgrade", does not describe the job.
   const failure = /\(by user /.test(reason) ? 'unknown_error' : classifyPolicy(reason);
   return { is: 'gone', why: `it was removed from HTCondor (${shorten(reason)})`, failure };
 }

@@ -87,7 +87,7 @@ export class UserSources {
   /** Returns a source's form at this node, and its variables including the consent. */
   describe(account: string, record: UserSourceRecord): { form: TemplateForm; variables: TemplateVariables } {
     const { templateId, templateVersion: version, type } = record;
-    // The form of a template that is not this node's must not be taken for that of a namesake.
+    // A foreign template's form must not be mistaken for that of this node's template with the same id.
     const hasNamesake = this.resolver.templatesFor(account).some(({ definition }) => definition.id === templateId);
     const id = hasNamesake && !this.deps.isOwnUser(account) ? `${templateId}-${record.id}` : templateId;
     try {
