@@ -32,7 +32,7 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
   const run = (flags: CommonCliFlags, work: (ask: Ask, signal: AbortSignal) => Promise<void>) =>
     runInterruptible(
       async (signal) => {
-        await work((...request) => askNode(optionsOf(flags), signal, ...request), signal);
+        await work((...request) => runStorageCommand(optionsOf(flags), signal, ...request), signal);
         return 0;
       },
       { json: flags.json ?? false, interrupted: 'Interrupted. The node continues an emptying that has begun.' },
@@ -85,7 +85,7 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
     );
 }
 
-async function askNode(
+async function runStorageCommand(
   { folder, options: configured }: { folder: string; options: NodeOptions },
   signal: AbortSignal,
   ...[command, args = {}, onProgress = () => {}]: Parameters<Ask>

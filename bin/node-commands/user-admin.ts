@@ -112,7 +112,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
         const report = (await send(flags, 'user-recheck', {
           force: flags.force ?? false,
         })) as CommandResult<'user-recheck'>;
-        printResult(flags, report, () => recheckText(report));
+        printResult(flags, report, () => formatRecheckReport(report));
         return report.problems.length === 0 ? 0 : 1;
       }, flags),
     );
@@ -209,7 +209,7 @@ function quotaText(bytes: number | null): string {
   return bytes === null ? 'unlimited' : formatGalaxySize(bytes);
 }
 
-function recheckText({ checked, revoked, spared, problems }: CommandResult<'user-recheck'>): string[] {
+function formatRecheckReport({ checked, revoked, spared, problems }: CommandResult<'user-recheck'>): string[] {
   return [
     `Checked ${pluralise(checked, 'user')}.`,
     ...revoked.map((email) => `Revoked: ${sanitiseForDisplay(email)}`),

@@ -23,7 +23,7 @@ import { isDirectClientRequest } from '../http/administration.js';
 import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
 import { isPageLoad, setHomeUrlForMovedResponse, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiRouteDepsAndOptions } from '../http/route-file.js';
-import { getRequestHost, hasApiKeyInUrl, mayForwardPassword } from './requests.js';
+import { canForwardPassword, getRequestHost, hasApiKeyInUrl } from './requests.js';
 import { isInteractiveToolRequest } from './tool-origin.js';
 
 export type ForwardableBody = Pick<ReplayableRequestBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
@@ -49,7 +49,7 @@ export async function forwardToHomeNode(
   { prefersRelay = false } = {},
 ): Promise<boolean> {
   const { context, detour, request, body } = exchange;
-  if (!(await mayForwardPassword(request, context, user))) return false;
+  if (!(await canForwardPassword(request, context, user))) return false;
   const { clock } = context;
   const guide = detour.routes ?? detour.guide;
   const end = clock.monotonic() + ACCOUNT_ARRIVAL_WAIT_MS;

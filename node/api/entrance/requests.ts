@@ -87,7 +87,7 @@ export async function isNetworkWideUrlUnreachable(
 }
 
 /** Whether the request may be passed on to the account's home. It may not if it could contain an institution's password. */
-export async function mayForwardPassword(
+export async function canForwardPassword(
   request: FastifyRequest,
   context: ApiRouteDepsAndOptions,
   user: AccountIdOrLogin,
