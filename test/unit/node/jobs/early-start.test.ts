@@ -1,6 +1,6 @@
 /** Tests that a job that can start immediately needs only one commit, and does not overtake earlier jobs. */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { JobStartThrottle } from '../../../../node/jobs/dispatch/start-throttle.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
@@ -81,7 +81,9 @@ describe('the start of a job', () => {
   it('waits for an input that is lost while the job is prepared', async () => {
     const first = await fixture.submit('true');
     await fixture.fake.until(1);
-    const file = join(fixture.folder, 'made');
+    const work = fixture.fake.runs[0]?.spec.work;
+    const file = (work?.kind === 'command' && work.outputs[0]?.file) || '';
+    mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, 'made\n');
     const details = { peek: '', blurb: '', info: '', metadata: {} };
     fixture.fake.finish(first.job, { outputs: [{ name: 'out', state: 'ok', extension: 'txt', file, ...details }] });
