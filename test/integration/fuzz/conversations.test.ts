@@ -278,6 +278,7 @@ describe('a peer that sends arbitrary messages', () => {
       'directory',
       'log',
       'handover',
+      'course',
       'account',
       'catalog',
       'sharing',
