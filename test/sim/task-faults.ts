@@ -21,6 +21,9 @@ export const RARE_JOB_TASKS = {
   cancellation: ['finding the lender of a cancelled job'],
 } as const;
 
+/** Runs only when a node joins an institution that has keys. own-sources.test.ts makes it fail. */
+export const KEY_SHARING_TASK = "share an institution's keys";
+
 export class TaskFaults {
   /** The tasks that have begun a pass on this machine. */
   readonly seen = new Set<string>();

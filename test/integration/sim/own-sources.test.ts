@@ -3,6 +3,7 @@ import { afterAll, expect, it } from 'vitest';
 import type { UserSourceRecord, UserSourceSettings } from '../../../protocol/account/kinds/file-source.js';
 import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
+import { KEY_SHARING_TASK } from '../../sim/task-faults.js';
 import type { SimHttpServers } from '../../sim/web.js';
 import { scratchFolder } from '../../support/processes.js';
 import { WEBDAV_TEMPLATE, writeTemplates } from '../../support/source-templates.js';
@@ -148,7 +149,9 @@ it('the secrets of a standalone node reach each later node of its institution, t
       await scene.restart(first);
 
       const second = world.addNode(institution);
+      first.tasks.failsUntilReported.add(KEY_SHARING_TASK);
       await world.until(world.join(second));
+      await scene.until('the keys are shared after repeated failures', () => first.tasks.resumed.has(KEY_SHARING_TASK));
       await world.pass(10_000);
       expect(JSON.stringify(await world.until(first.command('drain', { dryRun: true })))).not.toContain('successor');
       await scene.drain(first);
