@@ -21,7 +21,7 @@ import { type GroupMapping, NO_GROUPS, planMemberships } from './memberships.js'
 
 /** A person as an institution's directory or proxy describes them. */
 export interface VouchedIdentity {
-  /** Who vouches. Subjects of different sources are different people. */
+  /** The identity provider: an LDAP directory or the proxy. A `subject` is unique only within its provider. */
   source: string;
   /** An id that the source never gives to another person. */
   subject: string;

@@ -23,7 +23,7 @@ const saved = z.object({
    * - `active`: claimed. `suspended`: no longer in the directory. `released`: an ordinary account again.
    */
   state: z.enum(['optional', 'expected', 'active', 'suspended', 'released']),
-  /** Who vouches, such as `ldap dc=example,dc=org`. */
+  /** The identity provider that authenticates the user, such as `ldap dc=example,dc=org`. */
   source: z.string().max(1024),
   /** SHA-256 of the person's identity at the source or, until the account is claimed, of its address. */
   subject: z.string().max(64),

@@ -166,7 +166,7 @@ function readSettings(values: ConfValues, type: ConfSourceType, scope: ConfTextS
   for (const [written, text] of Object.entries(values)) {
     const key = (Object.hasOwn(type.aliases ?? {}, written) && type.aliases?.[written]) || written;
     if (type.keys.some((known) => (known.endsWith('.') ? key.startsWith(known) : key === known))) {
-      // Of two spellings of one key, the later has effect.
+      // If an entry has both a key and its alias, the later one overrides the earlier, which is reported as ignored.
       ignored.push(...[spellings.get(key) ?? []].flat());
       spellings.set(key, written);
       const isPlain = isConfTrue(values.disable_templating) && text !== type.stock?.defaults[key];
