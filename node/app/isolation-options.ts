@@ -68,6 +68,32 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
   };
 }
 
+/**
+ * Returns a function that lists the client keys that auth_conf.xml names, or has named since the start. It reads the
+ * file by itself, because jobs start before the LDAP service does.
+ */
+export async function followLdapKeyFiles({
+  options,
+  live,
+}: Pick<NodeCore, 'options' | 'live'>): Promise<() => string[]> {
+  const keyFiles = new Set(await readLdapKeyFiles(options['accounts.authConf']));
+  live.prepare(['accounts.authConf'], async (next) => {
+    const files = await readLdapKeyFiles(next['accounts.authConf']);
+    return () => {
+      for (const file of files) keyFiles.add(file);
+    };
+  });
+  return () => [...keyFiles];
+}
+
+async function readLdapKeyFiles(file: string | null): Promise<string[]> {
+  if (!file) return [];
+  const { readAuthConf } = await import('../accounts/ldap/auth-conf.js');
+  // The LDAP service rejects a file that cannot be read, and says why.
+  const conf = await readAuthConf(file).catch(() => undefined);
+  return conf?.authenticators.flatMap(({ directory }) => directory?.keyFiles ?? []) ?? [];
+}
+
 function getSiblingLibraryFolders(programFolder: string): string[] {
   if (basename(programFolder) !== 'bin') return [];
   return ['lib', 'lib64', 'libexec', 'share'].map((name) => join(programFolder, '..', name));

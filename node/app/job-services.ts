@@ -21,7 +21,7 @@ import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 import type { FetchAccountBlob } from './data-services.js';
-import { getJobIsolationOptions } from './isolation-options.js';
+import { followLdapKeyFiles, getJobIsolationOptions } from './isolation-options.js';
 import { getJobLimits, loadJobRules, logJobRoutingProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
 
@@ -57,6 +57,7 @@ export async function createJobManager(
         executor: pool,
         coordinator: () => membership.record?.coordinator,
         storageFolders: () => blobs.folders?.hiddenPaths ?? [],
+        secretFiles: await followLdapKeyFiles(core),
         clock,
         log: logger,
       },

@@ -56,6 +56,8 @@ export interface JobIsolationDeps {
   coordinator(): string | undefined;
   /** The added storage folders, which change while the node runs. */
   storageFolders?(): readonly string[];
+  /** The secret files that a configuration file names, which change with a reload. */
+  secretFiles?(): readonly string[];
   clock: Clock;
   log: Pick<Logger, 'warn'>;
 }
@@ -159,6 +161,7 @@ export class JobIsolation implements LifecycleService {
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
       rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargetPaths(dataFolder)),
+      rulesFor('hidden', this.deps.secretFiles?.() ?? []),
       rulesFor('read', added.read),
       rulesFor('write', added.write),
       rulesFor('hidden', added.hidden, [dataFolder], this.deps.storageFolders?.() ?? []),

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../../node/app/core.js';
-import { getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
+import { followLdapKeyFiles, getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
 import { JobIsolation, type JobSandboxAccessNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
 import type { BubblewrapInfo } from '../../../../node/jobs/run-spec.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -22,7 +22,7 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
   return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
 }
 
-async function isolateJob(sources: string[], reference: string, more = {}, needs = {}) {
+async function isolateJob(sources: string[], reference: string, more = {}, needs = {}, deps = {}) {
   for (const name of ['node', ...sources]) mkdirSync(at(name), { recursive: true });
   const options = {
     'jobs.isolation': 'auto',
@@ -35,7 +35,7 @@ async function isolateJob(sources: string[], reference: string, more = {}, needs
   const folder = { path: at('node'), file: (name: string) => at(`node/${name}`) };
   const executor = { isolationSupport: () => ({}) as BubblewrapInfo };
   return new JobIsolation(
-    { executor, coordinator: () => undefined, clock: new ManualClock(), log: silentLogger },
+    { executor, coordinator: () => undefined, clock: new ManualClock(), log: silentLogger, ...deps },
     getJobIsolationOptions({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
   ).of({
     tool: { file: at('tools/tool.xml'), dataManager: {} },
@@ -65,6 +65,31 @@ it('exposes a file source that the job needs, unless it contains secrets', async
     'storage.sharedFolder': at('shared'),
   });
   expect(sources.map(access)).toEqual(['read', 'read', 'write', 'hidden', 'hidden']);
+});
+
+it('hides the client key that auth_conf.xml names, also after a reload', async () => {
+  const writeConf = (key: string) => {
+    const settings = {
+      server: 'ldaps://ldap.uni.example',
+      'ldap-options': `OPT_X_TLS_KEYFILE=${at(key)}`,
+      'bind-user': 'uid={username},dc=example',
+      'bind-password': '{password}',
+    };
+    const text = Object.entries(settings).map(([name, value]) => `<${name}>${value}</${name}>`);
+    const authenticator = `<authenticator><type>ldap</type><options>${text.join('')}</options></authenticator>`;
+    writeFileSync(at(key), 'key');
+    writeFileSync(at('auth_conf.xml'), `<auth>${authenticator}</auth>`);
+  };
+  const options = { 'accounts.authConf': at('auth_conf.xml') };
+  const prepare = vi.fn();
+  writeConf('first.key');
+  const secretFiles = await followLdapKeyFiles({ options, live: { prepare } } as unknown as NodeCore);
+  writeConf('second.key');
+  const apply = await prepare.mock.calls[0]?.[1](options);
+  apply();
+  const isolation = await isolateJob([], 'index', {}, {}, { secretFiles });
+  for (const key of ['first.key', 'second.key'])
+    expect(isolation?.rules.findLast(({ path }) => path === at(key))?.access).toBe('hidden');
 });
 
 it('exposes the libraries of an environment on the PATH', async () => {
