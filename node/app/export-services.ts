@@ -13,7 +13,9 @@ export function createExportTransfers(core: NodeCore, limits?: ExportTransfersOp
   const { clock } = core.runtime;
   const isOwnInstitution = (origin: string | undefined, account: string) => {
     if (origin === undefined) return core.isOwnUser(account);
-    const peers = [key.peerId, ...(membership.members?.list() ?? []).map(({ peerId }) => peerId)];
+    // The node at which the target was chosen may have been lost and revoked since.
+    const known = [...(membership.members?.list() ?? []), ...(membership.members?.revoked() ?? [])];
+    const peers = [key.peerId, ...known.map(({ peerId }) => peerId)];
     return peers.some((peer) => getShortNodeHash(peer) === origin && institutions.idOfNode(peer) === institutions.id);
   };
   return new ExportTransfers(
