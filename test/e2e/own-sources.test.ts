@@ -1,5 +1,6 @@
 /** Users' own file sources on one node, against real servers. The tests build on each other. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
@@ -219,6 +220,38 @@ it('a new address does not get the stored password, and a full server fails an e
   await send('PUT', path, { secret_name: 'password', secret_value: password });
   front.fault = FULL_FAULT;
   expect(await exportHistory(source)).toMatch(/FAILURE.*(full|space)/);
+});
+
+it('transfers wait for a slow server and recover, and a silent server gives the cause', async () => {
+  putFile('slow', 'reads.txt');
+  const server = await startWebDavServer(inScratch('slow'));
+  const front = await startFaultyFront(server.connection.url);
+  servers.push(server, front);
+  const variables = { url: front.url, login, writable: true };
+  const source = await send('POST', PATH, describeNew('webdav', variables, { password }));
+  const held = new Map<string, ServerResponse>();
+  front.fault = ({ method = '', url: path }, response) => {
+    if (path?.includes('silent')) return true;
+    if (!['GET', 'PUT'].includes(method) || held.has(method)) return false;
+    held.set(method, response);
+    return true;
+  };
+  const silent = list({ ...source, uri_root: `${source.uri_root}/silent` });
+  const exported = exportHistory(source);
+  const { id: history_id } = await send('POST', '/api/histories', { name: 'Slow' });
+  const elements = [{ src: 'url', url: `${source.uri_root}/reads.txt`, ext: 'txt' }];
+  await send('POST', '/api/tools/fetch', { history_id, targets: [{ destination: { type: 'hdas' }, elements }] });
+  await eventually('both transfers have reached the server', () => held.size === 2);
+  const { script } = new UpgradeTestUser('ada', ada.key, url);
+  const [dataset] = await script.contents(history_id);
+  expect(dataset?.state).toMatch(/queued|running/);
+  expect(readdirSync(inScratch('slow'))).toEqual(['reads.txt']);
+
+  for (const response of held.values()) response.destroy();
+  expect(await exported).toContain('SUCCESS');
+  expect(readdirSync(inScratch('slow')).sort()).toEqual(['h.tar.gz', 'reads.txt']);
+  expect(await script.waitForDataset(dataset?.id ?? '')).toMatchObject({ state: 'ok', file_size: 5 });
+  expect(await silent).toMatchObject(failure(/no progress for 60 seconds/));
 });
 
 itWithPrograms('rclone', 'weed')('a bucket takes an export after its two secrets were entered singly', async () => {
