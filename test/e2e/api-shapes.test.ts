@@ -1,5 +1,6 @@
 /** Type-checks a node's responses against Galaxy's API types, for every served endpoint that those types describe. */
 
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
@@ -16,6 +17,7 @@ import {
   type RecordedApiResponse,
   type ResponseTypeMismatch,
 } from '../support/response-types.js';
+import { writeFolderTemplate } from '../support/source-templates.js';
 import { getTestPassword } from '../support/stand-alone.js';
 
 /**
@@ -91,6 +93,14 @@ const USER_TOOL = {
   outputs: [{ name: 'out', type: 'data', format_source: null, format: 'txt', from_work_dir: 'out.txt' }],
 };
 
+const OWN_SOURCE = {
+  name: 'Shape of a source',
+  template_id: 'folder',
+  template_version: 0,
+  variables: {},
+  secrets: {},
+};
+
 /**
  * Returns the queries, headers and body to send to each endpoint. Unlisted endpoints get an empty body; a write request
  * that is rejected is not type-checked.
@@ -119,6 +129,8 @@ function buildRequestOptions({ things }: ApiFixtureUser): Record<string, Request
       body: { column_definitions, content: inBase64('Element Identifier,dose\n') },
     },
     'POST /api/dynamic_tools': { body: { representation: USER_TOOL } },
+    'POST /api/file_source_instances': { body: OWN_SOURCE },
+    'POST /api/file_source_instances/test': { body: OWN_SOURCE },
     'POST /api/histories': { body: { name: 'another' } },
     'POST /api/histories/{history_id}/contents': { body: { type: 'dataset', source: 'hda', content: dataset } },
     'POST /api/histories/{history_id}/contents/{type}s': { body: { source: 'hda', content: dataset } },
@@ -158,10 +170,11 @@ let fixture: AllRoutesFixture;
 let ada: ApiFixtureUser;
 
 beforeAll(async () => {
+  const templates = writeFolderTemplate(scratch.path);
   fixture = await startAllRoutesFixture({
     folder: join(scratch.path, 'node'),
     listen: getLoopbackAddress(3, 21),
-    more: ['--set', 'tools.userTools=everyone'],
+    more: ['--set', 'tools.userTools=everyone', '--set', `uploads.fileSourceTemplates=${templates}`],
   });
   ada = await fixture.newPerson('ada', { admin: true });
   const gone = await fixture.newPerson('gone');
@@ -174,6 +187,9 @@ beforeAll(async () => {
   ada.things.set('unprivileged_tools', tool.uuid);
   const added = await ada.send<{ id: string }>('POST', '/api/dynamic_tools', { representation: USER_TOOL });
   ada.things.set('dynamic_tools', added.id);
+  mkdirSync(join(scratch.path, 'files'));
+  const source = await ada.send<{ uuid: string }>('POST', '/api/file_source_instances', OWN_SOURCE);
+  ada.things.set('file_source_instances', source.uuid);
 });
 afterAll(async () => {
   await killAllPrograms();
