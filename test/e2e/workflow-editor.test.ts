@@ -110,8 +110,6 @@ describe('the workflow editor', () => {
     await page.click('#activity-workflow-run');
     expect(await runWith('1')).toEqual(['a\n', 'd\n']);
     await page.getByText('2 of 2 jobs complete.').waitFor();
-    // Galaxy's client stops redrawing the graph when the run has ended, sometimes before it has fetched the steps' jobs.
-    await page.reload();
     await page.getByText('2 jobs successful').waitFor();
     await browser.screenshot('2-ran');
     await page.click('[data-button-rerun]');
