@@ -6,6 +6,7 @@ import { accountErasureErrors } from '../../protocol/calls/erasure.js';
 import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { AccountEraser, type AccountErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { readEmailFromLog } from '../../protocol/erasure/log-rows.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
@@ -41,6 +42,13 @@ export function createNodeAccountErasureServices(core: NodeCore, domain: NodeFea
   const holder: AccountErasureHooks = {
     personalKeys: LOGIN_NAME_DB_NAMESPACES,
     forget: (account, signal) => eraseLocalState(core, domain, files, account, signal),
+    finishRecords: async (account) => {
+      if (isPaused()) return false;
+      await eraseMemberships(core, domain, account);
+      await removeErasedAccountFromShares({ log, leases: core.leases }, account);
+      // A drain that began meanwhile may have blocked the writes again.
+      return !isPaused();
+    },
     unsharedFiles: async (account, ...rest) =>
       isPaused() ? null : authorityFor(account).unsharedFiles(account, ...rest),
     isNeeded: (blob) => domain.judges.isNeeded(blob),
@@ -82,6 +90,11 @@ export function createNodeAccountErasureServices(core: NodeCore, domain: NodeFea
   return { eraser, files, untouched, isPaused, command };
 }
 
+async function eraseMemberships({ accounts }: NodeCore, { courses }: NodeFeatureServices, account: string) {
+  await accounts.administration.erase(account);
+  await courses?.erase(account);
+}
+
 async function eraseLocalState(
   core: NodeCore,
   domain: NodeFeatureServices,
@@ -89,12 +102,11 @@ async function eraseLocalState(
   account: string,
   signal: AbortSignal,
 ) {
-  const { store, log, accounts } = core;
+  const { store, log } = core;
   await core.leases.erase(account);
   await core.guests.forget(account);
   await core.localDirectory.erase(account);
-  await accounts.administration.erase(account);
-  await domain.courses?.erase(account);
+  await eraseMemberships(core, domain, account);
   domain.scheduler.release(account);
   await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
     await raceWithAbortSignal(domain.archiveExports.release(account), limit);
@@ -116,6 +128,9 @@ async function eraseLocalState(
   await deleteRows(store, NODE_DATABASE_NAMESPACES.unmerged, keyRangeForId(account));
   await deleteRows(store, NODE_DATABASE_NAMESPACES.jobNotices, {}, (_notice, owner) => owner === account);
   await store.commit([{ ns: NODE_DATABASE_NAMESPACES.repairedRoles, key: account, delete: true }]);
-  await removeErasedAccountFromShares({ log, leases: core.leases }, account);
+  await removeErasedAccountFromShares({ log, leases: core.leases }, account).catch((error: unknown) => {
+    // A drain can seal an owner's log for good, which must not keep the erased user's records. See `finishRecords`.
+    if (!isDomainError(error, 'log/sealed')) throw error;
+  });
   for await (const page of files.pages(account)) await domain.judges.release(page);
 }

@@ -34,6 +34,8 @@ export interface AccountErasureHooks {
   personalKeys: readonly string[];
   /** Stops the account's work and deletes its data outside the log. */
   forget(account: string, signal: AbortSignal): Promise<void>;
+  /** Repeats the writes to other logs that `forget` skips while they are read-only. Returns false if it must wait. */
+  finishRecords?(account: string): Promise<boolean>;
   /** Returns one page of the blobs that no other account references, or null if that cannot be determined yet. */
   unsharedFiles(account: string, after: string | undefined, signal: AbortSignal): Promise<string[] | null>;
   /** Whether any account currently needs the blob. Called under the blob store's deletion lock. */
@@ -143,6 +145,7 @@ export class AccountEraser implements LifecycleService {
 
   private async eraseFiles(account: string, signal: AbortSignal): Promise<boolean> {
     const { holder } = this.deps;
+    if ((await holder.finishRecords?.(account)) === false) return false;
     let isDone = true;
     let after: string | undefined;
     do {

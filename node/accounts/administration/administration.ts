@@ -152,12 +152,14 @@ export class UserAdministration {
   async erase(account: string): Promise<void> {
     const { accounts } = this.deps;
     await accounts.admins.revoke(account);
-    await accounts.vouched.release(account).catch((error: unknown) => {
-      // A draining node cannot write the institution's log, and must still erase. An erased user's record opens nothing.
+    try {
+      await accounts.vouched.release(account);
+      await accounts.roles.removeUser(account);
+      await accounts.quotas.removeUser(account);
+    } catch (error) {
+      // A draining node cannot write the institution's log, and must still erase. An erased user's rights open nothing.
       if (!isDomainError(error, 'accounts/institution-frozen')) throw error;
-    });
-    await accounts.roles.removeUser(account);
-    await accounts.quotas.removeUser(account);
+    }
     await accounts.visitors.signedUp(account);
     await this.deps.store.commit([{ ns: NODE_DATABASE_NAMESPACES.disabledGuests, key: account, delete: true }]);
   }
