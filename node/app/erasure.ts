@@ -129,7 +129,8 @@ async function eraseLocalState(
   await deleteRows(store, NODE_DATABASE_NAMESPACES.jobNotices, {}, (_notice, owner) => owner === account);
   await store.commit([{ ns: NODE_DATABASE_NAMESPACES.repairedRoles, key: account, delete: true }]);
   await removeErasedAccountFromShares({ log, leases: core.leases }, account).catch((error: unknown) => {
-    // A drain can seal an owner's log for good, which must not keep the erased user's records. See `finishRecords`.
+    // A drain can leave the log of a shared item's owner read-only. The erased user's records must still be deleted,
+    // so `finishRecords` retries the removal from the sharing lists later.
     if (!isDomainError(error, 'log/sealed')) throw error;
   });
   for await (const page of files.pages(account)) await domain.judges.release(page);

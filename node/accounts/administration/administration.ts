@@ -157,7 +157,8 @@ export class UserAdministration {
       await accounts.roles.removeUser(account);
       await accounts.quotas.removeUser(account);
     } catch (error) {
-      // A draining node cannot write the institution's log, and must still erase. An erased user's rights open nothing.
+      // A draining node cannot write the institution's log, but must still erase the user's data. The remaining
+      // memberships grant no access, because an erased user cannot sign in.
       if (!isDomainError(error, 'accounts/institution-frozen')) throw error;
     }
     await accounts.visitors.signedUp(account);

@@ -80,7 +80,7 @@ it("deletes a reader's records while the owner's log is sealed, and removes the 
       const { log, store, tombstones } = node.services.core;
       const draft = { type: 'history.shared', payload: { id, with: { [reader]: reader } } };
       await world.until(node.ask(() => log.append(owner, () => [draft])));
-      // A drain does this to an account that the directory lacks, and that therefore stays on the node.
+      // A drain leaves an account's log read-only if the directory lacks the account, because it cannot be moved.
       await world.until(node.ask(() => log.seal(owner)));
       await scene.erase(ada, node);
       expect(await world.until(readEmailFromLog(store, reader))).toBeUndefined();
