@@ -7,10 +7,10 @@ type Row = (string | number)[];
 
 const isInteger = (cell: string) => parseIntegerCell(cell) !== undefined;
 const isIntegerList = (cell: string) => cell === ',' || cell.replace(/,$/, '').split(',').every(isInteger);
-const isDataLine = (line: string) => !isBlankOrComment(line) && !/^(?:track|browser) /.test(line);
+export const isDataLine = (line: string) => !isBlankOrComment(line) && !/^(?:track|browser) /.test(line);
 const isAnything = () => true;
 /** Parses a coordinate. Returns NaN if the cell is missing or not an integer. */
-const position = (cell = '') => Number(parseIntegerCell(cell));
+export const parsePosition = (cell = '') => Number(parseIntegerCell(cell));
 const strandOf = (cell: string | undefined) => (cell === '-' ? '-' : '+');
 
 /** The checks of a strict BED file, one for each of its twelve columns. */
@@ -75,7 +75,7 @@ export function intervalToBed(input: string, out: LineWriter, from: string, to: 
   }
   return convertLines(input, out, (cells, _, index) => {
     const sequence = cells[chrom - 1]?.replace(/^ +| +$/g, '');
-    const [first, last] = [position(cells[start - 1]), position(cells[end - 1])];
+    const [first, last] = [parsePosition(cells[start - 1]), parsePosition(cells[end - 1])];
     if (sequence === undefined || !(first <= last)) return undefined;
     const row = [sequence, first, last, cells[name - 1] ?? `region_${index}`, 0, strandOf(cells[strand - 1])];
     return [resized(row, width, index)];
@@ -103,7 +103,7 @@ export function bedToGff(input: string, out: LineWriter): string {
   out.write('##gff-version 2\n##bed_to_gff_converter.py\n');
   return convertLines(input, out, (cells, lineNumber) => {
     const [chrom = '', , , name, score = 0, strand = '+'] = cells;
-    const [start, end] = [position(cells[1]), position(cells[2])];
+    const [start, end] = [parsePosition(cells[1]), parsePosition(cells[2])];
     if (Number.isNaN(start + end)) return undefined;
     const feature = (type: string, from: number, to: number, group: string): Row => {
       return [chrom, 'bed2gff', type, from + 1, to, score, strand, '.', `${group};`];
@@ -118,9 +118,9 @@ export function bedToGff(input: string, out: LineWriter): string {
 function blocksOf(cells: string[]): [from: number, to: number][] {
   const [sizes = [], offsets = []] = cells.slice(10).map((list) => list.split(','));
   const blocks: [number, number][] = [];
-  while (blocks.length < position(cells[9])) {
-    const from = position(offsets[blocks.length]);
-    const to = from + position(sizes[blocks.length]);
+  while (blocks.length < parsePosition(cells[9])) {
+    const from = parsePosition(offsets[blocks.length]);
+    const to = from + parsePosition(sizes[blocks.length]);
     if (Number.isNaN(to)) break;
     blocks.push([from, to]);
   }
@@ -142,7 +142,7 @@ export function gffToBed(input: string, out: LineWriter): string {
   const close = () => [...(transcript ? [bedRow(transcript)] : []), ...waiting.splice(0)];
   const report = convertLines(input, out, (cells) => {
     const [chrom = '', , type = '', start, end, , strand, , attributes] = cells;
-    const block: [number, number] = [position(start) - 1, position(end)];
+    const block: [number, number] = [parsePosition(start) - 1, parsePosition(end)];
     if (attributes === undefined || block.some(Number.isNaN)) return undefined;
     const id = transcriptId(attributes);
     if (transcript?.name === id && transcript.chrom === chrom) {

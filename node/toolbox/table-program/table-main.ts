@@ -11,6 +11,7 @@ import { convertDelimiters, runTrimTool } from './characters.js';
 import { runComputeColumnsTool } from './compute.js';
 import { bedToFeatureIndex } from './feature-index.js';
 import { runFilterTool } from './filter.js';
+import { type GeneRegion, writeGeneParts } from './gene-parts.js';
 import { runTableGroupByTool } from './group.js';
 import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
 import { runJoinTool } from './join.js';
@@ -52,6 +53,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return fastaToTwoBit(input, out);
     case 'filter':
       return runFilterTool(input, out, parameters(), columnTypes());
+    case 'gene-parts':
+      return writeGeneParts(input, out, first as GeneRegion);
     case 'gff-to-bed':
       return gffToBed(input, out);
     case 'group':

@@ -65,6 +65,9 @@
 - id: group
   name: Join, Subtract and Group
   tools: [join1, comp1, Grouping1]
+- id: bxops
+  name: Operate on Genomic Intervals
+  tools: [gene2exon1]
 - id: stats
   name: Statistics
   tools: [Summary_Statistics1, Count1]

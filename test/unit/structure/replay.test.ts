@@ -239,6 +239,7 @@ const UNRELEASED_TOOLS: string[] = [
   'CONVERTER_ref_to_seq_taxomony',
   'CONVERTER_wiggle_to_interval_0',
   'export_remote',
+  'gene2exon1',
 ];
 
 it('every bundled tool has a case, and a recorded run that the node accepted', () => {

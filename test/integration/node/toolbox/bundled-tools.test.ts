@@ -98,6 +98,7 @@ describe('bundled tools', () => {
       'Text Manipulation',
       'Filter and Sort',
       'Join, Subtract and Group',
+      'Operate on Genomic Intervals',
       'Statistics',
       'FASTA/FASTQ',
       'SAM/BAM',
