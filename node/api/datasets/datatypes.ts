@@ -7,6 +7,7 @@ import { getAcceptingFormats } from '../../formats/datatypes/accepted-as.js';
 import { compositeFiles } from '../../formats/datatypes/composite.js';
 import type { Datatype, Datatypes } from '../../formats/datatypes/datatypes.js';
 import { getEdamLabel } from '../../formats/datatypes/edam-labels.js';
+import { getPreviewKind } from '../../formats/datatypes/preview-kind.js';
 import { listSniffedExtensions } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -15,6 +16,9 @@ import { booleanParam, parseRequestInput } from '../http/validation.js';
 type Schemas = components['schemas'];
 type Details = Schemas['DatatypeDetails'];
 type Mapping = Schemas['DatatypesMap'];
+
+/** The client shows datasets of this class in an `<img>` element that fits the panel, also in pages and reports. */
+const IMAGE_CLASS = 'galaxy.datatypes.images.Image';
 
 const listQuery = z.object({ extension_only: booleanParam.default(true), upload_only: booleanParam.default(true) });
 
@@ -27,7 +31,9 @@ export function datatypeRoutes(
   app.get('/api/datatypes', async (request): Promise<string[] | Details[]> => {
     const query = parseRequestInput(listQuery, request.query);
     const shown = listDatatypes(datatypes, query.upload_only);
-    return query.extension_only ? shown.map((datatype) => datatype.extension) : shown.map(details);
+    return query.extension_only
+      ? shown.map((datatype) => datatype.extension)
+      : shown.map((one) => details(datatypes, one));
   });
   app.get('/api/datatypes/mapping', async () => mapping(datatypes));
   app.get('/api/datatypes/types_and_mapping', async (request): Promise<Schemas['DatatypesCombinedMap']> => {
@@ -74,7 +80,9 @@ export function datatypeRoutes(
     );
   }
 
-  app.get('/api/datatypes/:datatype', async (request) => details(requireDatatype(datatypes, request.params)));
+  app.get('/api/datatypes/:datatype', async (request) =>
+    details(datatypes, requireDatatype(datatypes, request.params)),
+  );
   app.get('/api/datatypes/:datatype/visualizations', async (request) => {
     requireDatatype(datatypes, request.params);
     return [];
@@ -86,7 +94,7 @@ function listDatatypes(datatypes: Datatypes, uploadOnly: boolean): Datatype[] {
   return shown.sort((a, b) => (a.extension < b.extension ? -1 : 1));
 }
 
-function details(datatype: Datatype): Details {
+function details(datatypes: Datatypes, datatype: Datatype): Details {
   return {
     extension: datatype.extension,
     description: datatype.description,
@@ -104,7 +112,7 @@ function details(datatype: Datatype): Details {
         space_to_tab: false,
       })) ?? null,
     upload_warning: null,
-    display_behavior: /^(text|application\/json)/.test(datatype.mimetype) ? 'inline' : 'download',
+    display_behavior: getPreviewKind(datatypes, datatype.extension) ? 'inline' : 'download',
   };
 }
 
@@ -120,6 +128,7 @@ function mapping(datatypes: Datatypes): Mapping {
       const className = datatypes.get(format)?.className;
       if (className !== undefined) kinds[className] = true;
     }
+    if (getPreviewKind(datatypes, datatype.extension) === 'image') kinds[IMAGE_CLASS] = true;
   }
   return { ext_to_class_name: extToClass, class_to_classes: classes };
 }

@@ -15,15 +15,17 @@ import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { readBamAsText } from '../../formats/datatypes/bam-text.js';
 import { isCompositeDatatype } from '../../formats/datatypes/composite.js';
+import { getPreviewKind, isBamDatatype } from '../../formats/datatypes/preview-kind.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
+import { isCompressedFile, PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors, toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
 import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
-import { formatGalaxySize } from '../serializers/time.js';
 import { listExtraZipEntries } from './extra-files.js';
 import { sendHtmlPage } from './html-pages.js';
+import { binaryNotice, sendTextPreview } from './previews.js';
 
 const displayQuery = z.object({
   preview: booleanParam.optional(),
@@ -36,8 +38,6 @@ const displayQuery = z.object({
   ck_size: z.coerce.number().int().positive().optional(),
 });
 
-/** Maximum number of bytes in the preview of a text dataset. */
-const PREVIEW_BYTES_MAX = 1_000_000;
 const CHUNK_BYTES_MAX = 1_000_000;
 /** Maximum length of one line in the table viewer. A longer line is split across chunks. */
 const LINE_BYTES_MAX = 16_000_000;
@@ -57,7 +57,7 @@ const TEXTUAL = /^(text\/|application\/(json|xml|xhtml\+xml)|image\/svg\+xml)/;
  */
 const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
-type Uses = 'histories' | 'datasets' | 'options' | 'toolbox';
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'options' | 'toolbox';
 
 export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const paths = [
@@ -123,8 +123,7 @@ export async function sendDatasetContent(
   const { extension } = open.facts;
   if (query.offset !== undefined) {
     if (query.offset === END_OFFSET) return { ck_data: '', offset: END_OFFSET, data_line_offset: 0 };
-    if (!file && /(^|\.)bam$/.test(extension))
-      return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
+    if (!file && isBamDatatype(extension)) return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
     return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX, deps.options['api.strictGalaxy']);
   }
   const isZip = !file && !query.raw && wantsZip(request, extension, query.to_ext, deps.options['api.strictGalaxy']);
@@ -142,8 +141,16 @@ export async function sendDatasetContent(
   if (type.startsWith('text/html') && !attached && query.framed === undefined && isBrowserNavigation(request))
     return sendHtmlPage(deps, request, reply, view, open);
   if (query.preview && !attached) {
+    const kind = file ? undefined : getPreviewKind(deps.datatypes, extension);
+    // Browsers download CSV and hide the tags of XML, so they get all text as plain text. Scripts get its own type.
+    if (
+      kind === 'bam' ||
+      (kind === 'text' &&
+        (isBrowserNavigation(request) || !TEXTUAL.test(open.mimetype) || (await isCompressedFile(open))))
+    )
+      return sendTextPreview(request, reply, open, kind);
     if (!TEXTUAL.test(open.mimetype) && !INLINE.test(open.mimetype)) return binaryNotice(open, reply);
-    if (TEXTUAL.test(open.mimetype) && open.size > PREVIEW_BYTES_MAX) {
+    if (kind !== 'image' && TEXTUAL.test(open.mimetype) && open.size > PREVIEW_BYTES_MAX) {
       reply.header('x-content-truncated', String(PREVIEW_BYTES_MAX));
       return send(request, reply, open, type, { start: 0, end: PREVIEW_BYTES_MAX }, 200);
     }
@@ -279,14 +286,6 @@ async function untilLineEnd(open: OpenedDatasetContent, start: number, end: numb
     if (found >= 0) break;
   }
   return Buffer.concat(parts);
-}
-
-function binaryNotice(open: OpenedDatasetContent, reply: FastifyReply): string {
-  reply.type('text/plain; charset=utf-8');
-  return (
-    `This dataset contains ${formatGalaxySize(open.size)} of ${open.facts.extension} data, which cannot be shown as text.\n` +
-    'Download it, or use a tool that reads it.\n'
-  );
 }
 
 function linkedFileNotice(name: string, staysAt: string, reply: FastifyReply): string {

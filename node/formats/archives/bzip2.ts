@@ -2,7 +2,7 @@
  * Decompresses a bzip2 file block by block (at most 900 KB each, before run-length expansion), yielding to the event
  * loop between blocks. Supports concatenated streams, which parallel compressors write.
  */
-import { type FileHandle, open } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import type { Input } from 'seek-bzip';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
@@ -11,6 +11,8 @@ const WINDOW_BYTES = 2.5 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 /** Length of a stream's trailer: the end marker, the checksum, and up to 7 padding bits. */
 const END_BYTES = 11;
+/** Limits the streams and blocks in a preview, since each takes time even if it is empty. */
+const START_STEPS_MAX = 32;
 const END_MARK = 0x177245385090n;
 
 /**
@@ -44,6 +46,39 @@ export async function* bunzip(file: string): AsyncGenerator<Buffer> {
   }
 }
 
+/**
+ * Decompresses the start of bzip2 data into `output`, which stops the decoder by throwing.
+ * @returns Whether the data ended within `START_STEPS_MAX` streams and blocks
+ * @throws `UnreadableArchiveError`
+ */
+export async function bunzipStart(bytes: Buffer, output: { writeByte(byte: number): void }): Promise<boolean> {
+  const { default: Bunzip } = await import('seek-bzip');
+  let position = 0;
+  const input = new Window({
+    async read(target, offset) {
+      const bytesRead = bytes.copy(target, offset, position);
+      position += bytesRead;
+      return { bytesRead };
+    },
+  });
+  await input.fill();
+  try {
+    for (let steps = 0; input.startsStream(); steps++) {
+      if (steps >= START_STEPS_MAX) return false;
+      const stream = new Bunzip(input, output);
+      while (stream._init_block()) {
+        stream._read_bunzip();
+        if (++steps >= START_STEPS_MAX) return false;
+      }
+      stream.reader.read(32);
+    }
+    return true;
+  } catch (error) {
+    if (error instanceof TypeError) throw UnreadableArchiveError.damaged('bzip2', { cause: error });
+    throw error;
+  }
+}
+
 /** Whether the file ends with a bzip2 end-of-stream marker. Nothing is decompressed. */
 export async function hasBzip2EndMarker(file: string): Promise<boolean> {
   const handle = await open(file, 'r');
@@ -59,13 +94,17 @@ export async function hasBzip2EndMarker(file: string): Promise<boolean> {
   }
 }
 
+interface ByteSource {
+  read(target: Buffer, offset: number, length: number, position: null): Promise<{ bytesRead: number }>;
+}
+
 /** A sliding input buffer from which the decoder reads the file. */
 class Window implements Input {
   private readonly bytes = Buffer.allocUnsafe(WINDOW_BYTES);
   private at = 0;
   private end = 0;
 
-  constructor(private readonly handle: FileHandle) {}
+  constructor(private readonly handle: ByteSource) {}
 
   async fill(): Promise<void> {
     this.bytes.copyWithin(0, this.at, this.end);

@@ -1,8 +1,9 @@
 /** Streams the decompressed content of gzip and bzip2 files, including files with several concatenated members. */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import { constants, createGunzip, gunzipSync } from 'node:zlib';
-import { bunzip, hasBzip2EndMarker } from './bzip2.js';
+import { bunzip, bunzipStart, hasBzip2EndMarker } from './bzip2.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 
 export type StreamCompression = 'gzip' | 'bzip2';
@@ -23,7 +24,10 @@ export function decompressFile(file: string, compression: StreamCompression): As
 }
 
 async function* gunzip(file: string): AsyncGenerator<Buffer> {
-  const source = createReadStream(file, { highWaterMark: CHUNK_BYTES });
+  yield* gunzipStream(createReadStream(file, { highWaterMark: CHUNK_BYTES }));
+}
+
+async function* gunzipStream(source: Readable): AsyncGenerator<Buffer> {
   const unzipped = createGunzip({ chunkSize: CHUNK_BYTES });
   source.on('error', (error) => unzipped.destroy(error));
   try {
@@ -36,6 +40,43 @@ async function* gunzip(file: string): AsyncGenerator<Buffer> {
   } finally {
     source.destroy();
     unzipped.destroy();
+  }
+}
+
+export interface DecompressedStart {
+  bytes: Buffer;
+  /** Why decompression stopped. Data that ends too early is `unreadable`. */
+  end: 'complete' | 'limit' | 'unreadable';
+}
+
+/** Stops a decoder whose output has reached the limit. */
+class OutputFullError extends Error {}
+
+/** Decompresses at most `bytesMax` bytes. What precedes a fault in the data is returned too. */
+export async function decompressStart(
+  compressed: Buffer,
+  compression: StreamCompression,
+  bytesMax: number,
+): Promise<DecompressedStart> {
+  const output = Buffer.alloc(bytesMax);
+  let length = 0;
+  const stop = (end: DecompressedStart['end']) => ({ bytes: output.subarray(0, length), end });
+  const writeByte = (byte: number) => {
+    if (length === bytesMax) throw new OutputFullError();
+    output[length++] = byte;
+  };
+  try {
+    if (compression === 'bzip2') return stop((await bunzipStart(compressed, { writeByte })) ? 'complete' : 'limit');
+    for await (const chunk of gunzipStream(Readable.from([compressed]))) {
+      const copied = chunk.copy(output, length);
+      length += copied;
+      if (copied < chunk.length) return stop('limit');
+    }
+    return stop('complete');
+  } catch (error) {
+    if (error instanceof OutputFullError) return stop('limit');
+    if (error instanceof UnreadableArchiveError) return stop('unreadable');
+    throw error;
   }
 }
 

@@ -1,7 +1,7 @@
-/** Renders a part of a BAM file as SAM lines for the table viewer, after section 4.2 of the SAM specification. */
+/** Renders a part of a BAM file as SAM lines for previews and the table viewer, after section 4.2 of the SAM specification. */
 import { BGZF_BLOCK_BYTES, BgzfReader, readBgzfBlocks, UnreadableBamError } from './bgzf-reader.js';
 
-interface RangedFile {
+export interface RangedFile {
   size: number;
   stream(range: { start: number; end: number }): AsyncIterable<Uint8Array>;
 }
@@ -22,21 +22,55 @@ export async function readBamAsText(
 ): Promise<{ lines: string[]; next: number | undefined } | undefined> {
   try {
     const header = await readAt(file, 0, readHeader);
-    const lines = offset === 0 ? header.lines : [];
+    // Without tabs, a header line fills one cell of the viewer.
+    const lines = offset === 0 ? header.lines.map((line) => line.replaceAll('\t', ' ')) : [];
     const start = offset || header.end;
     return await readAt(file, start, async (reader) => {
       for (let chars = 0; lines.length < linesMax && chars < CHUNK_CHARS_MAX && (await reader.hasMore()); ) {
-        const line = formatAlignment(await readField(reader), header.references);
+        // All tags share the viewer's last column.
+        const line = formatAlignment(await readField(reader), header.references, ' ');
         lines.push(line);
         chars += line.length;
       }
       return { lines, next: (await reader.hasMore()) ? start - (start % BGZF_BLOCK_BYTES) + reader.offset : undefined };
     });
   } catch (error) {
-    // A buffer throws a RangeError if a record's lengths point beyond its end.
-    if (error instanceof UnreadableBamError || error instanceof RangeError) return undefined;
+    if (isUnreadable(error)) return undefined;
     throw error;
   }
+}
+
+/** Reads the start of a file as SAM text. A long header is shortened, so that it leaves space for alignments. */
+export async function readBamAsSam(
+  file: RangedFile,
+  charsMax: number,
+): Promise<{ text: string; cut?: 'limit' | 'damage' | undefined }> {
+  let text = '';
+  if (file.size === 0) return { text };
+  try {
+    return await readAt(file, 0, async (reader) => {
+      const { lines, references } = await readHeader(reader);
+      let shown = 0;
+      for (const line of lines) {
+        if (text.length + line.length > charsMax / 2) break;
+        text += `${line}\n`;
+        shown++;
+      }
+      if (shown < lines.length) text += `@CO\tThis preview omits ${lines.length - shown} more header lines.\n`;
+      while (text.length <= charsMax && (await reader.hasMore()))
+        text += `${formatAlignment(await readField(reader), references, '\t')}\n`;
+      if (text.length <= charsMax) return { text, cut: shown < lines.length ? 'limit' : undefined };
+      return { text: text.slice(0, charsMax), cut: 'limit' };
+    });
+  } catch (error) {
+    if (isUnreadable(error)) return { text, cut: 'damage' };
+    throw error;
+  }
+}
+
+function isUnreadable(error: unknown): boolean {
+  // A buffer throws a RangeError if a record's lengths point beyond its end.
+  return error instanceof UnreadableBamError || error instanceof RangeError;
 }
 
 async function readAt<T>(file: RangedFile, offset: number, read: (reader: BgzfReader) => Promise<T>): Promise<T> {
@@ -70,11 +104,10 @@ async function readHeader(reader: BgzfReader) {
     references.push(name.subarray(0, -1).toString());
     await reader.skip(4);
   }
-  // Without tabs, a header line fills one cell of the viewer.
-  return { lines: text.replaceAll('\t', ' ').split('\n').filter(Boolean), references, end: reader.offset };
+  return { lines: text.split('\n').filter(Boolean), references, end: reader.offset };
 }
 
-function formatAlignment(record: Buffer, references: readonly string[]): string {
+function formatAlignment(record: Buffer, references: readonly string[], tagSeparator: string): string {
   const [reference, mate, length] = [record.readInt32LE(0), record.readInt32LE(20), record.readUInt32LE(16)];
   const cigarAt = 32 + record.readUInt8(8);
   const basesAt = cigarAt + 4 * record.readUInt16LE(12);
@@ -100,8 +133,7 @@ function formatAlignment(record: Buffer, references: readonly string[]): string 
     record.readInt32LE(28),
     Buffer.from(bases).toString('latin1') || '*',
     length === 0 || qualities[0] === 0xff ? '*' : Buffer.from(qualities.map((score) => score + 33)).toString('latin1'),
-    // All tags share the viewer's last column.
-    ...(tags.length > 0 ? [tags.join(' ')] : []),
+    ...(tags.length > 0 ? [tags.join(tagSeparator)] : []),
   ].join('\t');
 }
 

@@ -1,0 +1,55 @@
+/** Sends the previews that the node renders itself: text of every kind, and BAM files as SAM. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
+import {
+  PREVIEW_BYTES_MAX,
+  readBamPreview,
+  readTextPreview,
+  type TextPreview,
+} from '../../formats/datatypes/text-preview.js';
+import { isBrowserNavigation } from '../http/web-client.js';
+
+const PLAIN_TEXT = 'text/plain; charset=utf-8';
+const PAGE_STYLE = `body{margin:0}
+p{background:#fff3cd;color:#25303d;font:14px/1.5 system-ui,sans-serif;margin:0;padding:.4em 1em}
+pre{margin:1em 8px;overflow-wrap:break-word;white-space:pre-wrap}`;
+
+/** Sends the start of a dataset as text. The caller sets the sandbox headers. */
+export async function sendTextPreview(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  open: OpenedDatasetContent,
+  kind: 'text' | 'bam',
+): Promise<unknown> {
+  const preview = await (kind === 'bam' ? readBamPreview(open) : readTextPreview(open));
+  if (preview === undefined) return binaryNotice(open, reply);
+  const { text, cut } = preview;
+  if (cut === 'limit') reply.header('x-content-truncated', String(PREVIEW_BYTES_MAX));
+  if (cut === 'damage' && text === '') return reply.type(PLAIN_TEXT).send(`${describeCut(open, preview)}\n`);
+  // The web client ignores the header, so the page itself says that it is incomplete.
+  if (cut === undefined || !isBrowserNavigation(request)) return reply.type(PLAIN_TEXT).send(text);
+  return reply.type('text/html; charset=utf-8').send(`<!DOCTYPE html>
+<html lang="en">
+<head><meta charset="utf-8"><title>${escapeHtml(open.facts.record.name)}</title><style>${PAGE_STYLE}</style></head>
+<body><p role="note">${escapeHtml(describeCut(open, preview))}</p><pre>
+${escapeHtml(text)}</pre></body>
+</html>
+`);
+}
+
+function describeCut({ size, facts }: OpenedDatasetContent, { text, cut }: TextPreview): string {
+  if (cut === 'limit')
+    return `This dataset is large (${formatGalaxySize(size)}), so only its start is shown. Download it to see everything.`;
+  const part = text === '' ? 'This dataset' : 'Only the start of this dataset is shown. The rest';
+  return `${part} cannot be read as ${facts.extension}. The file may be incomplete or damaged, or have another datatype.`;
+}
+
+export function binaryNotice(open: OpenedDatasetContent, reply: FastifyReply): string {
+  reply.type(PLAIN_TEXT);
+  return (
+    `This dataset contains ${formatGalaxySize(open.size)} of ${open.facts.extension} data, which cannot be shown as text.\n` +
+    'Download it, or use a tool that reads it.\n'
+  );
+}
