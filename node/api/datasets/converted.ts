@@ -9,12 +9,15 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { ComputedDatasetState } from '../../data/datasets/item-info.js';
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
+import { submitToolRun } from '../../jobs/submit/run-tool.js';
 import {
   buildConverterState,
   DATATYPE_CONVERTER_INPUT_NAME,
   DATATYPE_CONVERTER_OUTPUT_NAME,
   dependsOnGenomeBuild,
 } from '../../toolbox/conversions.js';
+import type { Tool } from '../../toolbox/tool.js';
+import type { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { fieldSelectionParams } from '../http/queries.js';
@@ -126,17 +129,7 @@ async function convert(
   { to, job }: { to: string; job: string },
 ): Promise<ComputedDatasetState> {
   const { id, record, genomeBuild } = facts;
-  const converters = toolbox.convertersOf?.(facts.extension) ?? [];
-  const converter = converters.find((one) => one.to === to);
-  const tool = converter && toolbox.tool(converter.tool);
-  if (tool === undefined) {
-    const others =
-      converters.length > 0
-        ? `the available conversions are ${converters.map((one) => one.to).join(', ')}`
-        : 'no converters are available';
-    const reason = `cannot be produced from a ${facts.extension} dataset: ${others}`;
-    throw apiErrors('bad-parameter', { parameter: `The datatype ${to.slice(0, 64)}`, reason });
-  }
+  const tool = requireConverter(toolbox, facts, to);
   // Only the owner may convert, because the result is added to the owner's history and disk usage.
   if (caller.account !== view.account) throw apiErrors('not-owner', { what: 'dataset' });
   if (facts.purged) throw datasetErrors('purged', { name: record.name });
@@ -162,4 +155,56 @@ async function convert(
   await jobs.submit(view.account, [submission], [], { jobs: [job], request: caller.request });
   // Another request may have made the job first.
   return datasets.get(view, view.get('job', job)?.outputs[DATATYPE_CONVERTER_OUTPUT_NAME] ?? '');
+}
+
+function requireConverter(toolbox: ApiDeps['toolbox'], { extension }: ComputedDatasetState, to: string): Tool {
+  const converters = toolbox.convertersOf?.(extension) ?? [];
+  const converter = converters.find((one) => one.to === to);
+  const tool = converter && toolbox.tool(converter.tool);
+  if (tool !== undefined) return tool;
+  const others =
+    converters.length > 0
+      ? `the available conversions are ${converters.map((one) => one.to).join(', ')}`
+      : 'no converters are available';
+  const reason = `cannot be produced from a ${extension} dataset: ${others}`;
+  throw apiErrors('bad-parameter', { parameter: `The datatype ${to.slice(0, 64)}`, reason });
+}
+
+/** Lists the datatypes that the edit page offers, labelled as in Galaxy. */
+export function listConversionOptions(
+  { toolbox }: Pick<ApiDeps, 'toolbox'>,
+  { extension }: ComputedDatasetState,
+): [label: string, to: string][] {
+  const converters = toolbox.convertersOf?.(extension) ?? [];
+  return converters.map(({ to, tool }) => [`${to} (using '${toolbox.tool(tool)?.name ?? tool}')`, to]);
+}
+
+export type VisibleConversionDeps = Pick<
+  ApiDeps,
+  'histories' | 'datasets' | 'toolbox' | 'jobs' | 'datatypes' | 'blobs' | 'tables' | 'notices' | 'mail' | 'collections'
+>;
+
+/** Runs a converter like any other tool, so that its output is visible and the checks of every job apply. */
+export async function startVisibleConversion(
+  deps: VisibleConversionDeps,
+  caller: ReturnType<typeof requireUserOrAnonymousAccount>,
+  facts: ComputedDatasetState,
+  to: string,
+): Promise<void> {
+  const tool = requireConverter(deps.toolbox, facts, to);
+  const history = await deps.histories.target(caller.view, facts.record.history);
+  const inputs = buildConverterState(tool.id, { src: 'hda', id: facts.id }, to);
+  await deps.datasets.refreshMetadata(caller.view, inputs);
+  const result = await submitToolRun(deps, caller, {
+    id: caller.request ?? '',
+    history: history.id,
+    tool,
+    inputs,
+    usesJobCache: false,
+    isMailWanted: () => false,
+    replacedJob: () => undefined,
+  });
+  if (!('errors' in result)) return;
+  const reason = `cannot be converted. ${Object.values(result.errors).join(' ').replace(/\.$/, '')}`;
+  throw apiErrors('bad-parameter', { parameter: 'This dataset', reason });
 }

@@ -4,7 +4,7 @@
  * edit therefore returns 200 with status `danger`. An unknown id or a malformed request is a normal error.
  */
 import { z } from 'zod';
-import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { describeError, type ErrorKind, isDomainError } from '../../../protocol/runtime/errors.js';
 import { computeMetadataAttributeChange, getEditableAttributes } from '../../data/datasets/attributes.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
@@ -13,7 +13,8 @@ import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.j
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
-import { buildDatasetEditForms, CONVERSION_UNSUPPORTED_MESSAGE } from '../serializers/dataset-edit.js';
+import { buildDatasetEditForms } from '../serializers/dataset-edit.js';
+import { listConversionOptions, startVisibleConversion, type VisibleConversionDeps } from './converted.js';
 import { listGenomeBuildOptions } from './genomes.js';
 import { buildPermissionInputs, parseSelectedRoles } from './permission-forms.js';
 
@@ -30,14 +31,25 @@ const attributesForm = z.looseObject({
   dbkey: one(z.string().min(1).max(255)).nullish(),
 });
 const datatypeForm = z.object({ datatype: one(z.string().min(1).max(255)) });
+const conversionForm = z.object({ target_type: one(z.string().min(1).max(255)) });
 
 interface EditResponse {
   message: string;
   status: 'success' | 'info' | 'danger';
 }
 
-type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts' | 'tables';
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts' | 'tables' | keyof VisibleConversionDeps;
 type Form = z.output<typeof editBody>;
+
+const JOB_REJECTIONS: readonly ErrorKind[] = [
+  'bad-request',
+  'forbidden',
+  'conflict',
+  'too-large',
+  'too-many',
+  'no-space',
+  'not-implemented',
+];
 
 export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { datasets, datatypes } = deps;
@@ -47,7 +59,8 @@ export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const facts = requireEditable(datasets.get(view, parseRequestInput(editQuery, request.query).dataset_id));
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
     const permissions = buildPermissionInputs(deps.accounts, view, current);
-    return buildDatasetEditForms(facts, datatypes, listGenomeBuildOptions(view, deps.tables), permissions);
+    const builds = listGenomeBuildOptions(view, deps.tables);
+    return buildDatasetEditForms(facts, datatypes, builds, permissions, listConversionOptions(deps, facts));
   });
 
   app.put('/dataset/set_edit', async (request): Promise<EditResponse> => {
@@ -57,7 +70,7 @@ export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     try {
       return await edit(deps, caller, requireEditable(facts), form);
     } catch (error) {
-      if (isDomainError(error) && isEditRejection(error.code))
+      if (isDomainError(error) && (isEditRejection(error.code) || isJobRejection(form, error.kind)))
         return { message: describeError(error), status: 'danger' };
       throw error;
     }
@@ -65,11 +78,12 @@ export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 };
 
 function edit(
-  { accounts, histories, datasets, datatypes }: Pick<ApiDeps, Uses>,
+  deps: Pick<ApiDeps, Uses>,
   caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   facts: ComputedDatasetState,
   form: Form,
 ) {
+  const { accounts, histories, datasets, datatypes } = deps;
   const { account } = caller;
   const operations: Record<Form['operation'], () => Promise<EditResponse> | EditResponse> = {
     async attributes() {
@@ -95,7 +109,11 @@ function edit(
       if (extension === facts.extension) return success(`The detected type is ${extension}, so nothing was changed.`);
       return success(`The type was detected and changed to ${extension}.`);
     },
-    conversion: () => ({ message: CONVERSION_UNSUPPORTED_MESSAGE, status: 'danger' }),
+    async conversion() {
+      const { target_type: to } = parseRequestInput(conversionForm, form);
+      await startVisibleConversion(deps, caller, facts, to);
+      return success(`The conversion to ${to} has started. Its result is a new dataset in the history.`);
+    },
     async permission() {
       if (isAnonymousCaller(caller)) throw apiErrors('sign-in-needed');
       const chosen = parseSelectedRoles(accounts, caller.view, form);
@@ -141,4 +159,9 @@ function isEditRejection(code: string): boolean {
     code === 'api/missing-parameter' ||
     (code.startsWith('datasets/') && code !== 'datasets/not-found')
   );
+}
+
+/** Whether a conversion's job was rejected for a reason that the user can act on, such as a full quota. */
+function isJobRejection({ operation }: Form, kind: ErrorKind): boolean {
+  return operation === 'conversion' && JOB_REJECTIONS.includes(kind);
 }

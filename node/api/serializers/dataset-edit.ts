@@ -49,6 +49,7 @@ export function buildDatasetEditForms(
   datatypes: Pick<Datatypes, 'get' | 'all'>,
   builds: readonly Option[],
   permissions: Input[],
+  conversions: readonly Option[] = [],
 ): DatasetEditForms {
   const isReady = facts.content !== undefined;
   return {
@@ -82,16 +83,25 @@ export function buildDatasetEditForms(
       },
     ],
     datatype_disable: !isReady,
-    conversion_inputs: [notOffered('conversion_not_offered', CONVERSION_UNSUPPORTED_MESSAGE)],
-    conversion_disable: true,
+    conversion_inputs: [conversionInput(conversions)],
+    conversion_disable: conversions.length === 0,
     permission_inputs: permissions,
     permission_disable: false,
   };
 }
 
-/** Builds a hidden input whose label Galaxy's client shows as the reason why a form is disabled. */
-function notOffered(name: string, label: string): Input {
-  return { type: 'hidden', name, label };
+function conversionInput(options: readonly Option[]): Input {
+  const [first] = options;
+  if (first === undefined)
+    return { type: 'hidden', name: 'conversion_not_offered', label: CONVERSION_UNSUPPORTED_MESSAGE };
+  return {
+    type: 'select',
+    name: 'target_type',
+    label: 'Target datatype',
+    options: [...options],
+    value: first[1],
+    help: 'Adds a new dataset to the history, with the content converted to this datatype.',
+  };
 }
 
 /** Builds the genome build selector. An unlisted current value is added, so that saving does not change it. */

@@ -75,6 +75,7 @@ export async function runTool(
     reuses?: boolean | null | undefined;
     credentials?: string[] | null | undefined;
     tags?: string[] | undefined;
+    collectionName?: string | undefined;
   } = {},
 ): Promise<ToolRunResult | undefined> {
   const { rerun_remap_job_id: failed } = inputs;
@@ -93,6 +94,7 @@ export async function runTool(
     credentials: options.credentials ?? undefined,
     inputs: resolved.inputs,
     tags: options.tags,
+    collectionName: options.collectionName,
     // The web client sends this option among the inputs.
     usesJobCache: options.reuses === true || String(inputs.use_cached_job).toLowerCase() === 'true',
     isMailWanted: () => String(inputs.send_email_notification) === 'true',

@@ -257,7 +257,10 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
       const values = { batch: src === 'hdca', values: [{ src, id: source }] };
-      const result = await runTool(reply, deps, caller, history.id, tool, buildConverterState(tool.id, values, to));
+      // A converter's label would name the collection after its first dataset.
+      const collectionName = `${from.name} ${to ? `as ${to}` : 'converted'}`;
+      const inputs = buildConverterState(tool.id, values, to);
+      const result = await runTool(reply, deps, caller, history.id, tool, inputs, { collectionName });
       return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);
     }
     if (part === 'install_dependencies' || part === 'dependencies') {

@@ -38,6 +38,8 @@ export interface ToolRunRequest extends Pick<JobSubmitOptions, 'credentials'> {
   inputs: JsonObject;
   /** Tags for all outputs. */
   tags?: string[] | undefined;
+  /** The name of the collections that a run over a collection creates, instead of the outputs' labels. */
+  collectionName?: string | undefined;
   usesJobCache: boolean;
   isMailWanted(): boolean;
   /** Reads the id of the failed job to replace. Called after planning, so that parameter errors are reported first. */
@@ -63,7 +65,9 @@ export async function submitToolRun(
     recordUnpopulatedReads(caller.view, context, read),
   );
   if ('errors' in planned) return planned;
-  const plan = request.tags?.length ? addOutputTags(planned, tool, request.tags) : planned;
+  const tagged = request.tags?.length ? addOutputTags(planned, tool, request.tags) : planned;
+  const implicit = tagged.implicit.map((one) => ({ ...one, label: request.collectionName ?? one.label }));
+  const plan = { ...tagged, implicit };
   const unpopulated = findUnpopulatedInput(caller.view, tool, read, plan.submissions);
   if (unpopulated) {
     const { id, name } = unpopulated;

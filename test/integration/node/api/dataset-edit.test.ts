@@ -284,12 +284,12 @@ describe('interval column assignments', () => {
   });
 });
 
-it('rejects a conversion with a message and changes nothing', async () => {
+it('rejects a conversion that has no converter with a message and changes nothing', async () => {
   const { set, ana, core } = await withDataset();
   const before = await core.log.vector(ana.account);
   const { body } = await set('conversion', { target_type: 'bed' });
   expect(body).toEqual({
-    message: expect.stringContaining('cannot convert a dataset to another datatype'),
+    message: expect.stringContaining('cannot be produced from a txt dataset: no converters are available'),
     status: 'danger',
   });
   expect(await core.log.vector(ana.account)).toEqual(before);
