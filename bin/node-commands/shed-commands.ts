@@ -23,6 +23,12 @@ import {
   shedHost,
   toolIdToRevisionSelector,
 } from '../../node/toolbox/shed/names.js';
+import {
+  findToolSet,
+  TOOL_SET_NAMES,
+  type ToolSet,
+  TUTORIALS_LIST_NAME,
+} from '../../node/toolbox/shed/sets/tool-sets.js';
 import type { EphemerisToolListEntry } from '../../node/toolbox/shed/tool-list-file.js';
 import type { Toolbox } from '../../node/toolbox/tool.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -44,8 +50,6 @@ export interface ToolInstallFlags extends CommonCliFlags {
   dependencies: boolean;
 }
 
-/** Argument that selects the bundled list of tutorial tools. */
-const TUTORIALS = 'tutorials';
 const PROGRESS_MS = 3000;
 export const TOOL_INSTALL_INTERRUPTED_MESSAGE =
   'Interrupted. Completed installations are kept; run the command again to install the rest.';
@@ -58,7 +62,7 @@ const loadAdmin = () => import('../../node/commands/tool-admin/shed-offline.js')
 export function isToolShedReference(target: string, flags: ToolInstallFlags): boolean {
   if (flags.list || flags.shed !== undefined) return true;
   if (existsSync(target)) return false;
-  if (target === TUTORIALS) return true;
+  if (TOOL_SET_NAMES.includes(target)) return true;
   if (toolIdToRevisionSelector(target) !== undefined || /^[^/]+\/[^/]+@/.test(target)) return true;
   return (
     parseShedRepositoryName(target) !== undefined &&
@@ -86,15 +90,19 @@ export function installFromShed(
         section,
         withDependencies: flags.dependencies,
       };
-      if (target === TUTORIALS && !(flags.list && existsSync(target))) {
+      if (target === TUTORIALS_LIST_NAME && !(flags.list && existsSync(target))) {
         const entries = await readListFile(join(packageRoot(), 'node/toolbox/tools/tutorials.yml'), defaults);
         return installAll(installer, entries, { place, flags: { programs: true, ...flags }, signal });
       }
       if (flags.list) return installAll(installer, await readListFile(target, defaults), { place, flags, signal });
+      const set = findToolSet(target);
+      if (set) return installSet(installer, set, defaults, { place, flags, signal });
       const byId = toolIdToRevisionSelector(target);
       // The tool id may come from an untrusted workflow, so its Tool Shed must be one of the configured ones.
       const named = byId ? { ...byId, shed: requireAllowedShed(byId.shed, sheds) } : parseShedRepositoryName(target);
-      if (named === undefined) throw toolShedErrors('bad-name', { text: target });
+      if (named === undefined) {
+        throw toolShedErrors('bad-name', { text: target, sets: ` The tool sets are ${TOOL_SET_NAMES.join(', ')}.` });
+      }
       const { wanted, added } = await installer.install(
         { ...defaults, ...named },
         createShedDownloadProgressPrinter(signal),
@@ -236,6 +244,36 @@ async function installAll(
   return finishAndReport(outcomes, place, flags, signal);
 }
 
+async function installSet(
+  installer: ToolShedInstaller,
+  set: ToolSet,
+  defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
+  { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
+): Promise<number> {
+  const { installToolSet, formatToolSetReport } = await import('../../node/commands/tool-admin/tool-set-install.js');
+  const result = await installToolSet(
+    { clock: systemClock, installer, node: place },
+    set,
+    { ...defaults, withPrograms: flags.programs ?? true },
+    createShedDownloadProgressPrinter(signal),
+  ).catch(async (error: unknown) => {
+    await reloadToolsIfRunning(place.folder);
+    throw error;
+  });
+  const reloaded = await reloadToolsIfRunning(place.folder);
+  printResult(flags, { ...result, reloaded }, () => [
+    ...formatToolSetReport(result).map(withoutControlCharacters),
+    ...(result.tools.length > 0 ? [describeReload(reloaded)] : []),
+  ]);
+  return [...result.set.tools, ...result.environments].some(({ state }) => state === 'failed') ? 1 : 0;
+}
+
+function describeReload(reloaded: boolean): string {
+  return reloaded
+    ? 'The running node has loaded the new tools.'
+    : 'The node will load the new tools at its next start.';
+}
+
 async function finishAndReport(
   outcomes: ShedRepositoryInstallOutcome[],
   place: NodeOptionsAndDataFolder,
@@ -255,15 +293,12 @@ async function finishAndReport(
   // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reloadToolsIfRunning(place.folder);
   const report = await buildShedInstallReport(outcomes, place);
-  const when = reloaded
-    ? 'The running node has loaded the new tools.'
-    : 'The node will load the new tools at its next start.';
   printResult(flags, { ...report, environments, reloaded }, () => [
     ...(outcomes.length === 0
       ? ['There is nothing to install.']
       : formatShedInstallReport(report).map(withoutControlCharacters)),
     ...formatCondaOutcomes(environments).map(withoutControlCharacters),
-    ...(report.tools.length > 0 ? [when] : []),
+    ...(report.tools.length > 0 ? [describeReload(reloaded)] : []),
   ]);
   return [...outcomes, ...environments].some(({ state }) => state === 'failed') ? 1 : 0;
 }

@@ -5,6 +5,7 @@ import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
+import { findToolSet, TOOL_SET_NAMES } from '../../node/toolbox/shed/sets/tool-sets.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../node/toolbox/tool-folders.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -67,20 +68,26 @@ export function addToolCommands(program: Command, optionsOf: OptionsResolver<Nod
 
   addCommonFlags(tool.command('install'))
     .description('Install tools from a Tool Shed, or copy a wrapper or a folder of them into the node.')
-    .argument('<what>', 'OWNER/NAME[@REVISION], the full id of a tool, a wrapper (XML), or a folder of wrappers')
+    .argument(
+      '<what>',
+      'a tool set, OWNER/NAME[@REVISION], the full id of a tool, a wrapper (XML), or a folder of wrappers',
+    )
     .option('--shed <url>', 'the Tool Shed; by default the first of tools.sheds, or else the main one')
     .option('--list', '<what> is a YAML file that lists tools, as for Ephemeris')
     .option('--programs', 'also create the conda environments of tools from a Tool Shed')
-    .option(
-      '--no-programs',
-      "do not create conda environments when installing `tutorials` (the tools of Galaxy's introductory tutorials)",
-    )
+    .option('--no-programs', 'do not create conda environments when installing a tool set')
     .option('--no-dependencies', 'do not install repository dependencies')
     .option('--section <name>', 'the tool panel section to add the tools to')
     .addHelpText(
       'after',
       `
+Tool sets:
+  introduction  the tools of the Galaxy Training Network's introductory tutorials
+  common        the 100 tools with the most users on the public Galaxy servers
+  tutorials     only the tools of "A short introduction to Galaxy" and "Galaxy Basics for genomics"
+
 Example:
+  $ galaxy-node tool install introduction
   $ galaxy-node tool install devteam/fastqc --section "Quality Control"
   $ galaxy-node tool install --list tool_list.yaml.lock
   $ galaxy-node tool install tools/seqtk --section "FASTA/FASTQ"
@@ -91,6 +98,12 @@ Example:
       return runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
         DataFolder.open(folder, 'node');
+        if (findToolSet(path)) {
+          process.stderr.write(`Installing ./${path}. For the tool set ${path}, run the command in another folder.\n`);
+        } else if (/^[\w-]+$/.test(path) && !existsSync(path)) {
+          const reason = `there is no such file or folder, and the tool sets are ${TOOL_SET_NAMES.join(', ')}`;
+          throw (await import('../../node/toolbox/errors.js')).toolErrors('install', { path, reason });
+        }
         const { installLocalWrappers } = await import('../../node/commands/tool-admin/toolbox-offline.js');
         const { InvalidWrappersError } = await import('../../node/toolbox/wrapper/install.js');
         const tools = join(folder, TOOL_PATHS_IN_DATA_FOLDER.installed);

@@ -77,11 +77,15 @@ export function createOfflineShedInstaller(clock: Clock, node: NodeOptionsAndDat
   );
 }
 
-/** Installs the entries in sequence, recording failures and continuing. Rejects only if the signal aborts. */
+/**
+ * Installs the entries in sequence, recording failures and continuing. Rejects only if the signal aborts.
+ * `describeState` can replace the word for an outcome in the progress.
+ */
 export async function installShedRepositories(
   installer: Pick<ToolShedInstaller, 'install'>,
   entries: readonly EphemerisToolListEntry[],
   fetching: ToolShedFetchOptions,
+  describeState?: (outcome: ShedRepositoryInstallOutcome) => string | undefined,
 ): Promise<ShedRepositoryInstallOutcome[]> {
   const outcomes: ShedRepositoryInstallOutcome[] = [];
   const failuresByShed = new Map<string, { count: number; error: unknown }>();
@@ -107,7 +111,7 @@ export async function installShedRepositories(
     fetching.signal.throwIfAborted();
     const outcome = 'wish' in entry ? await one(entry.wish) : failed(entry.label, entry.error);
     outcomes.push(outcome);
-    const state = outcome.state.replace('-', ' ');
+    const state = describeState?.(outcome) ?? outcome.state.replace('-', ' ');
     if (entries.length > 1) fetching.say(`[${index + 1}/${entries.length}] ${outcome.repository}: ${state}`);
   }
   return outcomes;
@@ -194,7 +198,7 @@ export function findInstalledRevisions(
   shed: string | undefined,
 ): InstalledShedRepository[] {
   const named = parseShedRepositoryName(text);
-  if (named === undefined) throw toolShedErrors('bad-name', { text });
+  if (named === undefined) throw toolShedErrors('bad-name', { text, sets: '' });
   const found = all
     .filter(({ owner, name }) => owner === named.owner && name === named.name)
     .filter(({ revision }) => named.revision === undefined || revision === named.revision)

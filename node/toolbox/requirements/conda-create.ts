@@ -109,6 +109,18 @@ export function needsCondaEnvironment(
   return container === undefined && !isProvided;
 }
 
+/** Finds the failure among the results of `provide` that concerns a tool's environment, or that of one of its packages. */
+export function findEnvironmentFailure(
+  tool: Pick<Tool, 'requirements'>,
+  results: readonly CondaEnvironmentResult[],
+): CondaEnvironmentResult | undefined {
+  const packages = toCondaPackages(getRequiredPackages(tool));
+  const findResult = (some: RequiredToolPackage[]) =>
+    results.find(({ name }) => name === getCondaEnvironmentName(some));
+  const together = findResult(packages);
+  return (together ? [together] : packages.map((one) => findResult([one]))).find((one) => one?.state === 'failed');
+}
+
 export function findCondaProgram({ folder, path }: Pick<CondaSettings, 'folder' | 'path'>): string | undefined {
   const folders = [join(folder, 'bin'), ...path.split(delimiter).filter(isAbsolute)];
   return PROGRAMS.flatMap((name) => folders.map((one) => join(one, name))).find(existsSync);

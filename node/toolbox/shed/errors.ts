@@ -9,7 +9,7 @@ export const toolShedErrors = defineErrors('shed', {
   'bad-name': {
     kind: 'bad-request',
     say: '"{text}" is not a valid Tool Shed repository name.',
-    mend: 'Write OWNER/NAME, or OWNER/NAME@REVISION with the 12 hexadecimal digits of the revision.',
+    mend: 'Write OWNER/NAME, or OWNER/NAME@REVISION with the 12 hexadecimal digits of the revision.{sets}',
   },
   'not-listed': {
     kind: 'forbidden',

@@ -10,6 +10,7 @@ import { toolShedErrors } from './errors.js';
 import {
   changesetRevisionSchema,
   formatRepositoryLabel,
+  getShedRepositoryKey,
   parseShedOrigin,
   shedHost,
   shedNameSchema,
@@ -63,6 +64,9 @@ export function getShedPrivateHosts(shed: string): string[] {
 }
 
 export class ToolShedClient {
+  /** The tools of recently searched revisions, because a search for several versions passes the same revisions. */
+  private readonly toolsByRevision = new Map<string, ToolShedRevisionInfo['tools']>();
+
   constructor(private readonly deps: { clock: Clock }) {}
 
   /**
@@ -110,7 +114,10 @@ export class ToolShedClient {
     const { tool } = wanted;
     for (const one of (await this.revisions(wanted, signal)).reverse()) {
       if (tool === undefined) return one;
-      const { tools } = await this.info({ ...wanted, revision: one }, signal);
+      const key = `${getShedRepositoryKey(wanted)}@${one}`;
+      const tools = this.toolsByRevision.get(key) ?? (await this.info({ ...wanted, revision: one }, signal)).tools;
+      if (this.toolsByRevision.size >= REVISIONS_MAX) this.toolsByRevision.clear();
+      this.toolsByRevision.set(key, tools);
       if (tools.some(({ id, version }) => id === tool.id && version === tool.version)) return one;
     }
     throw toolShedErrors('no-version', {

@@ -1,0 +1,92 @@
+/**
+ * The tool set `common`: the Tool Shed tools among the 100 tools with the most users. The others ship inside Galaxy.
+ *
+ * Source: the Galaxy Codex (https://github.com/galaxyproject/galaxy_codex, MIT licence), commit 84e8dffc of
+ * 6 August 2026, `sources/data/usage_stats/usage_stats_2025.08.31`. Each tool id's users in the five years to
+ * 31 August 2025 were summed over usegalaxy.org, .eu, .org.au and .fr. The panel sections are our own choice.
+ */
+export const COMMON_TOOLS = {
+  'FASTA/FASTQ': [
+    'bgruening/trim_galore/trim_galore',
+    'devteam/fastq_groomer/fastq_groomer',
+    'devteam/fastq_paired_end_interlacer/fastq_paired_end_interlacer',
+    'devteam/fastq_quality_filter/cshl_fastq_quality_filter',
+    'devteam/fastqc/fastqc',
+    'devteam/fastqtofasta/fastq_to_fasta_python',
+    'iuc/fasta_stats/fasta-stats',
+    'iuc/fastp/fastp',
+    'iuc/fastqe/fastqe',
+    'iuc/multiqc/multiqc',
+    'iuc/nanoplot/nanoplot',
+    'iuc/porechop/porechop',
+    'lparsons/cutadapt/cutadapt',
+    'pjbriggs/trimmomatic/trimmomatic',
+  ],
+  Mapping: [
+    'devteam/bowtie2/bowtie2',
+    'devteam/bwa/bwa',
+    'devteam/bwa/bwa_mem',
+    'iuc/bwa_mem2/bwa_mem2',
+    'iuc/hisat2/hisat2',
+    'iuc/minimap2/minimap2',
+    'iuc/rgrnastar/rna_star',
+  ],
+  'RNA-seq': [
+    'iuc/annotatemyids/annotatemyids',
+    'iuc/deg_annotate/deg_annotate',
+    'iuc/deseq2/deseq2',
+    'iuc/edger/edger',
+    'iuc/featurecounts/featurecounts',
+    'iuc/limma_voom/limma_voom',
+    'iuc/stringtie/stringtie',
+    'lparsons/htseq_count/htseq_count',
+    'nilesh/rseqc/rseqc_infer_experiment',
+  ],
+  'Get Data': ['iuc/sra_tools/fasterq_dump', 'iuc/sra_tools/fastq_dump'],
+  Annotation: ['crs4/prokka/prokka', 'iuc/abricate/abricate', 'iuc/busco/busco'],
+  Assembly: [
+    'bgruening/flye/flye',
+    'devteam/velvet/velveth',
+    'iuc/bandage/bandage_image',
+    'iuc/quast/quast',
+    'iuc/shovill/shovill',
+    'iuc/unicycler/unicycler',
+    'nml/spades/spades',
+  ],
+  'Variant calling': [
+    'devteam/freebayes/freebayes',
+    'devteam/vcffilter/vcffilter2',
+    'iuc/snippy/snippy',
+    'iuc/snpeff/snpEff',
+  ],
+  Metagenomics: ['crs4/taxonomy_krona_chart/taxonomy_krona_chart', 'iuc/kraken2/kraken2'],
+  'SAM/BAM': [
+    'bgruening/deeptools_bam_coverage/deeptools_bam_coverage',
+    'devteam/bamtools_filter/bamFilter',
+    'devteam/picard/picard_MarkDuplicates',
+    'devteam/samtool_filter2/samtool_filter2',
+    'devteam/samtools_flagstat/samtools_flagstat',
+    'devteam/samtools_idxstats/samtools_idxstats',
+    'devteam/samtools_rmdup/samtools_rmdup',
+    'devteam/samtools_sort/samtools_sort',
+    'devteam/samtools_stats/samtools_stats',
+    'iuc/samtools_view/samtools_view',
+  ],
+  'Graph/Display Data': ['iuc/ggplot2_heatmap2/ggplot2_heatmap2', 'iuc/jbrowse/jbrowse', 'iuc/volcanoplot/volcanoplot'],
+  'Text Manipulation': [
+    'bgruening/text_processing/tp_cat',
+    'bgruening/text_processing/tp_cut_tool',
+    'bgruening/text_processing/tp_replace_in_line',
+    'bgruening/text_processing/tp_sort_header_tool',
+    'devteam/column_maker/Add_a_column1',
+  ],
+  'Peak Calling': ['iuc/macs2/macs2_callpeak'],
+  BED: ['iuc/bedtools/bedtools_intersectbed'],
+  'Join, Subtract and Group': ['iuc/datamash_ops/datamash_ops'],
+  'Collection Operations': [
+    'iuc/collection_column_join/collection_column_join',
+    'nml/collapse_collections/collapse_dataset',
+  ],
+  'Sequence Alignment': ['devteam/ncbi_blast_plus/ncbi_blastn_wrapper', 'rnateam/mafft/rbc_mafft'],
+  'Convert Formats': ['iuc/gtftobed12/gtftobed12'],
+};
