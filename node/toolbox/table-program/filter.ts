@@ -2,6 +2,7 @@
 import { PythonError } from '../cheetah/errors.js';
 import { isTruthy } from '../cheetah/values.js';
 import {
+  describeKeptLines,
   eachLine,
   getTabularCell,
   isBlankOrComment,
@@ -9,7 +10,7 @@ import {
   prependNotes,
   TableToolFailedLineCounter,
 } from './lines.js';
-import { TabularRowExpression } from './row-expression.js';
+import { type ExpressionRow, TabularRowExpression } from './row-expression.js';
 import { TypeMismatches } from './type-mismatches.js';
 
 /** Old workflows store a condition with Galaxy's escapes, such as `__gt__`. */
@@ -17,14 +18,33 @@ const ESCAPES = new Map(
   Object.entries({ lt: '<', le: '<=', eq: '==', ne: '!=', gt: '>', ge: '>=', sq: "'", dq: '"', ob: '[', cb: ']' }),
 );
 
+export function unescapeCondition(text: string): string {
+  return text.replace(/__([a-z]{2})__/g, (all, name) => ESCAPES.get(name) ?? all);
+}
+
+/** Returns whether a row meets the condition, or the error that prevents the decision. */
+export function testRow(
+  condition: TabularRowExpression,
+  row: ExpressionRow,
+  types: readonly (string | undefined)[],
+  mismatches: TypeMismatches,
+): boolean | PythonError {
+  let result = condition.evaluateLine(row, types);
+  // Retry with per-cell types: in `c2>c3`, only the TypeError reveals that a text column is compared with a numeric one.
+  if (result instanceof PythonError && result.type === 'TypeError') result = condition.evaluateLine(row, types, true);
+  if (result instanceof PythonError) return result;
+  const isKept = isTruthy(result);
+  mismatches.check(row, isKept);
+  return isKept;
+}
+
 export function runFilterTool(
   input: string,
   out: LineWriter,
   parameters: { cond: string; header_lines: number },
   types: readonly string[],
 ): string {
-  const source = parameters.cond.replace(/__([a-z]{2})__/g, (all, name) => ESCAPES.get(name) ?? all);
-  const condition = new TabularRowExpression(source);
+  const condition = new TabularRowExpression(unescapeCondition(parameters.cond));
   const lastColumn = Math.max(0, ...condition.uses.map(({ column }) => column));
   const invalid = new TableToolFailedLineCounter();
   const mismatches = new TypeMismatches(condition);
@@ -34,18 +54,9 @@ export function runFilterTool(
 
   const matches = (line: string, number: number) => {
     hasColumns ||= getTabularCell(line, lastColumn) !== undefined;
-    let result = condition.evaluateLine(line, types);
-    // Retry with per-cell types: in `c2>c3`, only the TypeError reveals that a text column is compared with a numeric
-    // one.
-    if (result instanceof PythonError && result.type === 'TypeError')
-      result = condition.evaluateLine(line, types, true);
-    if (result instanceof PythonError) {
-      invalid.add(number, line, result.reason);
-      return false;
-    }
-    const isKept = isTruthy(result);
-    mismatches.check(line, isKept);
-    return isKept;
+    const result = testRow(condition, line, types, mismatches);
+    if (result instanceof PythonError) invalid.add(number, line, result.reason);
+    return result === true;
   };
   const total = eachLine(input, (line, number) => {
     const isHeader = number <= parameters.header_lines;
@@ -57,6 +68,6 @@ export function runFilterTool(
   });
   if (!hasColumns && invalid.count > 0) throw new Error(`No line has a column ${lastColumn}. Correct the condition.`);
   const skipped = comments > 0 ? `\nSkipped ${comments} comment or blank line(s).` : '';
-  const report = `Kept ${kept} of ${total - comments} ${total - comments === 1 ? 'line' : 'lines'}.${invalid.report()}${skipped}`;
+  const report = `${describeKeptLines(kept, total - comments)}${invalid.report()}${skipped}`;
   return prependNotes(mismatches.notes(), report);
 }

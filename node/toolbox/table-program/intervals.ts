@@ -37,7 +37,7 @@ function convertLines(
 ): string {
   const invalid = new TableToolFailedLineCounter();
   let converted = 0;
-  eachLine(input, (line, number) => {
+  const total = eachLine(input, (line, number) => {
     if (!isDataLine(line)) return;
     const rows = convert(line.split('\t'), number, converted);
     if (rows === undefined) invalid.add(number, line, 'it is not an interval');
@@ -47,7 +47,9 @@ function convertLines(
   if (converted === 0 && invalid.count > 0) {
     throw new Error(`No line is a complete interval. Check the datatype and its column settings.${invalid.report()}`);
   }
-  return `${converted} ${converted === 1 ? 'line' : 'lines'} converted.${invalid.report()}`;
+  const others = total - converted - invalid.count;
+  const skipped = others > 0 ? `\nSkipped ${others} comment, track or blank line(s).` : '';
+  return `${converted} ${converted === 1 ? 'line' : 'lines'} converted.${invalid.report()}${skipped}`;
 }
 
 /**
@@ -98,10 +100,11 @@ function resized(row: Row, width: number | undefined, index: number): Row {
   return defaults.slice(0, width ?? row.length).map((value, at) => row[at] ?? value);
 }
 
-export function bedToGff(input: string, out: LineWriter): string {
-  // Galaxy's output has these three lines, and workflows count on them when they remove the header.
-  out.write('##gff-version 2\n##bed_to_gff_converter.py\n');
-  return convertLines(input, out, (cells, lineNumber) => {
+export function bedToGff(input: string, out: LineWriter, hasHeader: boolean): string {
+  // The output of Galaxy's implicit converter has these three lines, and workflows count on them when they remove it.
+  if (hasHeader) out.write('##gff-version 2\n##bed_to_gff_converter.py\n');
+  const incomplete = new TableToolFailedLineCounter();
+  const report = convertLines(input, out, (cells, lineNumber) => {
     const [chrom = '', , , name, score = 0, strand = '+'] = cells;
     const [start, end] = [parsePosition(cells[1]), parsePosition(cells[2])];
     if (Number.isNaN(start + end)) return undefined;
@@ -110,8 +113,10 @@ export function bedToGff(input: string, out: LineWriter): string {
     };
     if (cells.length !== 12) return [feature(name ?? `feature${lineNumber}`, start, end, name ?? `group${lineNumber}`)];
     const exons = blocksOf(cells).map(([from, to]) => feature('exon', start + from, start + to, `exon ${name}`));
+    if (exons.length !== parsePosition(cells[9])) incomplete.add(lineNumber, cells.join('\t'), 'a block is unreadable');
     return [feature('mRNA', start, end, `mRNA ${name}`), ...exons];
   });
+  return report + incomplete.report('Omitted exons of');
 }
 
 /** The blocks of a BED12 line, relative to its start, up to the first one that cannot be read. */

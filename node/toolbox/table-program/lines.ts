@@ -172,6 +172,10 @@ export function prependNotes(notes: Iterable<string>, report: string): string {
   return [...notes, report].join('\n');
 }
 
+export function describeKeptLines(kept: number, total: number): string {
+  return `Kept ${kept} of ${total} ${total === 1 ? 'line' : 'lines'}.`;
+}
+
 /** Counts the lines on which an expression failed, so that the job's report can name them. */
 export class TableToolFailedLineCounter {
   count = 0;

@@ -30,8 +30,16 @@ const LIMITS = { ...DEFAULT_CHEETAH_LIMITS, valueUnitsMax: 16_000_000 };
 /** Creating and throwing an error costs as much as ten lines, and cells such as `NA` cause the same one many times. */
 const CACHED_ERRORS_MAX = 64;
 
+/** A line of a table, or its cells. A cell that is null has the value None, and using an undefined one is an error. */
+export type ExpressionRow = string | readonly (string | null | undefined)[];
+/** Returns the number of the column that a name stands for, from 1, or undefined if it is no column's name. */
+type ColumnFinder = (name: string) => number | undefined;
+
+const findNumberedColumn: ColumnFinder = (name) => (/^c[1-9]\d*$/.test(name) ? Number(name.slice(1)) : undefined);
+
 /** One reference to a column in an expression. The caller sets `value` before each evaluation. */
 export interface RowExpressionColumnReference {
+  name: string;
   column: number;
   needs: ColumnExpressionOperandType | undefined;
   /** The type of the literals with which this column reference is compared for equality. */
@@ -48,10 +56,10 @@ export class TabularRowExpression {
   private readonly cellErrors = new Map<string | number, PythonError>();
   private readonly run: CompiledPythonExpression;
 
-  constructor(source: string, functions: Iterable<readonly [string, PyValue]> = []) {
+  constructor(source: string, functions: Iterable<readonly [string, PyValue]> = [], findColumn = findNumberedColumn) {
     const names = new Map([...MATH_FUNCTIONS, ...functions]);
     const machine = new CheetahInterpreterState(names, { limits: LIMITS, python: 3, bareNames: true });
-    const compiler = new RowCompiler(machine);
+    const compiler = new RowCompiler(machine, findColumn);
     try {
       this.run = compiler.compile(parseExpression(source.trim(), 3));
       compiler.checkNames();
@@ -90,10 +98,14 @@ export class TabularRowExpression {
    * Evaluates the expression for a line with the given column types. With `byCell`, types are inferred per cell, except
    * in comparisons with text.
    */
-  evaluateLine(line: string, types: readonly string[], byCell = false): PyValue | PythonError {
+  evaluateLine(row: ExpressionRow, types: readonly (string | undefined)[], byCell = false): PyValue | PythonError {
     for (const use of this.uses) {
-      const cell = getTabularCell(line, use.column);
-      if (cell === undefined) return this.getCellError(use.column);
+      const cell = getRowCell(row, use.column);
+      if (typeof cell !== 'string') {
+        if (typeof row === 'string') return this.getCellError(use.column);
+        use.value = cell;
+        continue;
+      }
       use.value = parseTabularCell(
         cell,
         typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]),
@@ -113,6 +125,10 @@ export class TabularRowExpression {
     if (this.cellErrors.size < CACHED_ERRORS_MAX) this.cellErrors.set(cause, error);
     return error;
   }
+}
+
+export function getRowCell(row: ExpressionRow, column: number): string | null | undefined {
+  return typeof row === 'string' ? getTabularCell(row, column) : row[column - 1];
 }
 
 /**
@@ -146,13 +162,17 @@ class RowCompiler extends PythonExpressionCompiler {
   private readonly equals = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
   private readonly suggested = new Map<PythonExpressionNode, ColumnExpressionOperandType>();
   private readonly read = new Set<string>();
+  private readonly callees = new Set<PythonExpressionNode>();
   private readonly loopVariables = new Set<string>();
   /** Whether a part may depend on a variable other than a column. */
   private hasLocalScopes = false;
   /** The first error of the current evaluation, if it was cached and so not thrown. */
   private error: PythonError | undefined;
 
-  constructor(private readonly machine: CheetahInterpreterState) {
+  constructor(
+    private readonly machine: CheetahInterpreterState,
+    private readonly findColumn: ColumnFinder,
+  ) {
     super(3, new Map());
   }
 
@@ -162,8 +182,12 @@ class RowCompiler extends PythonExpressionCompiler {
     for (const [operand, type] of findEqualityOperands(node)) this.equals.set(operand, type);
     for (const [operand, type] of findSuggestedTypes(node)) this.suggested.set(operand, type);
     if (node.kind === 'name') {
-      if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, node);
+      // An attribute of a GFF file may be named like a function, as `type` is.
+      const column = this.callees.has(node) ? undefined : this.findColumn(node.name);
+      if (column !== undefined) return this.column(node.name, column, node);
       this.read.add(node.name);
+    } else if (node.kind === 'call') {
+      this.callees.add(node.callee);
     } else if (node.kind === 'attribute') {
       const isMethod = getBoundMethod('', node.name, this.machine) ?? getBoundMethod([], node.name, this.machine);
       if (!isMethod || node.name.startsWith('_'))
@@ -215,9 +239,10 @@ class RowCompiler extends PythonExpressionCompiler {
     };
   }
 
-  private column(name: string, node: PythonExpressionNode): CompiledPythonExpression {
+  private column(name: string, column: number, node: PythonExpressionNode): CompiledPythonExpression {
     const use: RowExpressionColumnReference = {
-      column: Number(name.slice(1)),
+      name,
+      column,
       needs: this.needs.get(node),
       equals: this.equals.get(node),
       suggested: this.suggested.get(node),

@@ -9,9 +9,13 @@ import { bgzip } from './bgzf.js';
 import { writeBigWig } from './bigwig.js';
 import { convertDelimiters, runTrimTool } from './characters.js';
 import { runComputeColumnsTool } from './compute.js';
+import { writeDigests } from './digests.js';
 import { bedToFeatureIndex } from './feature-index.js';
 import { runFilterTool } from './filter.js';
 import { type GeneRegion, writeGeneParts } from './gene-parts.js';
+import { filterByAttributes } from './gff-condition.js';
+import { filterByFeatureCount } from './gff-feature-count.js';
+import { selectByAttribute, selectByColumn } from './gff-selection.js';
 import { runTableGroupByTool } from './group.js';
 import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
 import { runJoinTool } from './join.js';
@@ -20,7 +24,13 @@ import { randomLines } from './random-lines.js';
 import { runSortTool } from './sort.js';
 import { runSummaryStatisticsTool } from './summary.js';
 import { fastaToTwoBit } from './two-bit.js';
-import { checkChromosomes, readChromosomeLengths, wiggleToBedGraph, wiggleToIntervals } from './wiggle.js';
+import {
+  checkChromosomes,
+  readChromosomeLengths,
+  runWiggleToIntervalTool,
+  wiggleToBedGraph,
+  wiggleToIntervals,
+} from './wiggle.js';
 
 /** Runs a command and returns its report for the user. */
 async function run(command: string, input: string, out: LineWriter, args: string[]): Promise<string> {
@@ -33,7 +43,7 @@ async function run(command: string, input: string, out: LineWriter, args: string
     case 'bed-to-fli':
       return bedToFeatureIndex(input, out);
     case 'bed-to-gff':
-      return bedToGff(input, out);
+      return bedToGff(input, out, first !== 'no-header');
     case 'bgzip':
       return bgzip(input, out);
     case 'bigwig':
@@ -49,12 +59,22 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return runComputeColumnsTool(input, out, parameters(), columnTypes());
     case 'convert':
       return convertDelimiters(input, out, parameters());
+    case 'digests':
+      return writeDigests(input, out, first.split(','));
     case 'fasta-to-2bit':
       return fastaToTwoBit(input, out);
     case 'filter':
       return runFilterTool(input, out, parameters(), columnTypes());
     case 'gene-parts':
       return writeGeneParts(input, out, first as GeneRegion);
+    case 'gff-by-attribute':
+      return selectByAttribute(input, out, first, second);
+    case 'gff-by-column':
+      return selectByColumn(input, out, parameters());
+    case 'gff-by-condition':
+      return filterByAttributes(input, out, parameters());
+    case 'gff-by-count':
+      return filterByFeatureCount(input, out, parameters());
     case 'gff-to-bed':
       return gffToBed(input, out);
     case 'group':
@@ -78,6 +98,8 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return wiggleToBedGraph(input, out, readChromosomeLengths(first), second === '-clip');
     case 'wiggle-to-interval':
       return wiggleToIntervals(input, out);
+    case 'wiggle-to-interval-tool':
+      return runWiggleToIntervalTool(input, out);
     default:
       throw new Error(`There is no command "${command}".`);
   }

@@ -4,8 +4,13 @@
  */
 import { PythonError } from '../cheetah/errors.js';
 import { isTruthy, type PyValue, toJsNumber } from '../cheetah/values.js';
-import { getTabularCell } from './lines.js';
-import { parseTabularCell, type RowExpressionColumnReference, type TabularRowExpression } from './row-expression.js';
+import {
+  type ExpressionRow,
+  getRowCell,
+  parseTabularCell,
+  type RowExpressionColumnReference,
+  type TabularRowExpression,
+} from './row-expression.js';
 
 /** Keeps the note within a dataset's Info. */
 const NAMED_COLUMNS_MAX = 3;
@@ -21,10 +26,10 @@ export class TypeMismatches {
   }
 
   /** Evaluates the condition again with the suggested types, if they differ. Call it right after `evaluateLine`. */
-  check(line: string, isKept: boolean): void {
+  check(row: ExpressionRow, isKept: boolean): void {
     let mismatched: RowExpressionColumnReference[] | undefined;
     for (const use of this.uses) {
-      const value = retypeCell(use, line);
+      const value = retypeCell(use, row);
       if (value === undefined) continue;
       use.value = value;
       mismatched ??= [];
@@ -47,7 +52,7 @@ export class TypeMismatches {
   notes(): string[] {
     if (this.count === 0) return [];
     const asText = this.first.filter(({ suggested }) => suggested === 'number');
-    const columns = new Set((asText.length > 0 ? asText : this.first).map(({ column }) => `c${column}`));
+    const columns = new Set((asText.length > 0 ? asText : this.first).map(({ name }) => name));
     const names = [...columns].slice(0, NAMED_COLUMNS_MAX);
     const subject = `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'}`;
     const effect = `which changed the result for ${this.count} line(s)`;
@@ -62,8 +67,11 @@ export class TypeMismatches {
 }
 
 /** Returns the cell as the suggested type, or undefined if it has that type already or cannot have it. */
-function retypeCell({ column, suggested, value }: RowExpressionColumnReference, line: string): PyValue | undefined {
-  if (suggested === 'text') return typeof value === 'string' ? undefined : getTabularCell(line, column);
+function retypeCell(
+  { column, suggested, value }: RowExpressionColumnReference,
+  row: ExpressionRow,
+): PyValue | undefined {
+  if (suggested === 'text') return typeof value === 'string' ? undefined : (getRowCell(row, column) ?? undefined);
   if (typeof value !== 'string') return undefined;
   const parsed = parseTabularCell(value, undefined) ?? null;
   // "nan" stays text: as a number, it would not equal itself.

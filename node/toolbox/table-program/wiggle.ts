@@ -4,14 +4,17 @@ import { formatPythonFloat } from '../cheetah/decimal.js';
 import {
   eachLine,
   isBlankOrComment,
+  type LineSource,
   type LineWriter,
   quoteExcerptForMessage,
+  readLineChunks,
   TableToolFailedLineCounter,
 } from './lines.js';
 import { parseFloatCell } from './numbers.js';
 
 /** BigWig stores positions in 32 bits. */
 const POSITION_MAX = 2 ** 32 - 1;
+const TABLE_BROWSER_NOTICE = /^Reached output limit/m;
 
 type Item = [chrom: string, start: number, end: number, value: string];
 /** What a value covers if its section has no span: the whole step for wigToBigWig, one base for Galaxy's intervals. */
@@ -75,7 +78,7 @@ export function wiggleToBedGraph(
   return clipped.report().trim();
 }
 
-export function wiggleToIntervals(input: string, out: LineWriter): string {
+export function wiggleToIntervals(input: LineSource, out: LineWriter): string {
   eachItem(input, 'base', ([chrom, start, end, value], line) => {
     const strand = line.match(/[^\t ]+/g)?.[5] ?? '+';
     out.write([chrom, start, end, strand, formatPythonFloat(parseValue(value))].join('\t'));
@@ -83,7 +86,27 @@ export function wiggleToIntervals(input: string, out: LineWriter): string {
   return '';
 }
 
-function eachItem(input: string, covers: DefaultSpan, take: (item: Item, line: string, number: number) => void): void {
+/** Wiggle-to-Interval (`wiggle2simple1`), which also accepts a download that UCSC's Table Browser cut short. */
+export function runWiggleToIntervalTool(input: string, out: LineWriter): string {
+  let isTruncated = false;
+  function* readUntilNotice(): Generator<string, void> {
+    for (const chunk of readLineChunks(input)) {
+      const noticeStart = chunk.search(TABLE_BROWSER_NOTICE);
+      isTruncated = noticeStart >= 0;
+      // The line of dashes above the notice may end the previous chunk.
+      yield (isTruncated ? chunk.slice(0, noticeStart) : chunk).replace(/^-{10,}\r?$/gm, '');
+      if (isTruncated) return;
+    }
+  }
+  wiggleToIntervals(readUntilNotice(), out);
+  return isTruncated ? "The data is incomplete, because UCSC's Table Browser reached its output limit." : '';
+}
+
+function eachItem(
+  input: LineSource,
+  covers: DefaultSpan,
+  take: (item: Item, line: string, number: number) => void,
+): void {
   let section: Section | undefined;
   eachLine(input, (line, number) => {
     const words = line.match(/[^\t ]+/g) ?? [];

@@ -58,16 +58,27 @@
       tail1,
       Show tail1,
       random_lines1,
+      createInterval,
+      secure_hash_message_digest,
     ]
 - id: filter
   name: Filter and Sort
-  tools: [Filter1, sort1, Grep1]
+  tools:
+    [
+      Filter1,
+      sort1,
+      Grep1,
+      Extract_features1,
+      gff_filter_by_attribute,
+      gff_filter_by_feature_count,
+      gtf_filter_by_attribute_values_list,
+    ]
 - id: group
   name: Join, Subtract and Group
   tools: [join1, comp1, Grouping1]
 - id: bxops
   name: Operate on Genomic Intervals
-  tools: [gene2exon1]
+  tools: [wiggle2simple1, gene2exon1]
 - id: stats
   name: Statistics
   tools: [Summary_Statistics1, Count1]
@@ -111,6 +122,7 @@
   name: Convert Formats
   tools:
     [
+      bed2gff1,
       gff2bed1,
       wig_to_bigWig,
       CONVERTER_gz_to_uncompressed,

@@ -238,8 +238,16 @@ const UNRELEASED_TOOLS: string[] = [
   'CONVERTER_picard_interval_list_to_bed6',
   'CONVERTER_ref_to_seq_taxomony',
   'CONVERTER_wiggle_to_interval_0',
+  'Extract_features1',
+  'bed2gff1',
+  'createInterval',
   'export_remote',
   'gene2exon1',
+  'gff_filter_by_attribute',
+  'gff_filter_by_feature_count',
+  'gtf_filter_by_attribute_values_list',
+  'secure_hash_message_digest',
+  'wiggle2simple1',
 ];
 
 it('every bundled tool has a case, and a recorded run that the node accepted', () => {

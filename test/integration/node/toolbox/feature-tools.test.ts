@@ -57,3 +57,149 @@ describe('Gene BED To Exon/Intron/Codon BED', () => {
     expect(stdout).toMatch(/needs BED with 12 columns.*Skipped 1 invalid line\(s\) starting at line #2/s);
   });
 });
+
+describe('converters in the tool panel', () => {
+  it('BED-to-GFF writes no header, and reports the lines and exons that it omits', async () => {
+    const bed = table('# genes', 'c|0|9', 'c|x|9', 'c|10|40|g|5|-|10|40|0|2|4|0,20');
+    const { output, stdout } = await run('bed2gff1', {}, 'bed', bed);
+    expect(output).toBe(
+      table(
+        'c|bed2gff|feature2|1|9|0|+|.|group2;',
+        'c|bed2gff|mRNA|11|40|5|-|.|mRNA g;',
+        'c|bed2gff|exon|11|14|5|-|.|exon g;',
+      ),
+    );
+    expect(stdout).toMatch(/1 invalid line\(s\) starting at line #3.*Skipped 1 comment.*Omitted exons of 1 .*line #4/s);
+  });
+
+  it("Wiggle-to-Interval converts a download up to the Table Browser's limit, and says so", async () => {
+    const wiggle = table('variableStep chrom=c span=2', '5|1', '-'.repeat(17), 'Reached output limit of 1', 'Advice');
+    expect(await run('wiggle2simple1', {}, 'wig', wiggle)).toMatchObject({
+      output: table('c|4|6|+|1.0'),
+      stdout: expect.stringContaining('The data is incomplete'),
+    });
+  });
+});
+
+const feature = (type: string, attributes: string) => `c|s|${type}|1|9|.|+|.|${attributes}`;
+const GTF = [
+  feature('exon', 'gene_id "g1"; transcript_id "t1"; FPKM "0"; level 2;'),
+  feature('exon', 'gene_id "g1"; transcript_id "t1"; FPKM "10.5"; level 1;'),
+  feature('CDS', 'gene_id "g1"; transcript_id "t1"; FPKM "9"; type "é";'),
+  feature('exon', 'gene_id "g2"; transcript_id "t2";'),
+  feature('gene', 'gene_id "g 3"; transcript_id "";'),
+];
+const gtfLines = (...indexes: number[]) => indexes.map((index) => GTF[index] as string);
+
+describe('Extract features', () => {
+  it('keeps comments and the selected values, whatever their characters', async () => {
+    const kept = ['##gff-version 3', feature("5' UTR, é", 'ID=a'), feature('exon', 'ID=b')];
+    const text = table(...kept, '', feature('é', 'ID=c'), 'short');
+    const inputs = { column_choice: { col: '2', feature: ["5' UTR, é", 'exon'] } };
+    expect(await run('Extract_features1', inputs, 'gff3', text)).toMatchObject({
+      output: table(...kept),
+      stdout: expect.stringMatching(/Kept 2 of 4 lines.*Skipped 1 invalid/s),
+    });
+  });
+});
+
+describe('Filter GFF data by attribute', () => {
+  const filter = (cond: string, lines = GTF) => run('gff_filter_by_attribute', { cond }, 'gtf', table('#', ...lines));
+
+  it.each<[string, number[]]>([
+    ["gene_id=='g 3' or transcript_id in ['t2']", [3, 4]],
+    ['FPKM==0 or FPKM __gt__ 9.5', [0, 1]],
+    ['level==2', [0]],
+    ["type=='é' and type(FPKM)!=type(gene_id)", [2]],
+    ['FPKM is None and Parent is None', [3, 4]],
+  ])('evaluates %s', async (cond, kept) => {
+    expect(await filter(cond)).toMatchObject({ exitCode: 0, output: table(...gtfLines(...kept)) });
+  });
+
+  it('counts the lines that lack a compared attribute', async () => {
+    expect((await filter('FPKM>5')).stdout).toMatch(/Kept 2 of 5 lines.*Skipped 2 invalid .* line #5/s);
+  });
+
+  it('finds an attribute that first occurs late in the file', async () => {
+    const late = feature('exon', 'rank "7";');
+    expect((await filter('rank==7', [...Array(300).fill(GTF[0]), late])).output).toBe(table(late));
+  });
+
+  it('says when the type of an attribute decided the result', async () => {
+    expect(await filter("level=='2'")).toMatchObject({
+      output: '',
+      stdout: expect.stringContaining('level was read as numbers but compared with text'),
+    });
+  });
+
+  it.each([
+    ["gene!='g1'", 'No line has the attribute gene.'],
+    ['gene_id==g1', 'No line has the attribute g1.'],
+    ["open('x')", 'open() is not known'],
+  ])('fails on %s', async (cond, message) => {
+    expect(await filter(cond)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(message) });
+  });
+});
+
+describe('Filter GFF data by feature count', () => {
+  const filter = (cond: string, lines: string[]) =>
+    run('gff_filter_by_feature_count', { feature_name: 'exon', cond }, 'gff', table(...lines));
+
+  it.each<[string, number[]]>([
+    ['>0', [0, 1, 2, 3]],
+    ['>= 2', [0, 1, 2]],
+    ['__lt__2', [3, 4]],
+  ])('keeps the transcripts with %s exons', async (cond, kept) => {
+    expect(await filter(cond, GTF)).toMatchObject({
+      output: table(...gtfLines(...kept)),
+      stdout: expect.stringMatching(/^Kept \d of 3 groups/),
+    });
+  });
+
+  it('groups GFF3 by parent up to its sequences, and older GFF by its ninth column', async () => {
+    const spliced = [feature('mRNA', 'ID=m'), feature('exon', 'Parent=m'), feature('exon', 'ID=e;Parent=m')];
+    const gff3 = await filter('==2', [...spliced, feature('mRNA', 'ID=n'), '##FASTA', '>c', 'ACGT']);
+    expect(gff3).toMatchObject({ output: table(...spliced), stdout: 'Kept 1 of 2 groups of lines.\n' });
+    const pair = [feature('exon', 'a'), feature('exon', 'a')];
+    expect((await filter('==2', [...pair, feature('exon', 'b')])).output).toBe(table(...pair));
+  });
+
+  it.each([
+    ['interleaved transcripts', gtfLines(0, 3, 1)],
+    ['three levels', [feature('gene', 'ID=g'), feature('mRNA', 'ID=m;Parent=g'), feature('exon', 'Parent=m')]],
+  ])('says that exons were counted apart in %s', async (_, lines) => {
+    expect((await filter('>1', lines)).stdout).toContain('1 group(s) of exon lines were counted apart');
+  });
+
+  it('fails on anything but a comparison with a number', async () => {
+    expect(await filter('>1 or 1', GTF)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('such as >=2') });
+  });
+});
+
+describe('Filter GTF data by attribute values_list', () => {
+  const filter = (name: string, list: string, lines = GTF) =>
+    run('gtf_filter_by_attribute_values_list', { attribute_name: name, ids: hda(2) }, 'gtf', table(...lines), list);
+
+  it("matches whole values with the list's first column, and nothing with a blank line", async () => {
+    expect((await filter('gene_id', 'g2 \tg1\r\ng\n', ['#a', ...GTF])).output).toBe(table('#a', ...gtfLines(3)));
+    expect((await filter('transcript_id', 't2\n\n')).output).toBe(table(...gtfLines(3)));
+  });
+
+  it('says that no line has the attribute, and fails on a short line', async () => {
+    expect((await filter('p_id', 'g1\n')).stdout).toContain('No line has the attribute p_id');
+    expect(await filter('gene_id', 'g1\n', ['c|s'])).toMatchObject({ exitCode: 1 });
+  });
+});
+
+it('Create single interval treats its texts as data', async () => {
+  const inputs = { chrom: '-v%s', start: 0, end: 5, name: " a  'b", strand: 'minus' };
+  expect((await runTool(toolbox, 'createInterval', inputs)).outputs).toEqual({
+    out_file1: table('-vXs|0|5|_a___sq__b|0|-'),
+  });
+});
+
+it('Secure Hash writes the digests that the standards give for "abc"', async () => {
+  expect((await run('secure_hash_message_digest', { algorithms: ['md5', 'sha1'] }, 'txt', 'abc')).output).toBe(
+    table('#md5|sha1', '900150983cd24fb0d6963f7d28e17f72|a9993e364706816aba3e25717850c26c9cd0d89d'),
+  );
+});

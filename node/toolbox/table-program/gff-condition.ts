@@ -1,0 +1,87 @@
+/** Filter GFF data by attribute (`gff_filter_by_attribute`): keeps the lines whose attributes meet a condition. */
+import { PythonError } from '../cheetah/errors.js';
+import { testRow, unescapeCondition } from './filter.js';
+import { GFF_ATTRIBUTES_COLUMN, parseGffAttributes } from './gff-attributes.js';
+import {
+  describeKeptLines,
+  eachLine,
+  encodeTextAsByteString,
+  getTabularCell,
+  isBlankOrComment,
+  LineReader,
+  type LineWriter,
+  prependNotes,
+  TableToolFailedLineCounter,
+} from './lines.js';
+import { parseFloatCell } from './numbers.js';
+import { TabularRowExpression } from './row-expression.js';
+import { TypeMismatches } from './type-mismatches.js';
+
+/** The attributes that GFF3 defines. They are always text, and a condition may name them even if no line has them. */
+const STANDARD_ATTRIBUTES = new Set(
+  'ID Name Alias Parent Target Gap Derives_from Note Dbxref Ontology_term Is_circular'.split(' '),
+);
+/** As in Galaxy, the start of a file decides the types of its attributes. */
+const SAMPLE_LINES = 200;
+
+export function filterByAttributes(input: string, out: LineWriter, parameters: { cond: string }): string {
+  // Each attribute in the condition becomes a column of the row that is evaluated.
+  const names: string[] = [];
+  const condition = new TabularRowExpression(unescapeCondition(parameters.cond), [], (name) =>
+    /^(?:True|False|None)$/.test(name) ? undefined : names.indexOf(name) + 1 || names.push(name),
+  );
+  const keys = names.map(encodeTextAsByteString);
+  const types = detectAttributeTypes(input, keys);
+  const invalid = new TableToolFailedLineCounter();
+  const mismatches = new TypeMismatches(condition);
+  let total = 0;
+  let kept = 0;
+
+  const lines = eachLine(input, (line, number) => {
+    if (isBlankOrComment(line)) return;
+    total += 1;
+    const attributes = readAttributes(line);
+    if (attributes === undefined) return invalid.add(number, line, 'it has fewer than 9 columns');
+    // An attribute that only other lines have is None. One that no line has is probably misspelt, and stays undefined.
+    const row = keys.map((key, at) => attributes.get(key) ?? (types[at] === undefined ? undefined : null));
+    const result = testRow(condition, row, types, mismatches);
+    if (result instanceof PythonError) return invalid.add(number, line, result.reason);
+    if (!result) return;
+    out.write(line);
+    kept += 1;
+  });
+  const unknown = names.filter((_, at) => types[at] === undefined);
+  const notes = mismatches.notes();
+  if (unknown.length > 0 && invalid.count > 0) {
+    const problem = `No line has the attribute ${unknown.join(' or ')}. Check the spelling, and put text in quotes.`;
+    if (invalid.count === total) throw new Error(problem);
+    notes.unshift(problem);
+  }
+  const skipped = lines > total ? `\nSkipped ${lines - total} comment or blank line(s).` : '';
+  return prependNotes(notes, `${describeKeptLines(kept, total)}${invalid.report()}${skipped}`);
+}
+
+function readAttributes(line: string): Map<string, string> | undefined {
+  const cell = isBlankOrComment(line) ? undefined : getTabularCell(line, GFF_ATTRIBUTES_COLUMN);
+  return cell === undefined ? undefined : parseGffAttributes(cell);
+}
+
+/**
+ * Returns the column type of each attribute, or undefined if no line has it. The sample of an attribute extends to its
+ * first occurrence. The type `int` also accepts fractions.
+ */
+function detectAttributeTypes(input: string, names: string[]): (string | undefined)[] {
+  const types = names.map((name): string | undefined => (STANDARD_ATTRIBUTES.has(name) ? 'str' : undefined));
+  const reader = new LineReader(input);
+  while (reader.number < SAMPLE_LINES || types.includes(undefined)) {
+    const line = reader.read();
+    if (line === undefined) break;
+    const attributes = readAttributes(line);
+    for (const [at, name] of names.entries()) {
+      const value = attributes?.get(name);
+      const isDecided = types[at] === 'str' || (types[at] !== undefined && reader.number > SAMPLE_LINES);
+      if (value !== undefined && !isDecided) types[at] = parseFloatCell(value) === undefined ? 'str' : 'int';
+    }
+  }
+  return types;
+}
