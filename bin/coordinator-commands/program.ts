@@ -1,9 +1,7 @@
-/**
- * This folder holds the commands of `galaxy-coordinator`, one file per group. This file builds the command tree; the
- * help lists the groups in the order in which they are added.
- */
+/** This folder holds the commands of `galaxy-coordinator`, one file per subject. This file builds the command tree. */
 import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { type CommandGroups, groupCommands } from '../cli/help/command-groups.js';
 import { useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addServiceInstallCommands } from '../install/commands.js';
@@ -22,6 +20,14 @@ import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
 import { addCoordinatorInitAndStartCommands } from './start.js';
 import { addCoordinatorStatusCommands } from './status.js';
+
+const HELP_GROUPS: CommandGroups = {
+  'Run a coordinator': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
+  'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'rehome', 'receipt'],
+  'Watch the network': ['peers', 'dashboard', 'report', 'query'],
+  'Prepare for failures': ['backup', 'restore', 'standby', 'promote', 'entrance'],
+  Upgrade: ['version', 'upgrade'],
+};
 
 export function createCoordinatorProgram(): Command {
   const program = useOneLineUsageErrors(new Command('galaxy-coordinator'))
@@ -61,5 +67,5 @@ Example:
   addUsageCommands(program, 'coordinator', readCoordinatorOptions);
   addCoordinatorConfigCommands(program);
   addServiceInstallCommands(program, 'coordinator', COORDINATOR_CONFIG_SPEC, readStandbyEnrolmentFile);
-  return program;
+  return groupCommands(program, HELP_GROUPS);
 }

@@ -1,11 +1,9 @@
-/**
- * This folder holds the commands of `galaxy-node`, one file per group. This file builds the command tree; the help
- * lists the groups in the order in which they are added.
- */
+/** This folder holds the commands of `galaxy-node`, one file per subject. This file builds the command tree. */
 
 import { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { type CommandGroups, groupCommands } from '../cli/help/command-groups.js';
 import { type CommonCliFlags, readOptions, useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addServiceInstallCommands } from '../install/commands.js';
@@ -32,6 +30,17 @@ import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
 import { addVolunteerCommands } from './volunteer.js';
 import { addWorkflowCommands } from './workflow-commands.js';
+
+const HELP_GROUPS: CommandGroups = {
+  'Run a node': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
+  'Volunteer this machine, without running a node': ['volunteer'],
+  'Join or leave a network': ['join', 'rejoin', 'can-stop', 'away', 'drain'],
+  'Manage users': ['user', 'course', 'audit'],
+  'Provide tools and run jobs': ['tool', 'data', 'workflow', 'bundle', 'job', 'pool'],
+  'Store and protect data': ['backup', 'restore', 'storage', 'file-source', 'import'],
+  'Report usage': ['report', 'query'],
+  Upgrade: ['version', 'upgrade'],
+};
 
 export function readNodeOptions(flags: CommonCliFlags): {
   options: NodeOptions;
@@ -89,5 +98,5 @@ Example:
   addPoolCommands(program, readNodeOptions);
   addVolunteerCommands(program);
   addServiceInstallCommands(program, 'node', NODE_CONFIG_SPEC);
-  return program;
+  return groupCommands(program, HELP_GROUPS);
 }
