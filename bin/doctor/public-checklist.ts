@@ -5,7 +5,7 @@
 import type { NodeOptions } from '../../node/options.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
+import { formatGalaxySize, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import {
   createDoctorOkResult,
@@ -108,7 +108,7 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
           'There is no default quota, so one user can fill the disk.',
           'Set a default quota: galaxy-node user default-quota 50GB',
         )
-      : createDoctorOkResult(`The default quota is ${formatBytes(quotaBytes)}.`);
+      : createDoctorOkResult(`The default quota is ${formatGalaxySize(quotaBytes)}.`);
   },
   'run time': ({ options }) =>
     options['jobs.walltimeMinutes'] === null

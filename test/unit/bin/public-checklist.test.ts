@@ -29,6 +29,12 @@ it('a prepared node passes every check, even if users reach it only through its 
   expect(unmet({ publicUrl: null, trustedProxies: [] }, { network })).toEqual([]);
 });
 
+it('shows the default quota in the units in which it was set', () => {
+  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: {} });
+  const input = { options, isRoot: false, quotaBytes: 250 * 2 ** 30, lastBackupAt: now, now, network: undefined };
+  expect(JSON.stringify(PUBLIC_NODE_CHECKLIST.quota?.(input))).toContain('250.0 GB');
+});
+
 it.each<[string, object, Partial<PublicNodeChecklistInput>?]>([
   ['HTTPS', { publicUrl: 'http://galaxy.example' }],
   ['HTTPS', { listen: '0.0.0.0:8080' }],

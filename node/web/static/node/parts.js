@@ -13,6 +13,18 @@ export function formatBytes(count) {
   return `${unit === 0 || value >= 99.5 ? Math.round(value) : value.toPrecision(2)} ${units[unit]}`;
 }
 
+/** Formats a quota, a user's disk usage or a dataset's size in multiples of 1024, as Galaxy's own pages do. */
+export function formatGalaxySize(count) {
+  const units = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB'];
+  let value = count;
+  let unit = 0;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
+    unit += 1;
+  }
+  return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
+}
+
 export function formatDuration(ms) {
   const seconds = Math.round(ms / 1000);
   if (seconds < 60) return `${seconds} s`;
@@ -49,6 +61,14 @@ export const setText = (id, text) => renderIfChanged(id, text, () => text);
 export const setVisible = (id, is) => {
   byId(id).hidden = !is;
 };
+
+/** Folds a card when it becomes empty, and unfolds it when it gets content. In between, the reader's choice stays. */
+export function foldIfEmpty(id, isEmpty) {
+  const card = byId(id);
+  if (card.dataset.empty === String(isEmpty)) return;
+  card.dataset.empty = String(isEmpty);
+  card.open = !isEmpty;
+}
 
 /**
  * Requests JSON from the node, with PUT if there is a body. The timeout prevents a hung node from appearing healthy.
