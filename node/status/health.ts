@@ -123,6 +123,15 @@ export function findNodeHealthIssues(
         'Replication is paused, so new data is stored only on this node.',
         'Resume it with `galaxy-node config set replication.paused false`.',
       );
+    if (copies.institutionsNeeded) {
+      const who =
+        copies.wanted === 2 ? 'a second institution' : pluralise(copies.institutionsNeeded, 'more institution');
+      note(
+        'notice',
+        `The network needs ${who}, or no new data can become safe.`,
+        "Ask the network's operator to invite another institution, or lower replication.copies.",
+      );
+    }
     if (network.isBehind) note('notice', 'The coordinator runs a newer version than this node.', 'Upgrade this node.');
     for (const site of inputs.excludedSites ?? []) {
       note(

@@ -134,6 +134,8 @@ export interface NodeStatusReport {
     lost?: { objects: number; bytes: number };
     /** Local-only data that has fewer copies than wanted, and all that it can get. Neither safe nor in `atRisk`. */
     localOnly?: { objects: number; bytes: number; accounts: number; reason: string };
+    /** How many more institutions must join before any data can become safe. Absent if the network has enough. */
+    institutionsNeeded?: number;
     /** Number of account changes (names, jobs, tags) with fewer than `wanted` copies on other holders. */
     logEntriesAtRisk: number;
     /**
@@ -176,6 +178,7 @@ export interface DatasetReplicationInfo {
 }
 
 const PEERS_MAX = 1000;
+const LEAVING_STATES = new Set<NodeStatusPeerEntry['state']>(['draining', 'drained', 'revoked']);
 export const NODE_STATUS_LISTED_DATASETS_MAX = 50;
 
 export class NodeStatusReporter {
@@ -191,6 +194,9 @@ export class NodeStatusReporter {
     const drain = this.deps.drain?.();
     const copies = replication.status();
     const disk = blobs.usage();
+    const peers = network === undefined ? [] : buildNodeStatusPeerEntries(network, admin);
+    // Until the node has registered, it may not know all members.
+    const institutionsNeeded = network?.registered ? countInstitutionsNeeded(peers, identity.name, copies.copies) : 0;
     const storage = admin ? blobs.folders?.statusOfSeveral() : undefined;
     const volunteers = admin ? this.deps.volunteers && sumVolunteers(this.deps.volunteers) : undefined;
     return {
@@ -216,7 +222,7 @@ export class NodeStatusReporter {
               ...(network.relay && { relay: network.relay }),
               ...versionsOf(version, network),
             },
-      peers: network === undefined ? [] : buildNodeStatusPeerEntries(network, admin),
+      peers,
       jobs: { ...jobs.counts(), ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }) },
       copies: {
         wanted: copies.copies,
@@ -232,6 +238,7 @@ export class NodeStatusReporter {
           oldestAgeMs: copies.atRisk.oldestAgeMs,
         },
         ...(copies.lost && { lost: copies.lost }),
+        ...(institutionsNeeded > 0 && { institutionsNeeded }),
         logEntriesAtRisk: copies.logAtRisk,
         ...describeLocalOnly(copies),
         ...(network && secondHolder && { hasSecondHolder: secondHolder.isAvailable(account) }),
@@ -333,6 +340,20 @@ export function buildNodeStatusPeerEntries(
         ...(admin && kind === 'node' ? { details } : {}),
       };
     });
+}
+
+/**
+ * Returns how many institutions the network lacks for `wanted` copies. The repository holds one copy, and each other
+ * institution one. A node that is only offline still counts, because no further member is needed in its place.
+ */
+export function countInstitutionsNeeded(
+  peers: readonly Pick<NodeStatusPeerEntry, 'name' | 'kind' | 'state'>[],
+  ownInstitution: string,
+  wanted: number,
+): number {
+  const staying = peers.filter(({ kind, state }) => kind === 'node' && !LEAVING_STATES.has(state));
+  const others = new Set(staying.map(({ name }) => name).filter((name) => name !== ownInstitution));
+  return Math.max(0, wanted - 1 - others.size);
 }
 
 function describeLocalOnly({ localOnly, copies }: ReplicationStatus): Pick<NodeStatusReport['copies'], 'localOnly'> {

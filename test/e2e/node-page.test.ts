@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
@@ -61,12 +61,50 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await shows('#health-say', 'The node is healthy.');
     await shows('#stop-say', 'Yes.');
     await shows('#jobs div', /Done since start\s*1/);
-    await shows('#users-rows tr:first-child', /bob@example.org\s*100 kB/);
+    // Galaxy counts in multiples of 1024: 100,000 bytes are 97.7 KB.
+    await shows('#users-rows tr:first-child', /bob@example.org\s*97.7 KB/);
     await browser.page.click('#stop-ask');
     await shows('#stop-more', 'galaxy-node away takes about');
   });
 
+  it('puts health, copies and jobs first, and folds the empty cards', async () => {
+    const { page } = browser;
+    const titles = await page.locator('main h2:visible').allInnerTexts();
+    expect(titles.slice(0, 4)).toEqual(['Health', 'Safe to switch off?', 'Copies', 'Jobs']);
+    await shows('#missing summary .if-empty', 'none');
+    const folded = await page.locator('details:not([open]) h2').allInnerTexts();
+    expect(folded).toEqual(['My datasets', 'Volunteers', 'Missing workflow tools']);
+  });
+
+  it('shows a quota with the value that was set, as the API does', async () => {
+    await network.node('uppsala').command('user', 'default-quota', '250GB');
+    expect(await bob.visitor.api('/api/users/current')).toMatchObject({ quota: '250.0 GB' });
+    await browser.page.click('#users-ask');
+    await shows('#users-rows tr:first-child', '250.0 GB');
+  });
+
+  it('says that a second institution is needed for two copies, as the dashboard does', async () => {
+    await sendControlCommand(data, 'option', { name: 'replication.copies', value: 2 });
+    await shows('#concerns', 'needs a second institution');
+    await shows('#safety-say', 'a second institution');
+    await browser.screenshot('one-institution');
+    await sendControlCommand(data, 'option', { name: 'replication.copies', value: 1 });
+    await shows('#health-say', 'The node is healthy.');
+
+    const { url: link } = await runJsonCommand('galaxy-coordinator', [
+      'dashboard',
+      '--data',
+      network.folderOf('coordinator'),
+    ]);
+    const dashboard = await browser.context.newPage();
+    await dashboard.goto(String(link));
+    await dashboard.getByRole('heading', { name: 'A second institution is needed' }).waitFor();
+    await browser.screenshot('one-institution-dashboard', dashboard);
+    await dashboard.close();
+  });
+
   it("lists the tools that users' workflows lack, for administrators only", async () => {
+    await browser.page.click('#missing summary');
     await shows('#missing-say', 'No workflow lacks a tool.');
     const steps = [{ id: 0, type: 'tool', tool_id: 'shed.example/repos/ada/sort/sort/2', tool_version: '2' }];
     await bob.visitor.api('/api/workflows', { method: 'POST', json: { workflow: { name: 'Private', steps } } });

@@ -46,6 +46,12 @@ const totals = computed(() => {
   return sums;
 });
 
+/** Copies within one institution count once, so its data has only the repository's copy. */
+const hasOneInstitution = computed(() => {
+  const members = [...nodes.value.values()].filter(({ state }) => state !== 'revoked' && state !== 'drained');
+  return new Set(members.map(({ name }) => name)).size === 1;
+});
+
 const headline = computed(() => {
   const { members, serving, lost, troubled } = totals.value;
   if (connectionError.value) return 'The state of the network is not known';
@@ -53,7 +59,8 @@ const headline = computed(() => {
   if (serving === 0) return 'No node is serving users';
   if (lost > 0) return `${pluralise(lost, 'node is', 'nodes are')} not responding`;
   if (troubled > 0) return `${pluralise(troubled, 'node has', 'nodes have')} a problem`;
-  return summary.value?.notices.length ? 'The coordinator needs attention' : 'All is well';
+  if (summary.value?.notices.length) return 'The coordinator needs attention';
+  return hasOneInstitution.value ? 'A second institution is needed' : 'All is well';
 });
 
 const figures = computed(() => {
@@ -73,6 +80,10 @@ const figures = computed(() => {
 <template>
   <h1 aria-live="polite">{{ headline }}</h1>
   <p v-for="notice in summary?.notices" :key="notice" class="note warn"><CodeText :text="notice" /></p>
+  <p v-if="hasOneInstitution" class="note warn">
+    The network has only one institution. Data becomes safe when a second one holds a copy too, unless the nodes set
+    <code>replication.copies</code> to 1. <a href="#/invitations">Invite an institution.</a>
+  </p>
   <dl class="figures card">
     <div v-for="figure in figures" :key="figure.name" :data-figure="figure.name">
       <dt>{{ figure.name }}</dt>

@@ -6,8 +6,10 @@ import {
   byId,
   createElement,
   createStatusDot,
+  foldIfEmpty,
   formatBytes,
   formatCount,
+  formatGalaxySize,
   renderIfChanged,
   requestJson,
   setText,
@@ -45,7 +47,7 @@ const inputs = new Map();
 let isSaving = false;
 
 export async function drawAdmin({ isAdmin, network }) {
-  setVisible('admin', isAdmin);
+  for (const part of document.querySelectorAll('[data-admin]')) part.hidden = !isAdmin;
   if (!isAdmin) return;
   if (inputs.size === 0) initialize();
   const { health, stop, jobs, switches, volunteers, storage } = await requestJson('/api/node/admin');
@@ -157,7 +159,9 @@ async function drawUsers() {
       `This node is home to ${formatCount(total, 'user')} as of ${new Date().toLocaleTimeString()}${some}.`,
     );
     renderIfChanged('users-rows', largest, () => largest.map((user) => userRow(user, largest[0].bytes)));
+    foldIfEmpty('users', total === 0);
   } catch (error) {
+    foldIfEmpty('users', false);
     setText('users-say', `Could not load the users: ${error.message}`);
   }
 }
@@ -173,7 +177,9 @@ async function drawMissingTools() {
     renderIfChanged('missing-say', text, () => withCode(text));
     renderIfChanged('missing-rows', tools, () => tools.slice(0, TOOLS_SHOWN).map(missingToolRow));
     setVisible('missing-table', total > 0);
+    foldIfEmpty('missing', total === 0);
   } catch (error) {
+    foldIfEmpty('missing', false);
     setText('missing-say', `The workflows could not be checked: ${error.message}`);
   }
 }
@@ -201,6 +207,7 @@ function storageRow({ path, state, problem, files, bytes, freeBytes, sizeBytes }
 function drawVolunteers({ say = NO_VOLUNTEERS, machines = [] } = {}) {
   renderIfChanged('volunteers-say', say, () => withCode(say));
   setVisible('volunteers-table', machines.length > 0);
+  foldIfEmpty('volunteers', machines.length === 0);
   const most = Math.max(0, ...machines.map(({ coreSeconds }) => coreSeconds));
   renderIfChanged('volunteers-rows', machines, () => machines.map((machine) => volunteerRow(machine, most)));
 }
@@ -226,9 +233,9 @@ function shareCell(value, most) {
 function userRow(user, most) {
   return createElement('tr', [
     createElement('td', user.state === 'active' ? user.email : `${user.email} (${user.state})`, { className: 'name' }),
-    number(formatBytes(user.bytes)),
+    number(formatGalaxySize(user.bytes)),
     shareCell(user.bytes, most),
-    number(user.quotaBytes === null ? 'none' : formatBytes(user.quotaBytes)),
+    number(user.quotaBytes === null ? 'unlimited' : formatGalaxySize(user.quotaBytes)),
     number(String(user.histories)),
     number(String(user.openJobs)),
   ]);

@@ -6,9 +6,11 @@ import {
   byId,
   createElement,
   createStatusDot,
+  foldIfEmpty,
   formatBytes,
   formatCount,
   formatDuration,
+  formatGalaxySize,
   renderIfChanged,
   requestJson,
   setText,
@@ -28,9 +30,12 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
   else if (!joined) sentence = `Everything (${formatBytes(accepted.bytes)}) is on this machine only.`;
   else if (atRisk.objects === 0 && logEntriesAtRisk === 0)
     sentence = `Everything${rest} is safe: it is in ${others} too.`;
+  else if (accepted.objects === 0)
+    sentence = `No files are stored here yet. Not copied yet: ${formatCount(logEntriesAtRisk, 'change')}.`;
   else if (atRisk.objects === 0)
     sentence = `All files${rest} are in ${others} too. Not copied yet: ${formatCount(logEntriesAtRisk, 'change')}.`;
   else sentence = `${formatBytes(atRisk.bytes)} are not copied to enough other places yet.`;
+  if (copies.institutionsNeeded) sentence += ` ${describeInstitutionsNeeded(copies)}`;
   if (localOnly)
     sentence += ` Local-only data (${formatBytes(localOnly.bytes)}) has fewer copies, because ${localOnly.reason}.`;
   if (copies.hasSecondHolder === false && !copies.paused) {
@@ -74,6 +79,11 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
   );
 }
 
+function describeInstitutionsNeeded({ institutionsNeeded, wanted }) {
+  const who = wanted === 2 ? 'a second institution' : formatCount(institutionsNeeded, 'more institution');
+  return `Data can become safe only when the network has ${who}.`;
+}
+
 const STATES = {
   safe: ['good', 'safe'],
   'at-risk': ['wait', 'at risk'],
@@ -87,6 +97,7 @@ function drawDatasets({ name, items }, joined) {
   else if (items.length === 0) setText('mine-say', `The current history “${name}” has no datasets.`);
   else setText('mine-say', `The latest datasets in the current history “${name}”, newest first.`);
   setVisible('mine', items.length > 0);
+  foldIfEmpty('datasets', items.length === 0);
   renderIfChanged('mine-rows', [items, joined], () =>
     items.map(({ id, hid, name: title, bytes: size, state, holders, copies, staysAt }) => {
       const isNowhere = state === 'accepted' || state === 'lost';
@@ -98,7 +109,7 @@ function drawDatasets({ name, items }, joined) {
       return createElement('tr', [
         createElement('td', String(hid)),
         createElement('td', createElement('a', title, { href: `/datasets/${id}` }), { className: 'name' }),
-        createElement('td', state === 'accepted' ? '–' : formatBytes(size), { className: 'number' }),
+        createElement('td', state === 'accepted' ? '–' : formatGalaxySize(size), { className: 'number' }),
         createElement('td', [createStatusDot(kind), word + have], { className: 'state' }),
         createElement('td', at || (isNowhere ? '–' : 'this node only')),
       ]);

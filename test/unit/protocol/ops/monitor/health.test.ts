@@ -1,6 +1,7 @@
 /** Tests which conditions the node's status page and `status --watch` report as problems. */
 import { expect, it } from 'vitest';
 import { findNodeHealthIssues, type LocalNodeHealthCheckFacts } from '../../../../../node/status/health.js';
+import { countInstitutionsNeeded, type NodeStatusPeerEntry } from '../../../../../node/status/node-status.js';
 
 const HOUR_MS = 3_600_000;
 const HEALTHY: LocalNodeHealthCheckFacts = {
@@ -35,4 +36,24 @@ it.each<[Partial<LocalNodeHealthCheckFacts>, number, RegExp]>([
   [{ hasHours: true }, 25 * HOUR_MS, /^problem: .* too few copies/],
 ])('with %j and a file at risk for %i ms, reports %s', (inputs, atRiskMs, expected) => {
   expect(describeIssues(inputs, atRiskMs)).toMatch(expected);
+});
+
+it.each<[wanted: number, nodes: [string, NodeStatusPeerEntry['state']][], needed: number]>([
+  [1, [], 0],
+  [2, [], 1],
+  [2, [['Uppsala', 'serving']], 1],
+  [2, [['Basel', 'draining']], 1],
+  [2, [['Basel', 'unknown']], 0],
+  [
+    3,
+    [
+      ['Basel', 'serving'],
+      ['Basel', 'serving'],
+    ],
+    1,
+  ],
+])('for %i copies, Uppsala with the peers %j needs %i more institutions', (wanted, nodes, needed) => {
+  const peers = nodes.map(([name, state]) => ({ name, state, kind: 'node' as const }));
+  const repository = { name: 'repository', state: 'serving', kind: 'repository' } as const;
+  expect(countInstitutionsNeeded([repository, ...peers], 'Uppsala', wanted)).toBe(needed);
 });
