@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { unescapeActiveMarkup } from '../../node/formats/markup/inert-text.js';
+import { readProjectFile } from '../fixtures/docs/markdown.js';
 import { TestBrowser } from '../support/chromium.js';
 import {
   createXssMarker,
@@ -246,6 +247,69 @@ describe('the sanitiser', () => {
     await page.locator('th .select-checkbox').click();
     const [download] = await Promise.all([page.waitForEvent('download'), page.locator('#download--btn').click()]);
     expect(await download.failure()).toBeNull();
+  });
+});
+
+describe('the outdated libraries of the web client', () => {
+  const BANNERS = {
+    Vue: /Vue\.js v([\d.]+)/g,
+    jQuery: /jQuery JavaScript Library v([\d.]+)/g,
+    'jQuery UI': /jQuery UI - v([\d.]+)/g,
+    Bootstrap: /Bootstrap v([\d.]+)/g,
+    DOMPurify: /DOMPurify ([\d.]+)/g,
+  };
+  const image = (marker: string) => `<img src=x onerror=ran('${marker}')>`;
+  /** CVE-2026-0540: DOMPurify keeps such an attribute, which ends the element around it when it is parsed again. */
+  const KEPT_BY_DOMPURIFY = ['noscript', 'xmp', 'noembed', 'noframes', 'iframe'].map((tag) => ({
+    marker: tag,
+    html: `<${tag}><p title="</${tag}>${image(tag)}"></p></${tag}>`,
+  }));
+  /** CVE-2020-11022: the image is only text until jQuery expands `/>`. jQuery also passes script elements to `eval`. */
+  const ACTIVATED_BY_JQUERY = [
+    { marker: 'style', html: `<style><style/>${image('style')}</style>` },
+    { marker: 'attribute', html: `<img alt="<x" title="/>${image('attribute')}">` },
+    { marker: 'evaluated', html: "<script>ran('evaluated')</script>" },
+  ];
+
+  /** Inserts all of that markup with the client's own jQuery, and returns the markers that ran. */
+  async function insertMarkup(...layers: ('policy' | 'sanitizer')[]): Promise<string[]> {
+    const { page, ran } = await openWith(...layers);
+    expect(await page.evaluate('jQuery.fn.jquery')).toBe('2.2.4');
+    await page.evaluate(`{
+      const createBox = () => document.body.appendChild(document.createElement('div'));
+      for (const { html } of ${JSON.stringify(KEPT_BY_DOMPURIFY)}) createBox().innerHTML = html;
+      for (const { html } of ${JSON.stringify(ACTIVATED_BY_JQUERY)}) jQuery(createBox()).html(html);
+    }`);
+    await page.evaluate(`Promise.allSettled([...document.querySelectorAll('img[src=x]')].map((one) => one.decode()))`);
+    await imagesSettled(page);
+    // Calls of an exposed function arrive in order, so all earlier ones are recorded when this one returns.
+    await page.evaluate("ran('end')");
+    return [...ran].filter((marker) => marker !== 'end').sort();
+  }
+
+  it('have the versions that SECURITY.md names', async () => {
+    const notices = await Promise.all(
+      ['libs', 'analysis', 'monaco'].map(async (bundle) =>
+        (await fetch(`${url}/static/dist/${bundle}.bundled.js.LICENSE.txt`)).text(),
+      ),
+    );
+    for (const [library, banner] of Object.entries(BANNERS)) {
+      const versions = new Set([...notices.join().matchAll(banner)].map((match) => match[1]));
+      expect(readProjectFile('SECURITY.md')).toContain(`| ${library} | ${[...versions].sort().join(', ')} |`);
+    }
+  });
+
+  it('run the markup of their advisories when all protection is off', async () => {
+    const markers = [...KEPT_BY_DOMPURIFY, ...ACTIVATED_BY_JQUERY].map(({ marker }) => marker);
+    expect(await insertMarkup()).toEqual(markers.sort());
+  });
+
+  it('run none of it with the sanitiser alone', async () => {
+    expect(await insertMarkup('sanitizer')).toEqual([]);
+  });
+
+  it('run only the script that jQuery evaluates with the policy alone', async () => {
+    expect(await insertMarkup('policy')).toEqual(['evaluated']);
   });
 });
 
