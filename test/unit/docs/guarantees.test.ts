@@ -3,7 +3,7 @@ import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ROOT, readProjectFile } from '../../fixtures/docs/markdown.js';
 
-const NAMED = /\[([\w-]+)\]\(\.\.\/\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
+const NAMED = /\[([\w-]+)\]\(\.\.\/\.\.\/([^)\s]+)(?: "([^"]+)")?\)/g;
 
 it('each guarantee refers to existing tests by their file names and titles', () => {
   const rows = readProjectFile('docs/design/guarantees.md')

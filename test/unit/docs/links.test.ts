@@ -43,7 +43,7 @@ interface Link {
 }
 
 const links: Link[] = documents.flatMap((file) =>
-  [...prose(file).matchAll(/\]\(([^)\s]+)\)/g), ...readProjectFile(file).matchAll(/<img[^>]+src="([^"]+)"/g)].map(
+  [...prose(file).matchAll(/\]\(([^)\s]+)(?: "[^"]*")?\)/g), ...readProjectFile(file).matchAll(/<img[^>]+src="([^"]+)"/g)].map(
     (match) => ({
       file,
       target: match[1] as string,
