@@ -5,7 +5,7 @@ export const fileSourceErrors = defineErrors('file-sources', {
   unknown: {
     kind: 'not-found',
     say: 'This node has no file source "{id}".',
-    mend: 'Pick a file source under "Choose remote files". Each node has its own, and some are restricted to a group.',
+    mend: 'Pick a file source under "Choose from repository". Each node has its own, and some are restricted to a group.',
   },
   unavailable: { kind: 'conflict', say: 'The file source "{label}" cannot be used: {reason}.', mend: '' },
   'not-browsable': {
