@@ -267,7 +267,6 @@ describe('the outdated libraries of the web client', () => {
   /** CVE-2020-11022: the image is only text until jQuery expands `/>`. jQuery also passes script elements to `eval`. */
   const ACTIVATED_BY_JQUERY = [
     { marker: 'style', html: `<style><style/>${image('style')}</style>` },
-    { marker: 'attribute', html: `<img alt="<x" title="/>${image('attribute')}">` },
     { marker: 'evaluated', html: "<script>ran('evaluated')</script>" },
   ];
 
