@@ -83,6 +83,7 @@ import { visualizationRoutes } from './visualizations/visualizations.js';
 import { invocationArchiveRoutes } from './workflows/invocation-archives.js';
 import { invocationLinkRoutes } from './workflows/invocation-links.js';
 import { invocationErrorReportRoutes } from './workflows/invocation-reports.js';
+import { invocationStepRoutes } from './workflows/invocation-steps.js';
 import { invocationRoutes } from './workflows/invocations.js';
 import { workflowRegistryRoutes } from './workflows/registries.js';
 import { workflowEditorRoutes } from './workflows/workflow-editor.js';
@@ -158,6 +159,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   proxySignInRoutes,
   signInSiteRoutes,
   invocationRoutes,
+  invocationStepRoutes,
   invocationArchiveRoutes,
   invocationLinkRoutes,
   jobListRoutes,

@@ -38,16 +38,17 @@ const archiveQuery = z.object({
 export const zipDownloadRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { histories, datasets } = deps;
 
-  const download = async (request: FastifyRequest, reply: FastifyReply, view: AccountView, history?: string) =>
-    loadAndSendCollectionZip(deps, request, reply, view, entityIdParam(request.params), history);
+  const download = async (request: FastifyRequest, reply: FastifyReply) => {
+    const { view, facts } = await getReadableCollection(deps, request);
+    return loadAndSendCollectionZip(deps, request, reply, view, facts.id);
+  };
 
-  app.get('/api/dataset_collections/:id/download', async (request, reply) =>
-    download(request, reply, (await getReadableCollection(deps, request)).view),
-  );
+  app.get('/api/dataset_collections/:id/download', download);
   for (const path of ['dataset_collections', 'contents/dataset_collections']) {
     app.get(`/api/histories/:history/${path}/:id/download`, async (request, reply) => {
-      const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-      return download(request, reply, view, record.id);
+      // As in Galaxy, the collection may be in another history.
+      await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+      return download(request, reply);
     });
   }
 

@@ -81,9 +81,12 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
     const one = `/api/histories/:history/contents/${path}/:id`;
     const own = (request: FastifyRequest) => {
       const { view } = requireUserOrAnonymousAccount(request);
-      const history = histories.own(view, entityIdParam(request.params, 'history'));
+      // As in Galaxy, the item may be in another history.
+      histories.own(view, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
-      return kind === 'dataset' ? datasets.get(view, id, history.id) : collections.get(view, id, history.id);
+      const item = kind === 'dataset' ? datasets.get(view, id) : collections.get(view, id);
+      histories.own(view, item.record.history);
+      return item;
     };
 
     app.post(`${one}/prepare_store_download`, async (request) => {

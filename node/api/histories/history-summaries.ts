@@ -8,6 +8,7 @@ import { BULK_CHANGE_HISTORY_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import type { ComputedCollectionState } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { getOwnerView } from '../../data/sharing/owner-view.js';
+import { getReadableCollection } from '../datasets/collections.js';
 import { datasetUpdateSchema, toDatasetChange } from '../datasets/datasets.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -59,32 +60,36 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
     if (types.length > 0 && types.length !== ids.length) {
       throw apiErrors('bad-parameter', { parameter: 'types', reason: 'must have as many entries as ids' });
     }
+    // Galaxy ignores the history in the path. Here only its owner may name the jobs of other histories.
+    const isListed = (item?: { history: string }) =>
+      item !== undefined && (item.history === record.id || view.account === request.caller.account);
     const summaryOf = async (id: string, index: number) => {
       if ((types[index] ?? 'Job') === 'Job') {
         const job = view.get('job', id);
-        return job?.history === record.id ? [stateOfJob(job)] : [];
+        return job && isListed(job) ? [stateOfJob(job)] : [];
       }
       if (types[index] === 'WorkflowInvocation') {
-        const isHere = getOwnerView(view).get('invocation', id)?.history === record.id;
+        const isHere = isListed(getOwnerView(view).get('invocation', id));
         return isHere ? [summarizeInvocationJobs(invocations.get(getOwnerView(view), id), jobs)] : [];
       }
-      return view.get('collection', id)?.history === record.id ? [statesOfJobs(await collections.read(view, id))] : [];
+      return isListed(view.get('collection', id)) ? [statesOfJobs(await collections.read(view, id))] : [];
     };
     const summaries: object[] = [];
     for (const [index, id] of ids.entries()) summaries.push(...(await summaryOf(id, index)));
     return summaries;
   });
 
-  // Job summaries for one item: the job that created a dataset, or the jobs that created a collection.
+  // Job summaries for one item: the job that created a dataset, or the jobs that created a collection. As in Galaxy,
+  // the item may be in another history.
   app.get('/api/histories/:history/contents/datasets/:id/jobs_summary', async (request) => {
-    const id = entityIdParam(request.params);
-    const view = datasets.held(await histories.holderOf(request.caller, id), id);
-    const { job } = datasets.get(view, id, entityIdParam(request.params, 'history'));
+    const [history, id] = [entityIdParam(request.params, 'history'), entityIdParam(request.params)];
+    const { job, record } = datasets.get(datasets.held(await histories.holderOf(request.caller, id), id), id);
+    if (record.history !== history) await histories.readable(request.caller, history);
     return job ? stateOfJob(job) : { id: '', model: 'Job', populated_state: 'ok', states: {} };
   });
   app.get('/api/histories/:history/contents/dataset_collections/:id/jobs_summary', async (request) => {
-    const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-    const facts = await collections.read(view, entityIdParam(request.params), record.id);
+    await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+    const { facts } = await getReadableCollection(deps, request);
     return facts.job && facts.record.job && !facts.record.implicit ? stateOfJob(facts.job) : statesOfJobs(facts);
   });
 

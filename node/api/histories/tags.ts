@@ -76,12 +76,13 @@ export const tagRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     ],
     [
       '/api/histories/:id/contents/:content/tags',
-      async (request) =>
-        content(
-          requireUserOrAnonymousAccount(request),
-          entityIdParam(request.params, 'content'),
-          entityIdParam(request.params),
-        ),
+      async (request) => {
+        const caller = requireUserOrAnonymousAccount(request);
+        const [named, id] = [entityIdParam(request.params), entityIdParam(request.params, 'content')];
+        // As in Galaxy, the item may be in another history. A library's items have other routes.
+        const item = caller.view.get('collection', id) ?? caller.view.get('dataset', id);
+        return content(caller, id, caller.view.get('history', item?.history ?? '')?.id ?? named);
+      },
     ],
   ];
   for (const [path, find] of paths) {

@@ -10,6 +10,13 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
+/** The paths of one invocation. Older clients look for it below its workflow. */
+export const INVOCATION_PATHS = [
+  '/api/invocations/:invocation',
+  '/api/workflows/:workflow/invocations/:invocation',
+  '/api/workflows/:workflow/usage/:invocation',
+];
+
 const SECRET_BYTES = 16;
 const link = z.object({ invocation: entityId, secret: z.string().max(255) });
 

@@ -11,7 +11,6 @@ import {
   flattenInvocations,
   getAllInvocationJobs,
   getExistingStepJobs,
-  getInvocationStepId,
   getUnfinishedInvocationJobs,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
@@ -21,13 +20,12 @@ import { getLatestWorkflowVersionIds, WORKFLOW_UUID_PATTERN } from '../../workfl
 import { requireAccountOrMasterKey, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
+import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
 import {
   buildInvocationRerunRequest,
   serializeInvocationDetails,
-  serializeInvocationStep,
   serializeInvocationSummary,
   serializeStepsPerJob,
   summarizeInvocationJobs,
@@ -36,7 +34,7 @@ import {
 import { serializeJobMetrics } from '../serializers/job.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
-import { loadReadableInvocation } from './invocation-links.js';
+import { INVOCATION_PATHS, loadReadableInvocation } from './invocation-links.js';
 import { type InvocationRequestDepKeys, prepareInvocations } from './invocation-request.js';
 
 const listQuery = z.object({
@@ -59,12 +57,11 @@ const showQuery = z.object({
   legacy_job_state: booleanParam.nullish(),
   view: z.enum(['collection', 'element']).nullish(),
 });
-const reviewBody = z.object({ action: booleanParam });
 
 type Uses = InvocationRequestDepKeys | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl' | 'scheduler';
 
 export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
-  const { invocations, jobs, histories, accounts } = deps;
+  const { invocations, jobs } = deps;
   const isStrict = (request: FastifyRequest) => deps.options['api.strictGalaxy'] || isWebClient(request);
   const found = (request: FastifyRequest) => loadReadableInvocation(deps, request);
   /** Loads the invocation in the request path if the caller owns it or is an administrator. */
@@ -80,27 +77,6 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query, isStrict(request));
     reply.header('total_matches', total);
     return answers;
-  });
-
-  app.get('/api/invocations/steps/:step', async (request) => {
-    const { view: own, admin } = request.caller.links ? request.caller : requireAuthenticated(request);
-    const id = entityIdParam(request.params, 'step');
-    const within = (view: AccountView) => stepNamed(deps, view, invocations.list(view, { nested: true }), id);
-    const step = own && within(own);
-    if (step) return step;
-    for await (const { view, record } of histories.items.linkedRuns(request.caller)) {
-      const among = flattenInvocations(invocations.get(view, record.id)).map((one) => one.record);
-      const shared = admin ? undefined : stepNamed(deps, view, among, id);
-      if (shared) return shared;
-    }
-    requireAuthenticated(request);
-    if (admin) {
-      for await (const view of accounts.views({ has: (tally) => tally.invocations > 0 })) {
-        const others = within(view);
-        if (others) return others;
-      }
-    }
-    throw noStep(id);
   });
 
   for (const segment of ['invocations', 'usage']) {
@@ -126,9 +102,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     });
   }
 
-  for (const path of ['/api/invocations', '/api/workflows/:workflow/invocations', '/api/workflows/:workflow/usage']) {
-    const one = `${path}/:invocation`;
-
+  for (const one of INVOCATION_PATHS) {
     app.get(one, async (request) => {
       const query = parseRequestInput(showQuery, request.query);
       return show(deps, await found(request), query);
@@ -149,24 +123,6 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     app.get(`${one}/report.pdf`, async (request) => {
       await found(request);
       throw invocationErrors('no-pdf');
-    });
-
-    app.get(`${one}/steps/:step`, async (request) => {
-      const { view, record } = await found(request);
-      const id = entityIdParam(request.params, 'step');
-      const step = stepNamed(deps, view, [record], id);
-      if (step === undefined) throw noStep(id);
-      return step;
-    });
-
-    app.put(`${one}/steps/:step`, async (request) => {
-      const { view, record, definition } = await changeable(request);
-      const { action } = parseRequestInput(reviewBody, request.body);
-      const id = entityIdParam(request.params, 'step');
-      const index = definition.steps.findIndex((_, step) => getInvocationStepId(record, step) === id);
-      if (index < 0) throw apiErrors('not-found', { what: 'step of this invocation', id });
-      await invocations.review(view.account, record.id, index, action);
-      return serializeInvocationStep(invocations.get(view, record.id), index, jobs);
     });
   }
 
@@ -240,25 +196,6 @@ function waitingSteps(
       return reason === undefined ? [] : [{ invocation_id: one.record.id, order_index: index, reason }];
     }),
   );
-}
-
-function noStep(id: string): Error {
-  return apiErrors('not-found', { what: 'invocation step', id });
-}
-
-function stepNamed(
-  { invocations, jobs }: Pick<ApiDeps, 'invocations' | 'jobs'>,
-  view: AccountView,
-  among: readonly InvocationRecord[],
-  id: string,
-) {
-  for (const record of among) {
-    const invocation = invocations.get(view, record.id);
-    const index = invocation.definition.steps.findIndex((_, step) => getInvocationStepId(record, step) === id);
-    const step = index < 0 ? undefined : serializeInvocationStep(invocation, index, jobs);
-    if (step) return step;
-  }
-  return undefined;
 }
 
 async function list(
