@@ -4,6 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
+import { isApiPath } from '../../protocol/runtime/http/api-path.js';
 import { hasControlCharacters } from '../../protocol/runtime/text/text.js';
 import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { getViewerLinkAccount } from '../../protocol/wire/viewer-links.js';
@@ -20,7 +21,7 @@ export type BrowserOrApiRequestKind = 'page' | 'program';
 /** Classifies a request: `page` for a browser's top-level GET or HEAD of HTML outside the API, otherwise `program`. */
 export function classifyGatewayRequest({ method, url, headers }: GatewayRequestInfo): BrowserOrApiRequestKind {
   if (!isSafeToRetryRequest({ method, headers })) return 'program';
-  if (getUrlPath(url).startsWith('/api/') || extractApiKey({ method, url, headers }) !== undefined) return 'program';
+  if (isApiPath(url) || extractApiKey({ method, url, headers }) !== undefined) return 'program';
   // Java programs such as IGV accept HTML by default.
   if (getViewerLinkAccount(url) !== undefined) return 'program';
   const destination = firstValue(headers['sec-fetch-dest']);

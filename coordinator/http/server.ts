@@ -12,6 +12,7 @@ import { PEER_SOCKET_PATHS } from '../../protocol/calls/peer-sockets.js';
 import type { HealthAndMetricsHttpHooks } from '../../protocol/ops/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { isApiPath } from '../../protocol/runtime/http/api-path.js';
 import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
 import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
 import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
@@ -182,7 +183,7 @@ export function buildCoordinatorHttpApp(
   deps.pages(app);
 
   app.setErrorHandler((error, request, reply) => {
-    const asPage = !request.url.startsWith('/api/') && (request.headers.accept ?? '').includes('text/html');
+    const asPage = !isApiPath(request.url) && (request.headers.accept ?? '').includes('text/html');
     gateway.refuse(reply, error, asPage);
   });
   app.all('/*', (request, reply) => gateway.serve(request, reply));

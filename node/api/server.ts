@@ -10,6 +10,7 @@ import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { isAddressInRanges, parseCidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { isApiPath } from '../../protocol/runtime/http/api-path.js';
 import { addDefaultCspHeader } from '../../protocol/runtime/http/content-policy.js';
 import { rejectMalformedRequest } from '../../protocol/runtime/http/early-replies.js';
 import { createLoadSheddingHooks } from '../../protocol/runtime/http/load-shedding.js';
@@ -237,7 +238,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   for (const register of [...API_ROUTE_MODULES, ...(options.routes ?? [])]) register(app, context);
   app.setNotFoundHandler(async (request, reply) => {
     const path = request.url.split('?')[0] ?? '/';
-    const isPage = (request.method === 'GET' || request.method === 'HEAD') && !/^\/api(\/|$)/.test(path);
+    const isPage = (request.method === 'GET' || request.method === 'HEAD') && !isApiPath(path);
     if (isPage && deps.web && (await deps.web.page(request, reply, boot))) return reply;
     throw apiErrors(isUnimplementedGalaxyApiPath(path, served) ? 'not-implemented' : 'no-endpoint', {
       method: request.method,

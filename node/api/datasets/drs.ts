@@ -117,6 +117,7 @@ async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: F
     updated_time: new Date(facts.updatedAt).toISOString(),
     mime_type: deps.datatypes.get(facts.extension)?.mimetype ?? 'application/octet-stream',
     checksums: known.map(({ algorithm, value }) => ({ type: GALAXY_HASH_ALGORITHM_NAMES[algorithm], checksum: value })),
-    access_methods: [{ type: 'https', access_url: { url: `${url}/api/drs_download/${id}` } }],
+    // Galaxy sends unset fields as null, and the GA4GH's client reads `access_id` without checking that it exists.
+    access_methods: [{ type: 'https', access_id: null, access_url: { url: `${url}/api/drs_download/${id}` } }],
   } satisfies DrsObject;
 }

@@ -25,6 +25,9 @@ const ALL_PARTS_AS_STREAMS = { isPartAFile: () => true, limits: { fileSize: Numb
 /** Multipart fields that are repeated to send a list. Of any other repeated field, the last value counts. */
 const LIST_FIELDS = ['tags', 'roles'];
 
+/** Fields that hold an id or a keyword, whose value can have quotes only if it was encoded as JSON. */
+const KEYWORD_FIELD = /^(history_id|tool_id|folder_id|create_type|archive_source|archive_type)$/;
+
 /**
  * Reads the fields and files of a request.
  * @param fileKey returns a file's key in `files`, from its field name and its position among the files
@@ -40,6 +43,8 @@ export async function readForm(
     if (typeof body !== 'object' || body === null || Array.isArray(body)) {
       throw apiErrors('malformed-body', { reason: 'it is not an object' });
     }
+    const isForm = request.headers['content-type']?.startsWith('application/x-www-form-urlencoded');
+    if (isForm) Object.assign(body, decodeQuotedFields(body as Record<string, unknown>));
     return { fields: body as Record<string, unknown>, files };
   }
   const fields: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
@@ -68,12 +73,26 @@ export async function readForm(
     }
     for (const [name, values] of lists) if (values.length > 1) fields[name] = values.flat();
     await getCallerFairShare(request).turn();
+    Object.assign(fields, decodeQuotedFields(fields));
     Object.assign(fields, await request.translateFormIds?.(fields));
   } catch (error) {
     await releaseUploadedFiles(files.values());
     throw isBrokenForm(error) ? apiErrors('malformed-body', { reason: error.message }) : error;
   }
   return { fields, files };
+}
+
+/**
+ * Returns the decoded strings and nulls of a form whose fields are JSON, as BioBlend 0.16 and older send them. Other
+ * forms give nothing, so that a name or a pasted text keeps its quotes.
+ */
+function decodeQuotedFields(fields: Record<string, unknown>): Record<string, unknown> {
+  const encoded = Object.entries(fields).filter(
+    (field): field is [string, string] => typeof field[1] === 'string' && (field[1][0] === '"' || field[1] === 'null'),
+  );
+  if (!encoded.some(([name, text]) => KEYWORD_FIELD.test(name) && text !== 'null')) return {};
+  const decoded = encoded.map(([name, text]) => [name, parseUserJson(text, name.slice(0, 100), JSON_DEPTH_MAX)]);
+  return Object.fromEntries(decoded.filter(([, value]) => value !== undefined));
 }
 
 /** Whether the multipart parser rejected the form. Its errors have no code, so the message is matched. */

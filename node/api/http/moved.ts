@@ -7,6 +7,7 @@
 import type { CookieSerializeOptions } from '@fastify/cookie';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { isApiPath } from '../../../protocol/runtime/http/api-path.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 
 export const ACCOUNT_MOVED_HEADER = 'x-galaxy-moved';
@@ -23,7 +24,7 @@ export function isPageLoad({ method, url, headers }: Pick<FastifyRequest, 'metho
   const destination = headers['sec-fetch-dest'];
   return (
     method === 'GET' &&
-    !/^\/api(\/|$)/.test(url) &&
+    !isApiPath(url) &&
     (destination === undefined || destination === 'document') &&
     (headers.accept?.includes('text/html') ?? false)
   );

@@ -224,7 +224,10 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       case 'icon':
         return sendIcon(request, reply, tool.id, await toolbox.icon?.(tool));
       case 'test_data':
-        return listToolTests(toolbox, tool, { allVersions: query.tool_version === '*' });
+        return listToolTests(toolbox, tool, {
+          allVersions: query.tool_version === '*',
+          isStrict: deps.options['api.strictGalaxy'],
+        });
       case 'test_data_download':
         return sendToolTestFile(reply, await findToolTestFile(toolbox, tool, request));
       case 'test_data_path':

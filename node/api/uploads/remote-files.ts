@@ -91,10 +91,8 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
       const target = STOCK_TARGETS.get(query.target) ?? query.target;
       const sources = await loadCallerFileSources(deps, caller, [target]);
       if (isStock && sources.length === 0) {
-        throw uploadErrors('not-offered', {
-          what: `Browsing files in "${query.target.slice(0, 50)}"`,
-          mend: 'Choose one of the sources in /api/remote_files/plugins.',
-        });
+        const option = target === USER_FOLDER_URI ? 'uploads.userFolder' : 'uploads.fileSourcesConf';
+        throw uploadErrors('no-stock-folder', { target: query.target.slice(0, 50), option });
       }
       const { format = isStock ? 'flat' : 'uri', recursive = isStock, limit = ENTRIES_MAX, offset = 0 } = query;
       const place = parseFileSourceUri(sources, target);

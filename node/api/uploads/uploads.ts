@@ -138,10 +138,7 @@ export async function resolveUploadItems(
   const uris = listSourceUris(planned);
   const sources = await loadCallerFileSources(deps, caller, uris);
   if (uris.some((uri) => uri.startsWith(USER_FOLDER_URI)) && !findUriSource(sources, USER_FOLDER_URI))
-    throw uploadErrors('not-offered', {
-      what: 'Uploading by FTP',
-      mend: 'Upload the file from your computer instead.',
-    });
+    throw uploadErrors('no-stock-folder', { target: 'ftp', option: 'uploads.userFolder' });
   const options = {
     'uploads.privateHosts': deps.options['uploads.privateHosts'],
     'uploads.fileSources': sources,

@@ -107,7 +107,8 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
       invocation_id: invocation,
       ...rest
     } = parseRequestInput(createBody, request.body);
-    if (history) histories.own(view, history);
+    // As in Galaxy 26.1, a page of a history needs no title of its own.
+    const historyName = history ? histories.own(view, history).name.trim() || 'Unnamed history' : '';
     const run =
       invocation && (!rest.content || view.get('invocation', invocation))
         ? invocations.get(view, invocation)
@@ -115,7 +116,7 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
     const report =
       run && !rest.content ? await blankForeignReportIds(run, convertInvocationReportToPageText(run)) : undefined;
     const unsharedIds = run ? findIdsOutsideRun(run, report ?? rest.content ?? '') : [];
-    const given = { title: title ?? '', slug, annotation, history, invocation, unsharedIds };
+    const given = { title: title?.trim() || historyName, slug, annotation, history, invocation, unsharedIds };
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     checkEmbeddedItems(format, rest.content ?? '');
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };

@@ -223,5 +223,10 @@ export const uploadErrors = defineErrors('uploads', {
     mend: 'Download the file yourself and upload it.',
   },
   'bad-request': { kind: 'bad-request', say: 'The upload request is invalid: {reason}.', mend: '' },
+  'no-stock-folder': {
+    kind: 'not-implemented',
+    say: 'No folder for "{target}" is configured on this node.',
+    mend: 'Choose a source in /api/remote_files/plugins, or upload the file from your computer. An administrator can set {option}.',
+  },
   'not-offered': { kind: 'not-implemented', say: '{what} is not supported yet.', mend: '{mend}' },
 });
