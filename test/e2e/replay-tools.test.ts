@@ -1,4 +1,5 @@
 /** Every bundled tool gives the outputs that each release recorded for it: their names, datatypes and bytes. */
+import { join } from 'node:path';
 import { afterAll, describe, expect } from 'vitest';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
@@ -13,6 +14,7 @@ import { playToolCases, type ToolRun } from '../support/replay/tool-player.js';
 const RECORDED_PROGRAMS = {
   bcftools: '1.16',
   bedtools: '2.30.0',
+  biom: '2.1.12',
   'bowtie-build': '1.3.1',
   bowtie2: '2.5.0',
   bwa: '0.7.17',
@@ -20,6 +22,7 @@ const RECORDED_PROGRAMS = {
   fastp: '0.23.2',
   fastqc: '0.11.9',
   minimap2: '2.24',
+  obabel: '3.1.1',
   samtools: '1.16.1',
   seqtk: '1.3',
   tabix: '1.16',
@@ -38,7 +41,8 @@ let played: Promise<Map<string, ToolRun>> | undefined;
 function playAllCases(): Promise<Map<string, ToolRun>> {
   const recorded = RECORDED_RELEASES.flatMap(readRecordedToolRuns);
   const cases = new Map(recorded.map(({ toolCase }) => [toolCase.text, toolCase]));
-  return playToolCases([...cases.values()], { folder: scratch.path, release: RECORDED_RELEASES.at(-1) as string });
+  const folder = join(scratch.path, 'node');
+  return playToolCases([...cases.values()], { folder, release: RECORDED_RELEASES.at(-1) as string });
 }
 
 async function review(release: string) {

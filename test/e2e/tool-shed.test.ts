@@ -1,8 +1,8 @@
 /** Installing tools from a fake Tool Shed on a real node, with the CLI and with BioBlend as Ephemeris uses it. */
 
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
@@ -11,7 +11,7 @@ import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { itWithPrograms } from '../support/programs.js';
 import { eventually, type StandaloneTestNode, startStandaloneTestNode } from '../support/stand-alone.js';
-import { buildEchoToolWrapper, FakeToolShed, getFakeRevisionHash } from '../support/tool-shed.js';
+import { buildEchoToolWrapper, FakeToolShed, getFakeRevisionHash, readRepositoryFiles } from '../support/tool-shed.js';
 
 const DATA = join(import.meta.dirname, '../data/shed');
 const MASTER_KEY = 'the-master-key-of-this-test';
@@ -21,12 +21,7 @@ const keys = { admin: '', user: '' };
 let shed: FakeToolShed;
 let node: StandaloneTestNode;
 
-function filesOf(name: string): Record<string, string> {
-  const paths = readdirSync(join(DATA, name), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
-  return Object.fromEntries(paths.map((path) => [relative(join(DATA, name), path), readFileSync(path, 'utf8')]));
-}
+const filesOf = (name: string) => readRepositoryFiles(join(DATA, name));
 
 async function api<T>(key: string, path: string, body?: object): Promise<T> {
   const headers = { 'x-api-key': key, 'content-type': 'application/json' };

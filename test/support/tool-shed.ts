@@ -5,10 +5,10 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { buildTarArchive } from './tar.js';
 
@@ -34,6 +34,14 @@ const HG_ENVIRONMENT = { PATH: process.env.PATH ?? '', HGPLAIN: '1', HGRCPATH: '
 
 export function getFakeRevisionHash(repository: string, number = 0): string {
   return createHash('sha1').update(`${repository} ${number}`).digest('hex').slice(0, 12);
+}
+
+/** Reads a folder of text files as the contents of a repository. */
+export function readRepositoryFiles(folder: string): ShedRepositoryFiles {
+  const paths = readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name));
+  return Object.fromEntries(paths.map((path) => [relative(folder, path), readFileSync(path, 'utf8')]));
 }
 
 export class FakeToolShed {

@@ -74,6 +74,13 @@ const CLOSED_LEAKS: ReplayException[] = [
 const WRONG_RESULTS: ReplayException[] = [
   {
     reason: 'the old result was wrong',
+    releases: ['0.2.0', '0.3.0', '0.4.0'],
+    request: /^GET \/api\/tools\/cat1\/test_data$/,
+    changes: ['[].maxseconds was null and is 86400'],
+    note: "Galaxy's test runners took null for a time limit, and failed every test.",
+  },
+  {
+    reason: 'the old result was wrong',
     releases: [...EARLY, '0.3.0'],
     request: /^(GET|POST|PUT|DELETE) /,
     changes: [/.*\.peek was "<table [^>]*><tr><th>1<\/th>.* and is "<table [^>]*><tr><th>1\.Chrom<\/th>.*/],

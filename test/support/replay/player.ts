@@ -11,10 +11,13 @@ import { DEMO_INSTITUTIONS, DEMO_STOCKHOLM_CLIENT_SUBNET, DemoNetwork } from '..
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { GalaxyApiClient, type GalaxyApiResponse } from '../../../bin/node-commands/api-client.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import { compareVersions } from '../../../protocol/wire/versions.js';
 import { runProgramToExit, spawnProgram } from '../processes.js';
 import { readReleaseRecord } from '../releases/interface.js';
 import { writeFolderTemplate } from '../source-templates.js';
 import { buildNodeStartArguments, eventually, getTestPassword } from '../stand-alone.js';
+import { FakeToolShed, readRepositoryFiles } from '../tool-shed.js';
 import { type DownloadSite, startDownloadSite } from './download-site.js';
 import type { ReplayStep } from './steps.js';
 
@@ -22,6 +25,8 @@ export const COORDINATOR_CALLERS = ['public', 'operator'];
 const VARIABLE = /\$(\w+)/g;
 const HOST = getLoopbackAddress(3, 71);
 const USERS = ['owner', 'other', 'admin', 'curator'];
+/** Earlier releases were recorded with the default Tool Sheds, which responses name. */
+const FIRST_RELEASE_WITH_SHED = '0.4.0';
 export const UNFINISHED_JOB_STATES = ['new', 'upload', 'waiting', 'queued', 'running', 'deleting'];
 
 export interface ReplayedResponse {
@@ -42,6 +47,7 @@ export class RequestReplayer {
   private readonly clients = new Map<string, () => GalaxyApiClient>();
   private readonly variables = new Map<string, string>();
   private site: DownloadSite | undefined;
+  private shed: FakeToolShed | undefined;
 
   constructor(private readonly options: RequestReplayerOptions) {}
 
@@ -49,11 +55,13 @@ export class RequestReplayer {
   async start(): Promise<void> {
     this.site = await startDownloadSite(HOST);
     this.variables.set('site', this.site.url);
+    if (compareVersions(this.options.release, FIRST_RELEASE_WITH_SHED) >= 0) await this.startShed();
     await Promise.all([this.startNode(), this.startNetwork()]);
   }
 
   async stop(): Promise<void> {
     await this.site?.close();
+    await this.shed?.stop();
   }
 
   /** The variables of a step that no earlier response has set. */
@@ -117,6 +125,13 @@ export class RequestReplayer {
     });
   }
 
+  private async startShed(): Promise<void> {
+    this.shed = await FakeToolShed.start();
+    const files = readRepositoryFiles(join(packageRoot(), 'test/data/replay-wrapper'));
+    this.variables.set('shed', this.shed.url);
+    this.variables.set('shedRevision', this.shed.publish('lab/pick_column', { files }));
+  }
+
   private async startNode(): Promise<void> {
     const { packageFolder } = this.options;
     const folder = join(this.options.folder, 'node');
@@ -149,16 +164,13 @@ export class RequestReplayer {
     const files = join(this.options.folder, 'files');
     mkdirSync(files, { recursive: true });
     writeFileSync(join(files, 'a.txt'), 'text\n');
-    const settings = {
+    return buildKnownSettings(this.options.release, {
       'uploads.fileSourceTemplates': writeFolderTemplate(this.options.folder, files),
       'tools.userTools': 'everyone',
       'uploads.privateHosts': JSON.stringify([HOST]),
       'uploads.fileSources': JSON.stringify([{ id: 'files', label: 'Files', folder: files }]),
-    };
-    const known = readReleaseRecord(this.options.release, 'options');
-    return Object.entries(settings)
-      .filter(([option]) => `galaxy-node ${option}` in known)
-      .flatMap(([option, value]) => ['--set', `${option}=${value}`]);
+      ...(this.shed && { 'tools.sheds': JSON.stringify([this.shed.url]) }),
+    });
   }
 
   private async startNetwork(): Promise<void> {
@@ -174,6 +186,14 @@ export class RequestReplayer {
     const link = (await sendControlCommand(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
     this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
   }
+}
+
+/** Returns the `--set` arguments for those of a node's settings that the release has. */
+export function buildKnownSettings(release: string, settings: Record<string, string>): string[] {
+  const known = readReleaseRecord(release, 'options');
+  return Object.entries(settings)
+    .filter(([option]) => `galaxy-node ${option}` in known)
+    .flatMap(([option, value]) => ['--set', `${option}=${value}`]);
 }
 
 function readResponse({ status, headers, body }: GalaxyApiResponse, { contains }: ReplayStep): ReplayedResponse {

@@ -30,6 +30,8 @@ export function describeOutputBytes(bytes: Buffer, nodeFolder: string): string {
     const tar = (flags: string) => execFileSync('tar', [flags, '-'], { input: bytes });
     return `tar of ${tar('-tf').toString().trim().split('\n').join(', ')}: ${describeOutputBytes(tar('-xOf'), nodeFolder)}`;
   }
+  // The objects of an HDF5 file have their times of creation.
+  if (bytes.toString('latin1', 0, 4) === '\x89HDF') return `HDF5 of ${bytes.length} bytes`;
   const paths = new RegExp(`${nodeFolder.replaceAll(/\W/g, '\\$&')}[\\w./-]*`, 'g');
   let text = withoutHeaderLength(bytes.toString('latin1')).replaceAll(paths, 'PATH');
   for (const [pattern, replacement] of VARIABLE_TEXTS) text = text.replaceAll(pattern, replacement);

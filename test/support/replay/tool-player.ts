@@ -1,14 +1,14 @@
 /** Runs tool cases through the API of a standalone node of one version, and describes their outputs. */
 
-import { realpathSync } from 'node:fs';
+import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { getLoopbackAddress } from '../../../bin/demo/loopback.js';
 import type { GalaxyApiClient } from '../../../bin/node-commands/api-client.js';
 import { spawnProgram } from '../processes.js';
-import { readReleaseRecord } from '../releases/interface.js';
 import { buildNodeStartArguments, eventually, signUpTestUser } from '../stand-alone.js';
 import { startDownloadSite } from './download-site.js';
 import type { JsonValue } from './paths.js';
-import { type RequestReplayerOptions, UNFINISHED_JOB_STATES } from './player.js';
+import { buildKnownSettings, type RequestReplayerOptions, UNFINISHED_JOB_STATES } from './player.js';
 import { describeOutputBytes } from './tool-bytes.js';
 import type { ToolCase } from './tool-cases.js';
 import { ToolInputs } from './tool-inputs.js';
@@ -42,8 +42,11 @@ export async function playToolCases(
   cases: readonly ToolCase[],
   { folder, release, packageFolder }: RequestReplayerOptions,
 ): Promise<Map<string, ToolRun>> {
-  const canFetch = 'galaxy-node uploads.privateHosts' in readReleaseRecord(release, 'options');
-  const more = ['--set', 'jobs.slots=3', ...(canFetch ? ['--set', `uploads.privateHosts=["${HOST}"]`] : [])];
+  const more = buildKnownSettings(release, {
+    'jobs.slots': '3',
+    'uploads.privateHosts': JSON.stringify([HOST]),
+    'uploads.fileSourcesConf': writeExportSource(`${folder}-exports`),
+  });
   const args = buildNodeStartArguments({ folder, listen: HOST, more });
   const { url } = await spawnProgram('galaxy-node', args, { packageFolder }).ready;
   const { visitor, history } = await signUpTestUser(url, 'owner');
@@ -60,6 +63,14 @@ export async function playToolCases(
     await site.close();
   }
   return runs;
+}
+
+/** Creates the writable file source `gxfiles://files`, and returns the path of its configuration. */
+function writeExportSource(folder: string): string {
+  const [root, file] = [join(folder, 'files'), join(folder, 'file_sources_conf.yml')];
+  mkdirSync(join(root, 'out'), { recursive: true });
+  writeFileSync(file, JSON.stringify([{ type: 'posix', id: 'files', label: 'Files', root, writable: true }]));
+  return file;
 }
 
 class ToolPlayer {

@@ -221,6 +221,7 @@ it.each([
   ['0.1.0', { served: 208, onlyRefused: 15, notRequested: 0 }],
   ['0.2.0', { served: 573, onlyRefused: 81, notRequested: 34 }],
   ['0.3.0', { served: 591, onlyRefused: 94, notRequested: 35 }],
+  ['0.4.0', { served: 621, onlyRefused: 106, notRequested: 29 }],
 ])('the requests of version %s cover its routes: %o', (release, expected) => {
   const coverage = Object.entries(computeRouteCoverage(release, readRecordedExchanges(release)));
   expect(Object.fromEntries(coverage.map(([kind, routes]) => [kind, routes.length]))).toEqual(expected);
@@ -228,20 +229,9 @@ it.each([
 
 /** Bundled tools that no release has yet. The next release records their cases. */
 const UNRELEASED_TOOLS: string[] = [
-  'CONVERTER_bam_to_bigwig_0',
-  'CONVERTER_bcf_uncompressed_to_bcf',
-  'CONVERTER_biom',
-  'CONVERTER_fasta_to_2bit',
-  'CONVERTER_maf_to_fasta_0',
-  'CONVERTER_maf_to_interval_0',
-  'CONVERTER_molecules',
-  'CONVERTER_picard_interval_list_to_bed6',
-  'CONVERTER_ref_to_seq_taxomony',
-  'CONVERTER_wiggle_to_interval_0',
   'Extract_features1',
   'bed2gff1',
   'createInterval',
-  'export_remote',
   'gene2exon1',
   'gff_filter_by_attribute',
   'gff_filter_by_feature_count',
