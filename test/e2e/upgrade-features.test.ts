@@ -2,12 +2,11 @@
  * What 0.3.0 stored opens whole: a network of that release uses the features that it added, and its data folders are
  * then opened by this version, one by one. The tests build on each other.
  */
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS } from '../../bin/demo/network.js';
 import type { ToolAndDataBundleListing } from '../../node/network/bundles/bundles.js';
-import { interpretLogEntry } from '../../protocol/account/entries.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
@@ -15,7 +14,7 @@ import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/pro
 import { eventually, getTestPassword } from '../support/stand-alone.js';
 import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 import { createMixedVersionNetwork } from '../support/upgrade/mixed-network.js';
-import { readStoredEntries } from '../support/upgrade/stored-folder.js';
+import { expectEntriesKnown, RememberedResponses } from '../support/upgrade/stored-state.js';
 import { UpgradeTestUser } from '../support/upgrade/user.js';
 
 const scratch = scratchFolder('galaxy-upgrade-features-');
@@ -39,8 +38,6 @@ const NEW_ENTRY_TYPES = [
   ...['library.copied', 'library.edited', 'library.linked'],
   ...['tool_credential.deleted', 'tool_credential.saved', 'tool_credential.selected'],
 ];
-/** Fields that change without a user's action. The institution's copying of a library changes `update_time`. */
-const CHANGING_FIELDS = /^(generate_time|generate_version|create_time_pretty|update_time)$/;
 
 afterAll(async () => {
   await killAllPrograms();
@@ -65,8 +62,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       UpgradeTestUser,
     ];
     let [history, invocation, erasedId] = ['', '', ''];
-    /** The responses of 0.3.0, which later versions must repeat. They may add fields. */
-    const responses: { user: UpgradeTestUser; path: string; body: object }[] = [];
+    const responses = new RememberedResponses();
     let settings: Awaited<ReturnType<typeof readSettings>>;
 
     const control = <T = Record<string, unknown>>(id: string, command: string, args = {}) =>
@@ -76,15 +72,6 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       const options = { packageFolder: ensureReleaseBuilt('0.3.0'), input };
       const result = await runProgramToExit('galaxy-node', [...args, '--data', network.folderOf('uppsala')], options);
       expect(result, result.stderr).toMatchObject({ code: 0 });
-    }
-
-    async function remember(user: UpgradeTestUser, ...paths: string[]): Promise<void> {
-      for (const path of paths) {
-        const text = JSON.stringify(await user.script.api(path));
-        const body = JSON.parse(text, (key, value) => (CHANGING_FIELDS.test(key) ? undefined : value));
-        expect(Object.keys(body), path).not.toEqual([]);
-        responses.push({ user, path, body });
-      }
     }
 
     async function addDataset(user: UpgradeTestUser, name: string): Promise<{ id: string; history: string }> {
@@ -134,8 +121,13 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
         const text = JSON.stringify(await ada.script.api(`${folder}/contents`));
         return text.includes('by a contributor') && text.includes('renamed');
       });
-      await remember(ada, `/api/groups/${group?.id}/users`, `/api/roles/${role.id}`, `/api/quotas/${quota.id}`);
-      await remember(cleo, `${folder}/contents`, `/api/libraries/${library.id}`);
+      await responses.remember(
+        ada,
+        `/api/groups/${group?.id}/users`,
+        `/api/roles/${role.id}`,
+        `/api/quotas/${quota.id}`,
+      );
+      await responses.remember(cleo, `${folder}/contents`, `/api/libraries/${library.id}`);
     }
 
     async function storeCredentials(): Promise<void> {
@@ -150,7 +142,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       const service_credentials = [{ user_credentials_id: service?.id, current_group_id: work.id }];
       await cleo.script.fetch(CREDENTIALS, { method: 'PUT', json: { ...source, service_credentials } });
       await cleo.script.fetch(`${CREDENTIALS}/${service?.id}/groups/${unwanted.id}`, { method: 'DELETE' });
-      await remember(cleo, CREDENTIALS);
+      await responses.remember(cleo, CREDENTIALS);
     }
 
     /** Stores a sample sheet too large for one log entry, a page, a visualization and a paused workflow. */
@@ -173,8 +165,8 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
       const plot = await post(cleo, '/api/visualizations', { title: 'Plot', slug: 'plot', type: 'igv', config });
       const workflow = await cleo.script.importWorkflow(WORKFLOW);
       invocation = (await cleo.script.runWorkflow(workflow.id, history, { text: { src: 'hda', id: reads.id } })).id;
-      await remember(cleo, `/api/dataset_collections/${sheet.id}`, `/api/pages/${page.id}`);
-      await remember(cleo, `/api/visualizations/${plot.id}`, `/api/workflows/${workflow.id}/download`);
+      await responses.remember(cleo, `/api/dataset_collections/${sheet.id}`, `/api/pages/${page.id}`);
+      await responses.remember(cleo, `/api/visualizations/${plot.id}`, `/api/workflows/${workflow.id}/download`);
     }
 
     async function storeBundles(): Promise<void> {
@@ -214,22 +206,8 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
     async function expectWhole(): Promise<void> {
       // Ada has no snapshot, because an administrator's list of jobs includes those of the node's other users.
       await Promise.all([bea, cleo, dora].map((user) => user.expectUnchanged()));
-      for (const { user, path, body } of responses) {
-        expect.soft(await eventually(`${path} is served`, () => user.script.api(path)), path).toMatchObject(body);
-      }
+      await responses.expectRepeated();
       expect.soft(await eventually('the settings are served', readSettings)).toEqual(settings);
-    }
-
-    /** Checks that this version's schemas accept every log entry of a stopped program, with all its fields. */
-    async function expectEntriesKnown(id: string): Promise<string[]> {
-      // Read a copy, so that the program finds its store exactly as 0.3.0 left it.
-      const copy = join(scratch.path, `copy-of-${id}`);
-      cpSync(join(network.folderOf(id), 'store'), join(copy, 'store'), { recursive: true });
-      const entries = await readStoredEntries(copy);
-      expect(entries.length).toBeGreaterThan(50);
-      for (const { type, payload } of entries)
-        expect.soft(interpretLogEntry(type, payload).known, type).toMatchObject(payload);
-      return entries.map(({ type }) => type);
     }
 
     beforeAll(async () => {
@@ -274,7 +252,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
 
     it("a node's folder opens whole, and the node works with the old coordinator and the old node", async () => {
       await stop('uppsala');
-      await expectEntriesKnown('uppsala');
+      await expectEntriesKnown(network.folderOf('uppsala'));
       await start('uppsala', 'new');
       await expectWhole();
       await expectToolsWork();
@@ -283,7 +261,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
     it("the coordinator's folder opens whole, and it reports the old node as outdated", async () => {
       await stop('coordinator');
       expect
-        .soft([...new Set(await expectEntriesKnown('coordinator'))])
+        .soft(await expectEntriesKnown(network.folderOf('coordinator')))
         .toEqual(expect.arrayContaining(NEW_ENTRY_TYPES));
       await start('coordinator', 'new');
       await expectWhole();
@@ -309,7 +287,7 @@ describe.skipIf(!hasRelease('0.3.0') && process.env.CI !== 'true')(
 
     it("the last node's folder opens whole, with its installed bundles and a hosted account", async () => {
       await stop('freiburg');
-      await expectEntriesKnown('freiburg');
+      await expectEntriesKnown(network.folderOf('freiburg'));
       await start('freiburg', 'new');
       await expectWhole();
       await expectToolsWork();

@@ -9,6 +9,7 @@ export const RELEASE_COMMITS = {
   '0.1.0': '624fac05ef3ff76952fb182c3bcb2c1de784b0b8',
   '0.2.0': '9eded0fb449c90cc2231ff4406e0052beccf261a',
   '0.3.0': '8a296cc946c19154dcab71e29e8470fe4f36eeb0',
+  '0.4.0': '80f3c12a38ae6e59b80c7a58b2fbfe599614e33b',
 };
 export type EarlierReleaseVersion = keyof typeof RELEASE_COMMITS;
 

@@ -11,7 +11,11 @@ import type { UpgradeTestUser } from './user.js';
 const NODES = ['uppsala', 'freiburg'] as const;
 type Id = (typeof NODES)[number] | 'coordinator';
 
-export function createMixedVersionNetwork(release: EarlierReleaseVersion, folder: string) {
+export function createMixedVersionNetwork(
+  release: EarlierReleaseVersion,
+  folder: string,
+  argumentsOf: (node: string) => string[] = () => [],
+) {
   const old = new Set<string>(['coordinator', ...NODES]);
   const network = new DemoNetwork({
     folder,
@@ -30,13 +34,14 @@ export function createMixedVersionNetwork(release: EarlierReleaseVersion, folder
   const text = async (id: Id, name: string) =>
     (await runProgramToExit(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
   const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
+  const startNode = (id: (typeof NODES)[number]) => network.startNode(id, DEMO_INSTITUTIONS[id], argumentsOf(id));
   const move = (user: UpgradeTestUser, to: (typeof NODES)[number]) =>
     control('coordinator', 'rehome', { login: user.name, from: null, to: DEMO_INSTITUTIONS[to].name });
 
   async function start(id: Id, version: 'old' | 'new'): Promise<void> {
     if (version === 'old') old.add(id);
     else old.delete(id);
-    await (id === 'coordinator' ? network.startCoordinator() : network.startNode(id, DEMO_INSTITUTIONS[id]));
+    await (id === 'coordinator' ? network.startCoordinator() : startNode(id));
     await eventually('both nodes serve', async () => {
       const { peers } = await listing();
       const statuses = await Promise.all(NODES.map(statusOf));
@@ -59,7 +64,7 @@ export function createMixedVersionNetwork(release: EarlierReleaseVersion, folder
   }
 
   async function found(): Promise<void> {
-    await Promise.all([network.startCoordinator(), ...NODES.map((id) => network.startNode(id, DEMO_INSTITUTIONS[id]))]);
+    await Promise.all([network.startCoordinator(), ...NODES.map(startNode)]);
     await Promise.all(NODES.map((id) => network.join(id)));
   }
 
