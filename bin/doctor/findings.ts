@@ -2,6 +2,8 @@
 
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
+import { describeMissingTutorialTools, INSTALL_TUTORIAL_TOOLS_COMMAND } from '../../node/toolbox/shed/missing-tools.js';
+import type { Toolbox } from '../../node/toolbox/tool.js';
 import { isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getRejectedPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
@@ -206,6 +208,16 @@ export function assessToolRequirements(tools: readonly { missing: string[] }[], 
   return createDoctorWarning(
     lines.join(' '),
     '`galaxy-node tool list` shows the affected tools. Install the programs, or set tools.conda or tools.container.',
+  );
+}
+
+/** Missing tutorial tools are no warning, because most nodes do not teach. */
+export function assessTutorialTools(toolbox: Pick<Toolbox, 'tool' | 'lacks'>): DoctorCheckResult {
+  const missing = describeMissingTutorialTools(toolbox);
+  return createDoctorOkResult(
+    missing === undefined
+      ? "The tools for Galaxy's introductory tutorials are installed."
+      : `${missing} Before teaching, run \`${INSTALL_TUTORIAL_TOOLS_COMMAND}\`.`,
   );
 }
 

@@ -23,6 +23,7 @@ import {
   assessPeerConnections,
   assessPublicUrl,
   assessToolRequirements,
+  assessTutorialTools,
   createDoctorOkResult,
   createDoctorUnknownResult,
   createDoctorWarning,
@@ -60,6 +61,11 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
   const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;
   const shared = options['storage.sharedFolder'];
   const passwordFile = options['mail.passwordFile'];
+  let opening: ReturnType<typeof openToolbox> | undefined;
+  const openTools = () => {
+    opening ??= openToolbox(options, folder.path, silentLogger);
+    return opening;
+  };
   return {
     process: () => probe.failure,
     clock: () => checkClock(folder, diagnosis?.clockAheadMs ?? null),
@@ -103,8 +109,12 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     pooling: () => (report?.network === null ? undefined : assessPooling(effective)),
     volunteers: () => assessVolunteers(report?.volunteers?.connected ?? 0),
     programs: async () => {
-      const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
+      const { tools, problems } = listTools(await openTools());
       return assessToolRequirements(tools, problems.length);
+    },
+    tutorials: async () => {
+      const { toolbox, resolver } = await openTools();
+      return assessTutorialTools({ tool: toolbox.tool, lacks: (tool) => resolver.lacks(tool) });
     },
     Mercurial: checkMercurial,
     rclone: () => checkRclone(effective),

@@ -25,6 +25,8 @@ import type { WriteReplicationWaiter } from '../network/replication/second-holde
 import type { NodeStatusReporter } from '../status/node-status.js';
 import type { NodeAdminOverviewService } from '../status/overview.js';
 import type { UserDataLocationDescriber } from '../status/user-copies.js';
+import { listTutorialNotices } from '../toolbox/shed/missing-tools.js';
+import { DEFAULT_WELCOME_LEAD } from '../web/pages.js';
 import { createWebFrontend } from '../web/web.js';
 import type { NodeCore } from './core.js';
 import { createImportedIdResolver } from './data-services.js';
@@ -67,7 +69,10 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
       options,
       visualizations,
       networkUrl,
-      welcome: ({ caller }) => userCopies?.welcome(caller.view),
+      welcome: async ({ caller }) => [
+        ...((await userCopies?.welcome(caller.view)) ?? [DEFAULT_WELCOME_LEAD]),
+        ...listTutorialNotices(domain.toolbox),
+      ],
     }),
   );
   const effects = new HttpRequestSideEffectTracker(() => networkUrl() !== undefined);

@@ -118,9 +118,11 @@ export function renderVegaChartFrame(script: string): string {
 `;
 }
 
+export const DEFAULT_WELCOME_LEAD = 'This is a Galaxy node.';
+
 /**
  * Renders the welcome page, which the client shows in an iframe in its centre panel. `sitePage` is the path of the
- * institution's own page, which is shown first.
+ * institution's own page, which is shown first. Backticks in a paragraph mark a command.
  */
 export function renderWelcomePage(
   node: { name: string },
@@ -131,12 +133,12 @@ export function renderWelcomePage(
     sitePage === undefined
       ? ''
       : `<style>body{max-width:none;padding-top:0}</style><iframe src="${escapeHtml(sitePage)}" title="Welcome" style="width:100%;height:75vh;border:0"></iframe>\n`;
-  const [lead = 'This is a Galaxy node.', ...more] = paragraphs;
+  const [lead = DEFAULT_WELCOME_LEAD, ...more] = paragraphs;
   return plainPage(
     'Welcome',
     `${frame}<h1>${escapeHtml(node.name)}</h1>
 <p class="lead">${escapeHtml(lead)}</p>
-${more.map((text) => `<p>${escapeHtml(text)}</p>`).join('')}
+${more.map((text) => `<p>${escapeHtml(text).replace(/`([^`]+)`/g, '<code>$1</code>')}</p>`).join('')}
 <ul>
 <li>Upload data with <b>Upload</b> on the left, then choose a tool.</li>
 <li><a href="/tours" target="_top">Take a tour: the parts of the page, or a first analysis</a></li>

@@ -38,7 +38,7 @@ export const workflowErrors = defineErrors('workflows', {
     isList: true,
     kind: 'bad-request',
     say: 'The workflow cannot be run, because these tools are not installed on this node: {tools}.',
-    mend: 'Replace the tools in the workflow editor, or ask your administrator to install them.{install}',
+    mend: '{install} You can also replace the tools in the workflow editor.',
   },
   'too-many': {
     kind: 'bad-request',

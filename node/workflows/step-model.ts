@@ -29,6 +29,8 @@ export interface WorkflowEditorStepModelDeps {
   context: ToolParameterDataLookup;
   /** Looks up a user-defined tool by its UUID. */
   ownTool(uuid: string): Tool | undefined;
+  /** Returns advice on tools that are not installed. */
+  advise?(ids: string[]): string;
 }
 
 export type WorkflowEditorStepOutput = {

@@ -57,11 +57,12 @@ export class DomainError extends Error {
   readonly data: ErrorData;
 
   constructor(code: string, spec: ErrorSpec, data: ErrorData, options?: { cause?: unknown }) {
-    super(fill(spec.say, data, spec.isList ? sanitiseListForDisplay : sanitiseForDisplay), options);
+    const format = spec.isList ? sanitiseListForDisplay : sanitiseForDisplay;
+    super(fill(spec.say, data, format), options);
     this.name = 'DomainError';
     this.code = code;
     this.kind = spec.kind;
-    this.mend = fill(spec.mend, data);
+    this.mend = fill(spec.mend, data, format);
     this.data = data;
   }
 }

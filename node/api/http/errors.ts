@@ -86,10 +86,17 @@ export const apiErrors = defineErrors('api', {
     mend: 'Select the items one by one. In a script, send q=tag-exact for only the tag itself, or q=tag-name to include the tags with a value.',
   },
   'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} on this node.', mend: '' },
+  'tool-missing': {
+    isList: true,
+    kind: 'not-found',
+    say: 'There is no tool with id {id} on this node.',
+    mend: '{advice}',
+  },
   'tool-elsewhere': {
+    isList: true,
     kind: 'not-found',
     say: 'This job used {tool}, which {node} does not have. {where}.',
-    mend: 'Ask an administrator to install the tool here, or choose a node that has it as your preferred node.',
+    mend: 'If another node has the tool, you can choose it as your preferred node. {advice}',
   },
   'no-such': { kind: 'not-found', say: 'There is no {what} "{id}" on this node.', mend: '' },
   'no-endpoint': { kind: 'not-found', say: 'The endpoint {method} {path} does not exist on this node.', mend: '' },

@@ -5,6 +5,7 @@
  */
 import type { FastifyRequest } from 'fastify';
 import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
+import { adviseOnMissingTools } from '../../toolbox/shed/missing-tools.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import type { ApiDeps } from './context.js';
@@ -31,6 +32,13 @@ export async function failBackIfToolsMissing(
     return [{ id, version: version ?? '' }, ...(address ? [address] : [])].map((one) => ({ kind: 'tool', ...one }));
   });
   if (lacking.length > 0) await deps.seekTools?.(caller.account, lacking);
+}
+
+/** What the advice on missing tools needs. Programs written against 0.4.0 may pass only the toolbox. */
+export type MissingToolAdviceDeps = Pick<ApiDeps, 'toolbox'> & Partial<Pick<ApiDeps, 'options' | 'identity'>>;
+
+export function buildMissingToolAdvice({ toolbox, options, identity }: MissingToolAdviceDeps, ids: string[]): string {
+  return adviseOnMissingTools(ids, { toolbox, sheds: options?.['tools.sheds'] ?? [], nodeName: identity?.name });
 }
 
 /** A sentence, without its full stop, that tells a user which other nodes have a tool. */

@@ -32,7 +32,7 @@ import { requireAccountOrMasterKey, requireUserOrAnonymousAccount } from '../htt
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField } from '../http/form-body.js';
-import { describeNodesThatHaveTool, failBackIfToolsMissing } from '../http/seek-tools.js';
+import { buildMissingToolAdvice, describeNodesThatHaveTool, failBackIfToolsMissing } from '../http/seek-tools.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import {
@@ -301,7 +301,13 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const tool = findToolForJob(toolbox, record);
     if (tool === undefined) {
       const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));
-      throw apiErrors('tool-elsewhere', { tool: describeToolOrDataRequirement(used), node: deps.identity.name, where });
+      const advice = buildMissingToolAdvice(deps, [record.tool]);
+      throw apiErrors('tool-elsewhere', {
+        tool: describeToolOrDataRequirement(used),
+        node: deps.identity.name,
+        where,
+        advice,
+      });
     }
     if (tool.action === 'internal') {
       throw apiErrors('bad-parameter', {

@@ -6,7 +6,6 @@ import { runAtOnce } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { withSharedDataOffers } from '../../toolbox/parameters/data-offers.js';
-import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { isInputStepType } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { findNamed } from '../../workflows/editing/output-types.js';
@@ -42,7 +41,7 @@ export function* generateWorkflowRunForm(
   const missing = findMissingWorkflowTools(definition, deps);
   if (missing.length > 0) {
     const tools = missing.map(({ id, version: one }) => (one ? `${id} (${one})` : id)).join(', ');
-    throw workflowErrors('tools-missing', { tools, install: buildToolInstallHint(missing.map(({ id }) => id)) });
+    throw workflowErrors('tools-missing', { tools, install: deps.advise?.(missing.map(({ id }) => id)) ?? '' });
   }
   const outlines = yield* generateStepOutlines(steps, deps);
   const connected = new ConnectedFieldReader(deps);

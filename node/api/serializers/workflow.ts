@@ -16,6 +16,7 @@ import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
 import {
   buildEditorStepModel,
+  findMissingWorkflowTools,
   generateStepOutlines,
   type WorkflowEditorStepModel,
   type WorkflowEditorStepModelDeps,
@@ -160,6 +161,8 @@ export function* generateWorkflowForEditor(
     const outline = outlines[index] as WorkflowStepOutline;
     const messages = { ...outline.invalidValues };
     if (outline.changes.length > 0) messages[outline.name] = escapeActiveMarkup(outline.changes.join(' '));
+    const missing = findMissingWorkflowTools({ ...definition, steps: [step] }, deps).map(({ id }) => id);
+    if (deps.advise && missing.length > 0) messages.missing_tools = escapeActiveMarkup(deps.advise(missing));
     if (Object.keys(messages).length > 0) upgrades[index] = messages;
     return [index, new LazyJsonValue(() => editorStep(step, index, buildEditorStepModel(step, deps, outline)))];
   });

@@ -5,14 +5,14 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { type ErrorKind, isDomainError } from '../../../protocol/runtime/errors.js';
+import { type ErrorKind, isDomainError, sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { failBackIfToolsMissing } from '../http/seek-tools.js';
+import { buildMissingToolAdvice, failBackIfToolsMissing, type MissingToolAdviceDeps } from '../http/seek-tools.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { copyOutsideInputs } from './outside-inputs.js';
 
@@ -21,16 +21,19 @@ const REJECTION_KINDS = new Set<ErrorKind>(['bad-request', 'malformed-id', 'forb
 
 /** Finds a tool by id and version, or the newest for `latest`. As in Galaxy, an unknown version counts as none. */
 export function findTool(
-  { toolbox, userTools }: Pick<ApiDeps, 'toolbox' | 'userTools'>,
+  deps: MissingToolAdviceDeps & Pick<ApiDeps, 'userTools'>,
   { caller }: Pick<FastifyRequest, 'caller'>,
   id: string,
   version: string | null | undefined,
 ): Tool {
+  const { toolbox, userTools } = deps;
   const own = caller.view && userTools.tool(caller.view, caller, id);
   if (own) return own;
   const tool =
     version === 'latest' ? findNewestTool(toolbox, id) : (toolbox.tool(id, version || undefined) ?? toolbox.tool(id));
-  if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id });
+  if (tool === undefined) {
+    throw apiErrors('tool-missing', { id: sanitiseForDisplay(id), advice: buildMissingToolAdvice(deps, [id]) });
+  }
   return tool;
 }
 
@@ -39,7 +42,7 @@ export function findTool(
  * @throws `homes/moved` if only the user's own node has the tool
  */
 export async function findToolToRun(
-  deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'seekTools'>,
+  deps: MissingToolAdviceDeps & Pick<ApiDeps, 'userTools' | 'seekTools'>,
   { caller }: Pick<FastifyRequest, 'caller'>,
   id: string,
   version: string | null | undefined,

@@ -8,7 +8,6 @@ import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
-import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { markAsForeign } from '../../workflows/authorship.js';
 import { mapWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { createSubworkflowResolver } from '../../workflows/from-editor.js';
@@ -30,6 +29,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
+import { buildMissingToolAdvice } from '../http/seek-tools.js';
 import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeWorkflowSummary } from '../serializers/workflow.js';
 import { extractWorkflowByHids, extractWorkflowByHidsSchema } from './workflow-extraction.js';
@@ -346,8 +346,11 @@ function buildImportResponse(
   const missing = findMissingWorkflowTools(definition, tools);
   const named = missing.map(({ id, version }) => (version ? `${id} (${version})` : id)).join(', ');
   if (missing.length > 0) {
-    const hint = buildToolInstallHint(missing.map(({ id }) => id));
-    const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}${hint && `.${hint}`}`;
+    const advice = buildMissingToolAdvice(
+      deps,
+      missing.map(({ id }) => id),
+    );
+    const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}. ${advice}`;
     return { id: record.id, status: 'error', message };
   }
   if (definition.steps.length === 0) {

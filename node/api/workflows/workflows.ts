@@ -26,8 +26,9 @@ import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { stringifyIndented } from '../http/long-json.js';
-import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
+import { buildMissingToolAdvice, failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { getInvocationApiState } from '../serializers/invocation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { generateWorkflowForEditor, serializeWorkflowDetails, withImportSource } from '../serializers/workflow.js';
@@ -129,12 +130,13 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     };
     if (query.style === 'editor' || query.style === 'run')
       await loadRemoteChoices(deps, flattenWorkflowSteps(definition));
+    const advise = (ids: string[]) => buildMissingToolAdvice(deps, ids);
     switch (query.style ?? 'export') {
       case 'editor':
         return runFormsInSlices(
           generateWorkflowForEditor(
             { ...found, definition: withImportSource(definition, record) },
-            createEditorStepModelDeps(deps, request.caller),
+            { ...createEditorStepModelDeps(deps, request.caller), ...(isWebClient(request) && { advise }) },
           ),
         );
       case 'instance':
@@ -154,7 +156,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
           });
         }
         const tools = createEditorStepModelDeps(deps, request.caller, history);
-        return runFormsInSlices(generateWorkflowRunForm(view, workflow, found, tools));
+        return runFormsInSlices(generateWorkflowRunForm(view, workflow, found, { ...tools, advise }));
       }
       case 'preview':
         return {

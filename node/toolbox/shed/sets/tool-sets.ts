@@ -17,11 +17,20 @@ export interface ToolSetMember {
 
 export interface ToolSet {
   name: string;
+  /** The rest of the set, as a phrase for a message about one of its tools. */
+  others: string;
   members: readonly ToolSetMember[];
 }
 
-export const INTRODUCTION_TOOL_SET = parseToolSet('introduction', INTRODUCTION_TOOLS);
-export const TOOL_SETS: readonly ToolSet[] = [INTRODUCTION_TOOL_SET, parseToolSet('common', COMMON_TOOLS)];
+export const INTRODUCTION_TOOL_SET: ToolSet = {
+  name: 'introduction',
+  others: 'the other tools of the introductory tutorials',
+  members: parseMembers(INTRODUCTION_TOOLS),
+};
+export const TOOL_SETS: readonly ToolSet[] = [
+  INTRODUCTION_TOOL_SET,
+  { name: 'common', others: 'the other most used tools', members: parseMembers(COMMON_TOOLS) },
+];
 
 /** The name of the bundled tool list for two tutorials, which `tool install` accepts like the name of a set. */
 export const TUTORIALS_LIST_NAME = 'tutorials';
@@ -31,13 +40,12 @@ export function findToolSet(name: string): ToolSet | undefined {
   return TOOL_SETS.find((set) => set.name === name);
 }
 
-export function parseToolSet(setName: string, bySection: Record<string, string[]>): ToolSet {
-  const members = Object.entries(bySection).flatMap(([section, lines]) =>
+function parseMembers(bySection: Record<string, string[]>): ToolSetMember[] {
+  return Object.entries(bySection).flatMap(([section, lines]) =>
     lines.map((line) => {
       const [path = '', ...versions] = line.split(' ');
       const [owner = '', name = '', id = ''] = path.split('/');
       return { owner, name, id, versions, section };
     }),
   );
-  return { name: setName, members };
 }
