@@ -250,7 +250,8 @@ async function installSet(
   defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
   { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
 ): Promise<number> {
-  const { installToolSet, formatToolSetReport } = await import('../../node/commands/tool-admin/tool-set-install.js');
+  const { installToolSet } = await import('../../node/commands/tool-admin/tool-set-install.js');
+  const { formatToolSetReport, hasToolSetFailure } = await import('../../node/commands/tool-admin/tool-set-report.js');
   const result = await installToolSet(
     { clock: systemClock, installer, node: place },
     set,
@@ -265,7 +266,7 @@ async function installSet(
     ...formatToolSetReport(result).map(withoutControlCharacters),
     ...(result.tools.length > 0 ? [describeReload(reloaded)] : []),
   ]);
-  return [...result.set.tools, ...result.environments].some(({ state }) => state === 'failed') ? 1 : 0;
+  return hasToolSetFailure(result) ? 1 : 0;
 }
 
 function describeReload(reloaded: boolean): string {

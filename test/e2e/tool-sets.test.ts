@@ -103,6 +103,17 @@ describe('galaxy-node tool install introduction', () => {
     expect({ code, stdout }).toEqual({ code: 0, stdout: expect.stringMatching(/All \d+ tools of the set/) });
   });
 
+  it('does not count installed tools as failed when the Tool Shed is unreachable', async () => {
+    const args = buildArguments('introduction');
+    await shed.stop();
+    const { code, stdout } = await runProgramToExit('galaxy-node', args);
+    shed = await FakeToolShed.start();
+    expect(code).toBe(1);
+    expect(stdout).toMatch(
+      /^Could not get the newest revision of devteam.fastqc: .* did not respond.*^All \d+ tools/ms,
+    );
+  });
+
   it('lists the sets for an unknown name', async () => {
     for (const more of [[], ['--shed', shed.url]]) {
       const { code, stderr } = await install('introducton', ...more);

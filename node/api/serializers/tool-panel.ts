@@ -2,7 +2,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { NOT_INSTALLED_TOOL_PANEL_SECTION } from '../../toolbox/requirements/requirement-notice.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import { stripToolIdVersion } from '../../toolbox/tool-address.js';
+import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import type { ToolboxSection } from '../../toolbox/wrapper/tool-folder.js';
 
 /** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, as in 0.1.0. */
@@ -62,6 +62,16 @@ function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: bool
       return { ...section, tools: runs };
     });
   return [...sections, { ...NOT_INSTALLED_TOOL_PANEL_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
+}
+
+/**
+ * Returns a function that marks the description of a bundled tool if a Tool Shed tool has the same id. Users could not
+ * tell the two apart otherwise, although their options differ.
+ */
+export function createBundledTwinMarker(toolbox: Toolbox): (tool: Tool, model: JsonObject) => JsonObject {
+  const shedIds = new Set(toolbox.tools().flatMap(({ id, repository }) => (repository ? shortToolId(id) : [])));
+  return ({ id, bundled }, model) =>
+    bundled && shedIds.has(id) ? { ...model, description: `${model.description} (bundled alternative)`.trim() } : model;
 }
 
 /** Whether a tool appears in listings. Hidden tools never do, and data managers only for administrators. */

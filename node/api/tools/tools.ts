@@ -31,7 +31,12 @@ import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.
 import { serializeJobSummary } from '../serializers/job.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { serializeDependencyStatus, serializeToolPackageRequirements } from '../serializers/requirement.js';
-import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } from '../serializers/tool-panel.js';
+import {
+  createBundledTwinMarker,
+  getHiddenSectionToolIds,
+  isToolListed,
+  serializeToolPanelSections,
+} from '../serializers/tool-panel.js';
 import { parseLegacyUploadTags, planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
 import { searchFavoriteTools } from '../users/favorites.js';
@@ -139,11 +144,12 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       (via === 'session' || via === 'visitor') && !admin ? getHiddenSectionToolIds(toolbox) : new Set<string>();
     // Galaxy lists converters although they are not in its panel, and scripts look them up here.
     const listsConverters = via !== 'session' && via !== 'visitor' && !isWebClient(request);
+    const markTwin = isWebClient(request) ? createBundledTwinMarker(toolbox) : undefined;
     return toolbox
       .tools()
       .filter((tool) => isToolListed(tool, admin) || (listsConverters && CONVERTER_TOOL_IDS.has(tool.id)))
       .filter((tool) => !unseen.has(getVersionlessToolId(tool)))
-      .map(describe);
+      .map((tool) => markTwin?.(tool, describe(tool)) ?? describe(tool));
   });
 
   app.get('/api/tools/tests_summary', async () => summarizeToolTests(toolbox.tools()));

@@ -85,7 +85,7 @@ export async function installShedRepositories(
   installer: Pick<ToolShedInstaller, 'install'>,
   entries: readonly EphemerisToolListEntry[],
   fetching: ToolShedFetchOptions,
-  describeState?: (outcome: ShedRepositoryInstallOutcome) => string | undefined,
+  describeState?: (outcome: ShedRepositoryInstallOutcome, index: number) => string,
 ): Promise<ShedRepositoryInstallOutcome[]> {
   const outcomes: ShedRepositoryInstallOutcome[] = [];
   const failuresByShed = new Map<string, { count: number; error: unknown }>();
@@ -111,7 +111,7 @@ export async function installShedRepositories(
     fetching.signal.throwIfAborted();
     const outcome = 'wish' in entry ? await one(entry.wish) : failed(entry.label, entry.error);
     outcomes.push(outcome);
-    const state = describeState?.(outcome) ?? outcome.state.replace('-', ' ');
+    const state = describeState?.(outcome, index) ?? outcome.state.replace('-', ' ');
     if (entries.length > 1) fetching.say(`[${index + 1}/${entries.length}] ${outcome.repository}: ${state}`);
   }
   return outcomes;

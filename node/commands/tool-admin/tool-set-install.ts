@@ -5,17 +5,17 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
+import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
 import { type CondaEnvironmentResult, findEnvironmentFailure } from '../../toolbox/requirements/conda-create.js';
 import type { ToolShedInstaller, ToolShedInstallRequest } from '../../toolbox/shed/installer.js';
 import { formatRepositoryLabel, getShedRepositoryKey } from '../../toolbox/shed/names.js';
 import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.js';
 import type { ToolSet, ToolSetMember } from '../../toolbox/shed/sets/tool-sets.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
-import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
+import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import {
-  buildShedInstallReport,
-  formatCondaOutcomes,
+  getDataTableLocations,
   installShedRepositories,
   installToolCondaEnvironments,
   type NodeOptionsAndDataFolder,
@@ -23,6 +23,7 @@ import {
   type ShedRepositoryInstallOutcome,
 } from './shed-offline.js';
 import { openToolbox } from './toolbox-offline.js';
+import { findUnmetRequirements } from './unmet-requirements.js';
 
 export interface ToolSetInstallDeps {
   clock: Clock;
@@ -44,6 +45,7 @@ export interface ToolSetToolOutcome {
   cause?: string;
 }
 
+/** `tools` has the newly installed tools, and `lacking` what the set's tools lack. */
 export interface ToolSetInstallResult extends ShedInstallReport {
   set: { name: string; tools: ToolSetToolOutcome[] };
   environments: CondaEnvironmentResult[];
@@ -52,96 +54,134 @@ export interface ToolSetInstallResult extends ShedInstallReport {
 /** A tool of a set, in a named version or else the newest. */
 interface WantedTool {
   member: ToolSetMember;
+  shed: string;
   version?: string;
   /** The attempt to install the revision with the tool. Undefined if none was needed. */
   outcome?: ShedRepositoryInstallOutcome | undefined;
 }
 
+/** Failures that concern every revision of a repository. */
+const REPOSITORY_FAILURES = new Set(['shed/unreachable', 'shed/bad-answer', 'shed/no-repository']);
+
 /** Installs what it can of a set, and returns the outcome for each tool. Rejects only if the signal aborts. */
 export async function installToolSet(
-  { clock, installer, node }: ToolSetInstallDeps,
+  deps: ToolSetInstallDeps,
   set: ToolSet,
-  { withPrograms, shed, section, withDependencies }: ToolSetInstallOptions,
+  options: ToolSetInstallOptions,
   fetching: ToolShedFetchOptions,
 ): Promise<ToolSetInstallResult> {
-  const buildRequest = ({ owner, name, section: label }: ToolSetMember): ToolShedInstallRequest => {
-    return { shed, owner, name, section: section ?? { label }, withDependencies };
-  };
-  const findTool = (toolbox: Toolbox, { member, version }: WantedTool): Tool | undefined => {
-    const id = `${getShedRepositoryKey({ ...member, shed })}/${member.id}`;
-    const versions = toolbox.tools().filter((tool) => stripToolIdVersion(tool.id) === id);
-    return versions.find((tool) => version === undefined || tool.version === version);
-  };
-  const open = async () => (await openToolbox(node.options, node.folder, silentLogger)).toolbox;
+  const { clock, node } = deps;
+  const newest = await installNewestRevisions(deps, set, options, fetching);
+  const wanted = [...newest, ...(await installNamedVersions(deps, newest, options, fetching))];
+  const findSetTools = (toolbox: Toolbox) => wanted.flatMap((one) => findWantedTool(toolbox, one) ?? []);
 
-  const repositories = new Map(set.members.map((member) => [getLabel(member), { wish: buildRequest(member) }]));
-  fetching.say(`Installing the set ${set.name}: the newest revisions of ${repositories.size} repositories.`);
-  const newestOutcomes = await installShedRepositories(installer, [...repositories.values()], fetching);
-  const labels = [...repositories.keys()];
-  const newest = set.members.map((member) => ({ member, outcome: newestOutcomes[labels.indexOf(getLabel(member))] }));
-
-  const named = newest
-    .filter(({ outcome }) => outcome?.state !== 'failed')
-    .flatMap(({ member }) => member.versions.map((version): WantedTool & { version: string } => ({ member, version })));
-  let toolbox = await open();
-  const absent = named.filter((wanted) => findTool(toolbox, wanted) === undefined);
-  if (absent.length > 0) fetching.say(`Looking for ${pluralise(absent.length, 'older version')} that the set names.`);
-  const requests = absent.map(({ member, version }) => ({
-    wish: { ...buildRequest(member), tool: { id: member.id, version } },
-  }));
-  const olderOutcomes = await installShedRepositories(installer, requests, fetching, (outcome) =>
-    isNotOffered(outcome) ? 'the Tool Shed does not have the version' : undefined,
-  );
-  for (const [index, wanted] of absent.entries()) wanted.outcome = olderOutcomes[index];
-  if (absent.length > 0) toolbox = await open();
-
-  const newestRevisions = new Set(newestOutcomes.map(({ repository }) => repository));
+  const newestRevisions = new Set(newest.map(({ outcome }) => outcome?.repository));
   // Of an older revision, only the named tools get their programs, because each environment takes minutes to create.
-  const chooseTools = (opened: Toolbox) => [
-    ...[...newest, ...named].flatMap((wanted) => findTool(opened, wanted) ?? []),
-    ...opened.tools().filter(({ repository }) => repository && newestRevisions.has(formatRepositoryLabel(repository))),
+  const chooseTools = (toolbox: Toolbox) => [
+    ...findSetTools(toolbox),
+    ...toolbox.tools().filter(({ repository }) => repository && newestRevisions.has(formatRepositoryLabel(repository))),
   ];
-  if (withPrograms) fetching.say('Installing the programs of the tools.');
-  const environments = withPrograms ? await installToolCondaEnvironments(clock, node, chooseTools, fetching) : [];
+  if (options.withPrograms) fetching.say('Installing the programs of the tools.');
+  const environments = options.withPrograms
+    ? await installToolCondaEnvironments(clock, node, chooseTools, fetching)
+    : [];
 
+  const { toolbox, resolver } = await openToolbox(node.options, node.folder, silentLogger);
   const tools = new Map<string, ToolSetToolOutcome>();
-  for (const wanted of [...newest, ...named] as WantedTool[]) {
-    const { member, outcome } = wanted;
-    const tool = findTool(toolbox, wanted);
-    const version = tool?.version ?? wanted.version ?? null;
-    const cause =
-      outcome?.error?.message ??
-      (tool ? describeProgramFailure(tool, environments) : await describeAbsence(installer, toolbox, shed, wanted));
-    const failure = outcome && isNotOffered(outcome) ? 'not-offered' : 'failed';
-    const about = { repository: getLabel(member), tool: member.id, version };
-    const key = JSON.stringify(about);
-    if (!tools.has(key)) tools.set(key, { ...about, state: cause ? failure : 'installed', ...(cause && { cause }) });
+  for (const one of wanted) {
+    const tool = findWantedTool(toolbox, one);
+    const lack = tool && options.withPrograms ? resolver.lacks(tool) : undefined;
+    const cause = tool ? lack && describeLack(lack, tool, environments) : await describeAbsence(deps, toolbox, one);
+    const failure = isNotOffered(one.outcome) ? 'not-offered' : 'failed';
+    const version = tool?.version ?? one.version ?? null;
+    const about = { repository: getRepositoryLabel(one.member), tool: one.member.id, version };
+    // The newest version may also be a named one.
+    tools.set(JSON.stringify(about), { ...about, state: cause ? failure : 'installed', ...(cause && { cause }) });
   }
-  const outcomes = [...newestOutcomes, ...olderOutcomes.filter((outcome) => !isNotOffered(outcome))];
-  const report = await buildShedInstallReport(outcomes, node);
-  return { ...report, set: { name: set.name, tools: [...tools.values()] }, environments };
+  const outcomes = [...new Set(wanted.flatMap(({ outcome }) => (outcome && !isNotOffered(outcome) ? outcome : [])))];
+  const added = new Set(outcomes.flatMap((outcome) => outcome.added.flatMap((revision) => revision.tools)));
+  const tables = createDataTables(getDataTableLocations(node));
+  return {
+    set: { name: set.name, tools: [...tools.values()] },
+    outcomes,
+    environments,
+    tools: toolbox.tools().flatMap(({ id, section }) => (added.has(id) ? { id, section: section.name } : [])),
+    lacking: findUnmetRequirements(findSetTools(toolbox), { programs: resolver, tables }),
+  };
 }
 
-function getLabel({ owner, name }: ToolSetMember): string {
+async function installNewestRevisions(
+  { installer }: ToolSetInstallDeps,
+  { name, members }: ToolSet,
+  options: ToolSetInstallOptions,
+  fetching: ToolShedFetchOptions,
+): Promise<WantedTool[]> {
+  const entries = new Map(members.map((one) => [getRepositoryLabel(one), { wish: buildRequest(one, options) }]));
+  fetching.say(`Installing the set ${name}: the newest revisions of ${entries.size} repositories.`);
+  const outcomes = await installShedRepositories(installer, [...entries.values()], fetching);
+  const byLabel = new Map([...entries.keys()].map((label, index) => [label, outcomes[index]]));
+  return members.map((member) => ({ member, shed: options.shed, outcome: byLabel.get(getRepositoryLabel(member)) }));
+}
+
+async function installNamedVersions(
+  { installer, node }: ToolSetInstallDeps,
+  newest: readonly WantedTool[],
+  options: ToolSetInstallOptions,
+  fetching: ToolShedFetchOptions,
+): Promise<WantedTool[]> {
+  const { toolbox } = await openToolbox(node.options, node.folder, silentLogger);
+  const present: WantedTool[] = [];
+  const absent: (WantedTool & { version: string })[] = [];
+  for (const { member, shed, outcome } of newest) {
+    for (const wanted of member.versions.map((version) => ({ member, shed, version }))) {
+      if (findWantedTool(toolbox, wanted)) present.push(wanted);
+      else if (!REPOSITORY_FAILURES.has(outcome?.error?.code ?? '')) absent.push(wanted);
+    }
+  }
+  if (absent.length > 0) fetching.say(`Looking for ${pluralise(absent.length, 'other version')} that the set names.`);
+  const entries = absent.map(({ member, version }) => ({
+    wish: { ...buildRequest(member, options), tool: { id: member.id, version } },
+  }));
+  const outcomes = await installShedRepositories(installer, entries, fetching, (outcome, index) => {
+    const state = isNotOffered(outcome) ? 'not in the Tool Shed' : outcome.state.replace('-', ' ');
+    return `${absent[index]?.member.id} ${absent[index]?.version}: ${state}`;
+  });
+  return [...present, ...absent.map((wanted, index) => ({ ...wanted, outcome: outcomes[index] }))];
+}
+
+function buildRequest(
+  { owner, name, section: label }: ToolSetMember,
+  { shed, section, withDependencies }: ToolSetInstallOptions,
+): ToolShedInstallRequest {
+  return { shed, owner, name, section: section ?? { label }, withDependencies };
+}
+
+function findWantedTool(toolbox: Toolbox, { member, shed, version }: WantedTool): Tool | undefined {
+  const id = `${getShedRepositoryKey({ ...member, shed })}/${member.id}`;
+  const versions = toolbox.tools().filter((tool) => stripToolIdVersion(tool.id) === id);
+  return versions.find((tool) => version === undefined || tool.version === version);
+}
+
+function getRepositoryLabel({ owner, name }: ToolSetMember): string {
   return formatRepositoryLabel({ owner, name });
 }
 
-function isNotOffered({ error }: ShedRepositoryInstallOutcome): boolean {
-  return error?.code === 'shed/no-version';
+function isNotOffered(outcome: ShedRepositoryInstallOutcome | undefined): boolean {
+  return outcome?.error?.code === 'shed/no-version';
 }
 
-function describeProgramFailure(tool: Tool, environments: readonly CondaEnvironmentResult[]): string | undefined {
+function describeLack(lack: string, tool: Tool, environments: readonly CondaEnvironmentResult[]): string {
   const failed = findEnvironmentFailure(tool, environments);
-  return failed && `Could not create the environment for ${failed.packages.join(', ')}: ${failed.error}`;
+  return failed ? `Could not create the environment for ${failed.packages.join(', ')}: ${failed.error}` : `${lack}.`;
 }
 
-/** Explains why an installed revision did not provide the tool. */
+/** Explains why the toolbox does not have a tool. */
 async function describeAbsence(
-  installer: ToolShedInstaller,
+  { installer }: ToolSetInstallDeps,
   toolbox: Toolbox,
-  shed: string,
-  { member, outcome }: WantedTool,
+  { member, shed, outcome }: WantedTool,
 ): Promise<string> {
+  if (outcome?.error) return outcome.error.message;
   const revisions = await installer.folder.revisionsOf({ ...member, shed });
   const files = revisions.find((one) => formatRepositoryLabel(one) === outcome?.repository)?.files;
   const skipped = toolbox
@@ -149,35 +189,4 @@ async function describeAbsence(
     .filter(({ file }) => files !== undefined && !isOutsideFolder(files, file))
     .map(({ message }) => message.replaceAll(`${files}/`, ''));
   return [`${outcome?.repository} has no such tool that this node can load.`, ...skipped].join(' ');
-}
-
-/** Formats the result. Failures come last, so that they stay on the screen. */
-export function formatToolSetReport({ set, outcomes, environments, lacking }: ToolSetInstallResult): string[] {
-  const { name, tools } = set;
-  const describe = ({ tool, version, repository }: ToolSetToolOutcome) =>
-    `${tool}${version === null ? '' : ` ${version}`} (${repository})`;
-  const withState = (wanted: ToolSetToolOutcome['state']) => tools.filter(({ state }) => state === wanted);
-  const [notOffered, failed] = [withState('not-offered'), withState('failed')];
-  const countTools = (some: ToolSetToolOutcome[]) => new Set(some.map((one) => `${one.repository}/${one.tool}`)).size;
-  const [total, failures] = [countTools(tools), countTools(failed)];
-  return [
-    ...outcomes
-      .flatMap(({ added }) => added)
-      .flatMap((one) => [
-        `Installed ${formatRepositoryLabel(one)}, with ${pluralise(one.tools.length, 'tool')}.`,
-        ...one.notes.map((note) => `  ${note}`),
-      ]),
-    ...formatCondaOutcomes(environments),
-    ...lacking.map(({ message, tools: ids }) => `Still missing for ${summariseToolIds(ids)}: ${message}`),
-    ...notOffered.map((one) => `The Tool Shed does not have ${describe(one)}; the newest version is used instead.`),
-    ...failed.map((one) => `Failed: ${describe(one)}: ${one.cause}`),
-    failures === 0
-      ? `All ${total} tools of the set ${name} are installed.`
-      : `${total - failures} of the ${total} tools of the set ${name} are installed, and ${failures} failed. Run the command again to retry them.`,
-  ];
-}
-
-function summariseToolIds(fullIds: readonly string[]): string {
-  const ids = [...new Set(fullIds.map(shortToolId))];
-  return ids.length > 3 ? `${ids.slice(0, 2).join(', ')} and ${ids.length - 2} more tools` : ids.join(', ');
 }
