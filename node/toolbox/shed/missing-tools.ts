@@ -41,6 +41,13 @@ const BUNDLED_EQUIVALENTS = new Map([
   ['tp_tail_tool', 'Show tail1'],
 ]);
 
+/** Tools of Galaxy itself that tutorials use and the node lacks, with what users can do instead. */
+const ABSENT_GALAXY_TOOLS = new Map([
+  ['barchart_gnuplot', " A dataset's Visualize tab has a bar chart."],
+  ['intermine', ' Download the data from the InterMine site, and upload it.'],
+  ['liftOver1', ''],
+]);
+
 /** Returns full sentences of advice about tools that the node does not have. */
 export function adviseOnMissingTools(ids: readonly string[], context: MissingToolContext): string {
   const distinct = [...new Set(ids)];
@@ -53,6 +60,9 @@ export function adviseOnMissingTools(ids: readonly string[], context: MissingToo
   );
   return [
     ...new Set(tools.map((tool) => describeOrigin(tool, context))),
+    ...distinct
+      .filter((id) => ABSENT_GALAXY_TOOLS.has(id))
+      .map((id) => `${id} ships inside Galaxy, so it must be installed from a folder.${ABSENT_GALAXY_TOOLS.get(id)}`),
     `Ask the administrator of ${node} to install ${them}.`,
     ...(commands.size > 0 ? [`The administrator runs \`${[...commands].join('; ')}\`.`] : []),
     ...(distinct.length > TOOLS_NAMED_MAX ? [`This covers the first ${TOOLS_NAMED_MAX} tools.`] : []),

@@ -25,6 +25,7 @@ describe('the advice on missing tools', () => {
     );
     expect(advise(['tp_sort_header_tool'])).toContain('bgruening/text_processing. The bundled tool "sort1"');
     expect(advise(['hisat2', FASTQC])).toMatch(/hisat2 --programs; galaxy-node .*tool install common` installs them/);
+    expect(advise(['barchart_gnuplot'])).toMatch(/^barchart_gnuplot ships inside Galaxy.*Visualize tab/);
     expect(advise(['unheard_of'])).toBe('Ask the administrator of this node (Ulm) to install it.');
   });
 
