@@ -307,7 +307,11 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
         return serializeDatasetDetails(facts, deps.datatypes, caller.account);
       }
       await collections.read(caller.view, id, within);
-      const facts = await collections.delete(caller.account, id, { purge, recursive: wanted.recursive ?? false });
+      const facts = await collections.delete(caller.account, id, {
+        purge,
+        recursive: wanted.recursive ?? false,
+        stopsJob: wanted.stop_job,
+      });
       return serializeCollectionLazily(collections, caller.view, facts);
     });
   }

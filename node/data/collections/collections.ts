@@ -374,11 +374,14 @@ export class DatasetCollectionService {
     return this.read(view, id);
   }
 
-  /** Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. */
+  /**
+   * Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. If `stopsJob` is false,
+   * the jobs that produce it are not cancelled.
+   */
   async delete(
     account: string,
     id: string,
-    options: { recursive: boolean; purge: boolean },
+    options: { recursive: boolean; purge: boolean; stopsJob?: boolean | undefined },
   ): Promise<ComputedCollectionState> {
     const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'deleting a collection',
@@ -393,7 +396,7 @@ export class DatasetCollectionService {
         }
       },
     });
-    this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
+    if (options.stopsJob ?? true) this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
     return this.read(view, id);
   }
 }

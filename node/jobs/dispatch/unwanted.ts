@@ -2,6 +2,7 @@
  * Cancels jobs whose outputs or owner have all been deleted. Purges and account deletions are detected in the account
  * log. Reversible deletions must be reported by the caller, because a request may let the job continue: one with
  * `stop_job=false`, or one that only sets a single item's `deleted` field while `api.strictGalaxy` is off.
+ * A hidden output also counts as deleted once every collection that contains it is.
  */
 
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
@@ -18,6 +19,7 @@ import { getProducingJobIds } from '../../data/collections/traversal.js';
 import type { DeletedHistoryItemRef } from '../../data/datasets/deletion-listener.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
+import { findAbandonedElements } from './abandoned-elements.js';
 
 export interface DeletedOutputsJobCancellerDeps {
   log: Pick<AccountLog, 'onApplied' | 'view'>;
@@ -65,10 +67,12 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
         await slices.each(items, (item) => {
           for (const job of affectedJobs(view, item)) jobs.add(job);
         });
+        const abandoned = await findAbandonedElements(view, items, slices);
+        for (const id of abandoned.jobs) jobs.add(id);
         for (const id of jobs) {
           if (slices.isDue()) await slices.pause();
           const job = view.get('job', id);
-          const reason = job && getAutoCancelReason(view, job);
+          const reason = job && getAutoCancelReason(view, job, abandoned.has);
           if (reason !== undefined) await this.deps.jobs.cancel(account, id, reason);
         }
       },
@@ -103,12 +107,23 @@ function affectedJobs(view: AccountView, { kind, id }: DeletedHistoryItemRef): s
   }
 }
 
-/** Returns the reason to cancel the job, or undefined if it has finished or an output is still wanted. */
-export function getAutoCancelReason(view: AccountView, job: JobRecord): string | undefined {
+/**
+ * Returns the reason to cancel the job, or undefined if it has finished or an output is still wanted. `isAbandoned`
+ * names the outputs that are not deleted themselves, but can be reached only through deleted collections.
+ */
+export function getAutoCancelReason(
+  view: AccountView,
+  job: JobRecord,
+  isAbandoned: (id: string) => boolean = () => false,
+): string | undefined {
   if (job.outcome || job.cancelled) return undefined;
   if (view.get('account', view.account)?.deleted) return 'The account was deleted.';
-  const isWanted = (item: { deleted?: boolean; purged?: boolean; history: string } | undefined) =>
-    item !== undefined && !item.deleted && !item.purged && !view.get('history', item.history)?.purged;
+  const isWanted = (item: { id: string; deleted?: boolean; purged?: boolean; history: string } | undefined) =>
+    item !== undefined &&
+    !item.deleted &&
+    !item.purged &&
+    !view.get('history', item.history)?.purged &&
+    !isAbandoned(item.id);
   const collections = Object.values(job.outputCollections ?? {}).map((id) => view.get('collection', id));
   if (collections.some(isWanted)) return undefined;
   if (Object.values(job.outputs).some((id) => isWanted(view.get('dataset', id)))) return undefined;

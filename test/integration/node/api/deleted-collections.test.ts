@@ -1,0 +1,74 @@
+/** Deleting a collection stops the jobs whose outputs nobody can see any more. */
+import { afterEach, expect, it, vi } from 'vitest';
+import type { JobSubmission } from '../../../../node/jobs/job.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
+
+afterEach(closeTestApis);
+
+async function openScene() {
+  const api = await openTestApi();
+  const ana = await api.user('ana');
+  const history = (await ana.post('/api/histories', {})).body.id as string;
+  /** Starts a job that never ends, with one hidden dataset for each name. */
+  const start = async (...names: string[]) => {
+    const outputs = names.map((name) => ({ name, label: name, extension: 'txt', hidden: true }));
+    const submission = { history, tool: 'cat1', toolVersion: '1', params: {}, inputs: {}, outputs } as JobSubmission;
+    const job = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
+    const made = (await api.core.log.view(ana.account)).get('job', job)?.outputs ?? {};
+    return { job, outputs: names.map((name) => made[name] as string) };
+  };
+  const collect = async (...ids: (string | undefined)[]): Promise<string> => {
+    const element_identifiers = ids.map((id, at) => ({ name: `sample${at}`, src: 'hda', id }));
+    const list = { history_id: history, name: 'list', collection_type: 'list', element_identifiers };
+    return (await ana.post('/api/dataset_collections', list)).body.id;
+  };
+  const deleteSelected = (...ids: string[]) => {
+    const items = ids.map((id) => ({ id, history_content_type: 'dataset_collection' }));
+    return ana.put(`/api/histories/${history}/contents/bulk`, { operation: 'delete', items });
+  };
+  /** Returns the cancelled jobs, once a further deletion has shown that the earlier ones were handled. */
+  const getCancelled = async () => {
+    const marker = await start('out');
+    await deleteSelected(await collect(marker.outputs[0]));
+    await vi.waitFor(() => expect(api.jobs.cancelled).toContain(marker.job), HANG_MS);
+    return api.jobs.cancelled.splice(0).filter((job) => job !== marker.job);
+  };
+  return { ana, contents: `/api/histories/${history}/contents`, start, collect, deleteSelected, getCancelled };
+}
+
+it('stops a job once all collections with its hidden outputs are deleted', async () => {
+  const { start, collect, deleteSelected, getCancelled } = await openScene();
+  const [one, two, shared] = [await start('out'), await start('reads', 'report'), await start('out')];
+  const reads = await collect(one.outputs[0], two.outputs[0], shared.outputs[0]);
+  const [reports, other] = [await collect(two.outputs[1]), await collect(shared.outputs[0])];
+  await deleteSelected(reads);
+  expect(await getCancelled()).toEqual([one.job]);
+  await deleteSelected(reports, other);
+  expect(await getCancelled()).toEqual([two.job, shared.job]);
+});
+
+it('keeps a job with a visible output, or a visible copy of one', async () => {
+  const { ana, contents, start, collect, deleteSelected, getCancelled } = await openScene();
+  const [shown, copied] = [await start('out'), await start('out')];
+  const list = await collect(shown.outputs[0], copied.outputs[0]);
+  await ana.put(`${contents}/${shown.outputs[0]}`, { visible: true });
+  const copy = (await ana.post(contents, { source: 'hda', content: copied.outputs[0], type: 'dataset' })).body.id;
+  await ana.put(`${contents}/${copy}`, { visible: true });
+  await deleteSelected(list);
+  expect(await getCancelled()).toEqual([]);
+});
+
+it('stops the jobs of a single deleted collection, unless the request says stop_job=false', async () => {
+  const { ana, contents, start, collect, getCancelled } = await openScene();
+  const [kept, gone] = [await start('out'), await start('out')];
+  await ana.delete(`${contents}/dataset_collections/${await collect(kept.outputs[0])}?stop_job=false`);
+  await ana.delete(`${contents}/dataset_collections/${await collect(gone.outputs[0])}`);
+  expect(await getCancelled()).toEqual([gone.job]);
+});
+
+it('keeps a job whose hidden output remains after a dataset, not a collection, was deleted', async () => {
+  const { ana, contents, start, getCancelled } = await openScene();
+  await ana.delete(`${contents}/${(await start('reads', 'report')).outputs[0]}`);
+  expect(await getCancelled()).toEqual([]);
+});
