@@ -74,7 +74,9 @@ export function readUserMapping(text: string): UserMapping {
 
 function readDecision(node: unknown): UserDecision {
   if (node === null || (isScalar(node) && node.value === null)) return {};
-  const { data } = decisionSchema.safeParse(isMap(node) ? node.toJSON() : undefined);
+  const { data, error } = decisionSchema.safeParse(isMap(node) ? node.toJSON() : undefined);
+  const [key] = error?.issues[0]?.path ?? [];
+  if (isMap(node) && typeof key === 'string') throw new Error(describeBadValue(key, node.get(key, true)));
   if (data === undefined || !isMap(node))
     throw new Error(
       'an entry may only have `skip` or `verified` (true or false), and `email`, `username` or `merge` (text)',
@@ -86,6 +88,14 @@ function readDecision(node: unknown): UserDecision {
   if (data.email !== undefined) data.email = checkEmail(data.email);
   if (data.username !== undefined) data.username = checkUsername(data.username);
   return data;
+}
+
+/** Names the value as it was typed, because YAML reads `yes` as text and `1957` as a number. */
+function describeBadValue(key: string, node: unknown): string {
+  const typed = isScalar(node) ? (node.source ?? '').slice(0, 100) : undefined;
+  const value = typed === undefined ? 'not a single value' : typed === '' ? 'empty' : quote(typed);
+  const isFlag = key === 'skip' || key === 'verified';
+  return `\`${key}\` is ${value}, but must be ${isFlag ? 'true or false, without quotes' : 'an address or name in quotes'}`;
 }
 
 /** Returns a mapping file with the decisions so far, and an entry to complete for each remaining conflict. */

@@ -268,6 +268,10 @@ describe('conflicts', () => {
     ['users: {1: {skip: true}, 1: {skip: true}}', 'two entries'],
     ['users: {1: {skipp: true}}', 'may only have'],
     ['users: {1: skip}', 'may only have'],
+    ['users: {1: {skip: yes}}', '`skip` is "yes", but must be true or false'],
+    ['users: {1: {username: 01957}}', '`username` is "01957", but must be an address or name in quotes'],
+    ['users: {1: {email: }}', '`email` is empty'],
+    ['users: {1: {merge: [a, b]}}', '`merge` is not a single value'],
     ['users: {1: {skip: true, merge: ada}}', 'only one of'],
     ['users: {1: {email: ""}}', 'email address is not correct'],
   ])('are not decided by the file "%s"', (text, message) => {
