@@ -36,6 +36,7 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { copyOutsideInputs, findOutsideElements } from '../tools/outside-inputs.js';
 import { planFetchTargets } from '../uploads/fetch-request.js';
 import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
@@ -437,7 +438,9 @@ async function resolveDataInput(
     if (isOwn && (!isCopied || record.history === history)) return { kind: 'collection', id };
     const from = isOwn ? {} : { from: { view, mayRead: histories.items.readableBy(caller, view) } };
     if (!isOwn) await collections.waitUntilPopulated([{ view, id }]);
-    const copy = await collections.copy(caller.account, id, { history, copyElements: true, ...from });
+    // A step's rename action uses the names of these copies.
+    const keepsNames = isWebClient(request);
+    const copy = await collections.copy(caller.account, id, { history, copyElements: true, keepsNames, ...from });
     return { kind: 'collection', id: copy.id };
   }
   const source = datasets.held(await histories.holderOf(caller, id), id);
