@@ -131,7 +131,7 @@ export const NODE_OPTIONS = {
   requireLogin: defineLiveOption(
     z.boolean().nullable(),
     null,
-    'Whether users must sign in before they can work. Otherwise anonymous users get a history, can upload and run tools, and\nkeep their work when they sign up or sign in. In a network, signing in is always required.\nnull: required, except on a standalone node that listens only on this machine.',
+    'Whether users must sign in before they can work. Otherwise anonymous users get a history, can upload and run tools, and\nkeep their work when they sign up or sign in. In a network, signing in is always required.\nnull: required, except on a standalone node that listens only on this machine.\ntrue: also required to open a published or linked item in the web client.',
   ),
   'sharing.visitors': defineLiveOption(
     z.boolean(),

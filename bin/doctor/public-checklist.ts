@@ -77,7 +77,10 @@ export const PUBLIC_NODE_CHECKLIST: Record<string, (input: PublicNodeChecklistIn
   },
   'sign-up'({ options }) {
     if (options.requireLogin === false) {
-      return createDoctorWarning('Anonymous users can run jobs.', 'Set requireLogin to true.');
+      return createDoctorWarning(
+        'Anonymous users can run jobs.',
+        'Set requireLogin to null, and publicUrl. With true, published links need a sign-in too.',
+      );
     }
     if (!options.allowRegistration) {
       const others = options['accounts.authConf'] || options['accounts.proxySignIn'] ? ' and your own login' : '';

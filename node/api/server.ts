@@ -60,6 +60,7 @@ import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
 import { installHealthAndMetricsRoutes } from './site/monitor.js';
 import { getApiResourceName, isUnimplementedGalaxyApiPath } from './site/unimplemented.js';
+import { withVisitorPages } from './site/visitor-pages.js';
 import { installEmailAndTermsCheck } from './users/admission.js';
 import { installProxyLapseCheck, installProxySignIn } from './users/proxy-sign-in.js';
 
@@ -236,10 +237,11 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installImportedIdTranslation(app, deps);
   await deps.web?.register(app, boot);
   for (const register of [...API_ROUTE_MODULES, ...(options.routes ?? [])]) register(app, context);
+  const servePage = withVisitorPages(deps, async (...args) => (await deps.web?.page(...args)) ?? false);
   app.setNotFoundHandler(async (request, reply) => {
     const path = request.url.split('?')[0] ?? '/';
     const isPage = (request.method === 'GET' || request.method === 'HEAD') && !isApiPath(path);
-    if (isPage && deps.web && (await deps.web.page(request, reply, boot))) return reply;
+    if (isPage && (await servePage(request, reply, boot))) return reply;
     throw apiErrors(isUnimplementedGalaxyApiPath(path, served) ? 'not-implemented' : 'no-endpoint', {
       method: request.method,
       path,

@@ -14,11 +14,16 @@ export interface WebClientPageOptions {
   /** Paths of further scripts, loaded before Galaxy's. */
   scripts?: readonly string[];
   hasInteractiveTools?: boolean | undefined;
+  /** Whether the page is for a visitor without an account, who may only read. */
+  isReadOnly?: boolean | undefined;
   /** Network settings for follow.js. Undefined on a standalone node, which does not load that script. */
   network?: { url: string; account: string | null; signInSites?: unknown } | undefined;
 }
 
 export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
+export const CLIENT_HOOK_SCRIPT_PATH = '/static/galaxy-node/client-hook.js';
+export const HTML_PAGES_SCRIPT_PATH = '/static/galaxy-node/html-pages.js';
+export const VISITOR_SCRIPT_PATH = '/static/galaxy-node/visitor.js';
 export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
 export const HOME_NODE_REDIRECT_SCRIPT_PATH = '/static/galaxy-node/follow.js';
 export const UPLOAD_ERRORS_SCRIPT_PATH = '/static/galaxy-node/uploads.js';
@@ -45,6 +50,11 @@ const ABSENT_PARTS = [
 const NO_INTERACTIVE_TOOLS = 'li:has(>#activity-interactivetools){display:none}';
 /** CSS that stops the history panel from following a row that new items push beyond those that lists.js renders. */
 const NO_SCROLL_ANCHOR = '.listing-layout{overflow-anchor:none}';
+/** CSS for pages in HTML, whose own styles the node removes. */
+const HTML_PAGE_STYLE = '.html-page :is(td,th){border:1px solid #dee2e6;padding:.3rem}.html-page img{max-width:100%}';
+/** CSS that hides the tools, the current history and the storage meter from a visitor, who has none of them. */
+const READ_ONLY_STYLE =
+  '#columns>:not(#center):has(.activity-bar),#center:has(>#galaxy_main)~.flex-panel,.quota-meter{display:none!important}';
 const hidden = [
   ...ABSENT_PARTS,
   ...ABSENT_ADMIN_PAGES.flatMap((page) => [
@@ -65,12 +75,15 @@ export function buildInlineScripts({ options, network }: WebClientPageOptions): 
 
 /** Renders the single page that serves every client route. The client reads its root URL from the `index` link. */
 export function renderClientPage(page: WebClientPageOptions): string {
-  const { title, scripts = [], hasInteractiveTools } = page;
+  const { title, scripts = [], hasInteractiveTools, isReadOnly } = page;
   const { config, network } = buildInlineScripts(page);
   const asset = (name: string) => `/static/dist/${name}?v=${WEB_CLIENT_PACKAGE.version}`;
   const started = network === undefined ? '' : `<script>${network}</script>`;
   const own = [
     SANITIZE_SCRIPT_PATH,
+    CLIENT_HOOK_SCRIPT_PATH,
+    HTML_PAGES_SCRIPT_PATH,
+    ...(isReadOnly ? [VISITOR_SCRIPT_PATH] : []),
     CHARTS_SCRIPT_PATH,
     UPLOAD_ERRORS_SCRIPT_PATH,
     SIGN_IN_RELOAD_SCRIPT_PATH,
@@ -91,7 +104,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
 <link rel="index" href="/">
 <link rel="icon" href="/static/favicon.svg" type="image/svg+xml">
 <link rel="stylesheet" href="${asset('base.css')}">
-<style>${hasInteractiveTools ? '' : NO_INTERACTIVE_TOOLS}${hidden}${NO_SCROLL_ANCHOR}</style>
+<style>${hasInteractiveTools ? '' : NO_INTERACTIVE_TOOLS}${hidden}${NO_SCROLL_ANCHOR}${HTML_PAGE_STYLE}${isReadOnly ? READ_ONLY_STYLE : ''}</style>
 </head>
 <body scroll="no" class="full-content">
 <main><div id="app"></div></main>

@@ -1,6 +1,6 @@
 /**
  * This folder serves the unmodified Galaxy web client and the node's own pages. This file registers their routes and
- * static files. If sign-in is required, anonymous users are redirected to the client's sign-in page.
+ * static files. A caller who needs an account for a page is redirected to the client's sign-in page.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -25,7 +25,9 @@ import {
   API_KEYS_SCRIPT_PATH,
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
+  CLIENT_HOOK_SCRIPT_PATH,
   HOME_NODE_REDIRECT_SCRIPT_PATH,
+  HTML_PAGES_SCRIPT_PATH,
   LIST_ROWS_SCRIPT_PATH,
   renderClientInstallPage,
   renderClientPage,
@@ -37,6 +39,7 @@ import {
   SIGN_IN_SITES_SCRIPT_PATH,
   TOOL_LANDING_SCRIPT_PATH,
   UPLOAD_ERRORS_SCRIPT_PATH,
+  VISITOR_SCRIPT_PATH,
   type WebClientInstallNotice,
 } from './pages.js';
 import { buildChartFrameCsp, buildNodeStatusPageCsp, buildSiteWelcomeCsp, buildWebClientCsp } from './policies.js';
@@ -68,7 +71,7 @@ export interface WebFrontendOptions {
 export type ClientBootConfigProvider = (
   request: FastifyRequest,
   reply: FastifyReply,
-) => { mustSignIn: boolean; options: object; network?: { url: string; account: string | null } };
+) => { mustSignIn: boolean; isReadOnly?: boolean; options: object; network?: { url: string; account: string | null } };
 
 export interface WebFrontend extends LifecycleService {
   start(): Promise<void>;
@@ -86,6 +89,9 @@ const DAY_MS = 24 * 3_600_000;
 /** File names of the node's own scripts and styles, by URL path. */
 const VERSIONED = {
   [SANITIZE_SCRIPT_PATH]: 'sanitize.js',
+  [CLIENT_HOOK_SCRIPT_PATH]: 'client-hook.js',
+  [HTML_PAGES_SCRIPT_PATH]: 'html-pages.js',
+  [VISITOR_SCRIPT_PATH]: 'visitor.js',
   [CHARTS_SCRIPT_PATH]: 'charts.js',
   [HOME_NODE_REDIRECT_SCRIPT_PATH]: 'follow.js',
   [UPLOAD_ERRORS_SCRIPT_PATH]: 'uploads.js',
@@ -124,7 +130,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
       html(reply, renderClientInstallPage(deps.identity, describeInstallState(state), REFRESH_SECONDS));
       return;
     }
-    const { mustSignIn, options: started, network } = boot(request, reply);
+    const { mustSignIn, isReadOnly, options: started, network } = boot(request, reply);
     const path = pathOf(request);
     if (mustSignIn && !OPEN_PAGES.has(path)) {
       const query = request.url === '/' ? '' : `?redirect=${encodeURIComponent(request.url)}`;
@@ -133,7 +139,7 @@ export function createWebFrontend(deps: WebFrontendDeps, options: WebFrontendOpt
     }
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasInteractiveTools = deps.options['interactive.enabled'];
-    const page = { title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools };
+    const page = { title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools, isReadOnly };
     reply.header(CSP_HEADER, buildWebClientCsp(Object.values(buildInlineScripts(page))));
     html(reply, renderClientPage(page));
   };

@@ -77,6 +77,10 @@ export const historyExportRoutes: ApiRouteRegistrar<
 
   /** Finds the account to export from. Shared histories, their collections and shared runs can be exported; other items only by their owner. */
   const findSource = async (request: FastifyRequest, wanted: ArchiveExportRequest) => {
+    if (wanted.of === 'invocation' && request.caller.via === 'anonymous' && isWebClient(request)) {
+      const shared = await findSharedInvocationHolder(deps, request.caller, wanted.invocation);
+      if (shared) return { view: shared, mayRead: histories.items.readableBy(request.caller, shared) };
+    }
     const reader = { ...requireUserOrAnonymousAccount(request), admin: false };
     let { view } = reader;
     if (wanted.of === 'history') ({ view } = await histories.readableOrNotFound(reader, wanted.history));
@@ -184,8 +188,15 @@ export const historyExportRoutes: ApiRouteRegistrar<
 
   // Archives are generated on download, so the default export is always ready for the client to offer.
   app.get('/api/histories/:id/exports', async (request) => {
+    const id = entityIdParam(request.params);
+    // The client offers its export page to every reader of a history.
+    if (isWebClient(request) && !request.caller.view?.get('history', id)) {
+      const { record } = await histories.readableOrNotFound({ ...request.caller, admin: false }, id);
+      const wantsRecords = request.headers.accept?.includes(EXPORT_RECORDS_TYPE);
+      return wantsRecords ? [] : [serializeExport(request, record, nameOf(id, {}), null)];
+    }
     const { view } = requireUserOrAnonymousAccount(request);
-    const history = histories.own(view, entityIdParam(request.params));
+    const history = histories.own(view, id);
     const written = request.headers.accept?.includes(EXPORT_RECORDS_TYPE) && listItemExports(view, history.id);
     const download = downloads.get(history.id);
     // Version 0.3.0 ignored the media type, so a script gets records only once it has requested an export that has one.

@@ -2,17 +2,20 @@
  * Sharing links from "Share or publish". /u/NAME/h/…, /p/…, /v/… and /w/… redirect to the item's page in the client.
  */
 
-import type { FastifyRequest } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { SharingFields } from '../../../protocol/account/records.js';
 import { getSharingLinkKey } from '../../data/sharing/access.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
-import { rememberSharingLink } from '../http/auth.js';
+import { isAnonymousCaller, rememberSharingLink } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { createIdTranslator } from '../http/id-translator.js';
 import { parseRequestInput } from '../http/validation.js';
+import { isBrowserNavigation } from '../http/web-client.js';
+import { hasNoAccount } from '../site/boot.js';
+import { admitsVisitorsToPages, sendUnavailableItemPage } from '../site/visitor-pages.js';
 
 const link = z.object({ user: z.string().max(255), slug: z.string().max(255) });
 /** Galaxy's slugs have no limit. */
@@ -43,22 +46,33 @@ export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     },
     { letter: 'w', things: () => deps.workflows.shown, what: 'workflow', page: 'workflow', list: 'workflows' },
   ]) {
-    app.get(`/u/:user/${letter}/:slug`, async (request, reply) => {
+    const openLink = async (request: FastifyRequest, reply: FastifyReply) => {
       const { user, slug, found } = await open<{ record: SharingFields & { id: string } }>(request, things());
+      // Signing in can lead to another node, so the link itself is opened again afterwards.
+      const signIn = `/login/start?redirect=${encodeURIComponent(request.url)}`;
       if (found) {
         rememberSharingLink(request, reply, deps, getSharingLinkKey(found.record));
-        return reply.redirect(`/published/${page}?id=${found.record.id}`, 302);
+        const mustSignIn =
+          hasNoAccount(request) && isBrowserNavigation(request) && !admitsVisitorsToPages(deps.options);
+        return reply.redirect(mustSignIn ? signIn : `/published/${page}?id=${found.record.id}`, 302);
       }
+      const isAnonymous = isAnonymousCaller(request.caller);
       reply.code(404).type('text/html; charset=utf-8');
       return renderInterstitialPage({
         title: `Shared ${what} not found`,
         text: [
           `There is no shared ${what} at /u/${user}/${letter}/${slug}.`,
+          ...(isAnonymous ? ['If it is shared with you or your institution, you must sign in to see it.'] : []),
           'Ask the owner whether it is still shared, and for the current link.',
         ],
-        link: { url: `/${list}/list_published`, text: 'Browse published items' },
+        link: isAnonymous
+          ? { url: signIn, text: 'Sign in' }
+          : { url: `/${list}/list_published`, text: 'Browse published items' },
       });
-    });
+    };
+    app.get(`/u/:user/${letter}/:slug`, (request, reply) =>
+      openLink(request, reply).catch((error: unknown) => sendUnavailableItemPage(request, reply, error)),
+    );
   }
 
   // Serves a shared workflow as JSON. The client's "Export" page shows this URL for importing into another Galaxy.

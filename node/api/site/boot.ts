@@ -14,6 +14,8 @@ import { buildClientConfiguration } from './configuration.js';
 export interface ClientBootstrapData {
   /** Whether the caller may see only the sign-in page. */
   mustSignIn: boolean;
+  /** Whether the caller has no account, and gets the page only to read a shared item. */
+  isReadOnly?: boolean;
   /** The `options` of the client's `config.set`. */
   options: object;
   /** Network details for follow.js, which moves open pages to the user's home. Absent on a standalone node. */
@@ -51,7 +53,7 @@ export function createClientBootstrap(
         `${describeOtherNode(home, deps.identity.name, 'The')} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${describeOtherNode(home, deps.identity.name)} or the network's coordinator is back.`,
     };
     return {
-      mustSignIn: via === 'anonymous' && !request.session?.visitor,
+      mustSignIn: hasNoAccount(request),
       ...(url === undefined ? {} : { network: { url, ...page } }),
       options: {
         root: '/',
@@ -70,6 +72,11 @@ export function createClientBootstrap(
       },
     };
   };
+}
+
+/** Whether the caller has neither a registered account nor the session of an anonymous one. */
+export function hasNoAccount({ caller, session }: Pick<FastifyRequest, 'caller' | 'session'>): boolean {
+  return caller.via === 'anonymous' && !session?.visitor;
 }
 
 function listOtherSites(request: FastifyRequest, { accounts, identity }: Pick<ApiDeps, 'accounts' | 'identity'>) {

@@ -9,6 +9,7 @@ import { isAnonymousCaller, rememberSharingLink, requireAuthenticated, requireSi
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
+import { admitsVisitorsToPages } from '../site/visitor-pages.js';
 
 /** The paths of one invocation. Older clients look for it below its workflow. */
 export const INVOCATION_PATHS = [
@@ -38,7 +39,8 @@ export const invocationLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const links = await deps.histories.items.findRunLinks(id, secret);
     if (links && (await deps.histories.items.invocationHolder({ ...caller, links: new Set(links) }, id))) {
       rememberSharingLink(request, reply, deps, links[0], links);
-      const mustSignIn = caller.via === 'anonymous' && !deps.accounts.visitors.mayCome;
+      const mustSignIn =
+        caller.via === 'anonymous' && !deps.accounts.visitors.mayCome && !admitsVisitorsToPages(deps.options);
       return reply.redirect(mustSignIn ? signIn : `/workflows/invocations/${id}`, 302);
     }
     if (links && isAnonymousCaller(caller)) return reply.redirect(signIn, 302);

@@ -36,12 +36,5 @@
     });
   }
 
-  // The client's Vue is reachable only through its first component, which appears before any history is loaded.
-  const observer = new MutationObserver(() => {
-    const root = document.getElementById('app')?.__vue__?.$root;
-    if (!root) return;
-    observer.disconnect();
-    root.$options._base.mixin({ created: limitRows });
-  });
-  observer.observe(document.body, { childList: true, subtree: true });
+  window.galaxyClientRoot.then((root) => root.$options._base.mixin({ created: limitRows }));
 })();

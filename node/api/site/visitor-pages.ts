@@ -1,0 +1,124 @@
+/**
+ * Decides which pages of the web client open for a visitor who has no account and may not get an anonymous one. A page
+ * opens if it only shows an item, and the API gives the visitor that item. See docs/design/decisions/025-visitors.md.
+ */
+
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
+import { renderInterstitialPage } from '../http/entry-page.js';
+import { toGalaxyErrorResponse } from '../http/errors.js';
+import { entityId } from '../http/validation.js';
+import { type ClientBootstrapProvider, hasNoAccount } from './boot.js';
+
+type ItemServices = Pick<ApiDeps, 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'libraries'>;
+type VisitorPagesDeps = ItemServices & Pick<ApiDeps, 'options'>;
+type ClientPageHandler = (
+  request: FastifyRequest,
+  reply: FastifyReply,
+  boot: ClientBootstrapProvider,
+) => Promise<boolean>;
+
+/** Each reader checks access as the item's API route does. It throws or returns undefined if there is none. */
+const ITEM_READERS = {
+  history: ({ histories }, caller, id) => histories.readable(caller, id),
+  dataset: ({ histories }, caller, id) => histories.items.holderOf(caller, id),
+  collection: ({ histories }, caller, id) => histories.items.collectionHolder(caller, id),
+  job: ({ histories }, caller, id) => histories.items.jobHolder(caller, id),
+  invocation: async ({ histories }, caller, id) => caller.links && histories.items.invocationHolder(caller, id),
+  page: ({ pages }, caller, id) => pages.shown.readable(caller, id),
+  visualization: ({ savedVisualizations }, caller, id) => savedVisualizations.shown.readable(caller, id),
+  workflow: ({ workflows }, caller, id) => workflows.readable(caller, id),
+  libraryFolder: ({ libraries }, caller, id) => libraries.folder(caller, id),
+  libraryDataset: ({ libraries }, caller, id) => libraries.dataset(caller, id),
+} satisfies Record<string, (services: ItemServices, caller: ApiCaller, id: string) => Promise<unknown>>;
+
+type ItemKind = keyof typeof ITEM_READERS;
+
+/** Pages that show only what the API lists for their reader. */
+const LIST_PAGES = /^\/((histories|pages|visualizations|workflows)\/list_published|libraries)$/;
+
+/** Pages that show one item. Its id is the pattern's group, or else the query's `parameter`. The first match counts. */
+const ITEM_PAGES: readonly { path: RegExp; kind: ItemKind; parameter?: string }[] = [
+  { path: /^\/(?:published\/history|histories\/view|histories\/citations)$/, kind: 'history', parameter: 'id' },
+  { path: /^\/histories\/(\w+)\/export$/, kind: 'history' },
+  { path: /^\/published\/page$/, kind: 'page', parameter: 'id' },
+  { path: /^\/published\/visualization$/, kind: 'visualization', parameter: 'id' },
+  { path: /^\/(?:published\/workflow|workflows\/export)$/, kind: 'workflow', parameter: 'id' },
+  { path: /^\/visualizations\/display$/, kind: 'visualization', parameter: 'visualization_id' },
+  { path: /^\/visualizations\/display$/, kind: 'dataset', parameter: 'dataset_id' },
+  { path: /^\/datasets\/(\w+)(?:\/(?:preview|raw|details|show_params|visualize|error|report))?$/, kind: 'dataset' },
+  { path: /^\/collection\/(\w+)\/sheet$/, kind: 'collection' },
+  { path: /^\/jobs\/(\w+)\/view$/, kind: 'job' },
+  { path: /^\/workflows\/invocations\/report$/, kind: 'invocation', parameter: 'id' },
+  { path: /^\/workflows\/invocations\/(\w+)(?:\/\w+)?$/, kind: 'invocation' },
+  { path: /^\/libraries\/folders\/F?(\w+)(?:\/page\/\d+)?$/, kind: 'libraryFolder' },
+  { path: /^\/libraries\/folders\/\w+\/dataset\/(\w+)$/, kind: 'libraryDataset' },
+];
+
+const RETRY_SECONDS = 10;
+
+/** Whether the node's options let anybody open shared items in the web client. */
+export function admitsVisitorsToPages(options: Pick<ApiDeps['options'], 'requireLogin' | 'sharing.visitors'>): boolean {
+  return options['sharing.visitors'] && options.requireLogin !== true;
+}
+
+/** Wraps the function that serves the web client, so that a page which is open to the caller skips the sign-in page. */
+export function withVisitorPages(deps: VisitorPagesDeps, servePage: ClientPageHandler): ClientPageHandler {
+  return async (request, reply, boot) => {
+    let isOpen: boolean;
+    try {
+      isOpen = hasNoAccount(request) && (await isOpenToVisitor(deps, request));
+    } catch (error) {
+      sendUnavailableItemPage(request, reply, error);
+      return true;
+    }
+    if (!isOpen) return servePage(request, reply, boot);
+    return servePage(request, reply, () => ({ ...boot(request, reply), mustSignIn: false, isReadOnly: true }));
+  };
+}
+
+/** @throws the API's error, if the item's permissions cannot be confirmed at present */
+async function isOpenToVisitor(
+  deps: VisitorPagesDeps,
+  { url, query, caller }: Pick<FastifyRequest, 'url' | 'query' | 'caller'>,
+): Promise<boolean> {
+  if (!admitsVisitorsToPages(deps.options)) return false;
+  const path = url.replace(/\/?(\?.*)?$/s, '');
+  if (LIST_PAGES.test(path)) return true;
+  const item = findPageItem(path, query as Record<string, unknown>);
+  if (item === undefined) return false;
+  try {
+    return (await ITEM_READERS[item.kind](deps, caller, item.id)) !== undefined;
+  } catch (error) {
+    // A private item and a missing one both lead to the sign-in page, so that its address reveals nothing.
+    if (isDomainError(error) && toGalaxyErrorResponse(error).status < 500) return false;
+    throw error;
+  }
+}
+
+function findPageItem(path: string, query: Record<string, unknown>): { kind: ItemKind; id: string } | undefined {
+  for (const page of ITEM_PAGES) {
+    const match = page.path.exec(path);
+    const id = entityId.safeParse(match && (page.parameter ? query[page.parameter] : match[1]));
+    if (id.success) return { kind: page.kind, id: id.data };
+  }
+  return undefined;
+}
+
+/**
+ * Answers a link to an item whose permissions cannot be confirmed at present, with a page that tries again.
+ * @throws `error`, if it has another cause or the request is not a browser's
+ */
+export function sendUnavailableItemPage(request: FastifyRequest, reply: FastifyReply, error: unknown): FastifyReply {
+  const { status, body } = toGalaxyErrorResponse(error);
+  if (status !== 503 || !request.headers.accept?.includes('text/html')) throw error;
+  const page = renderInterstitialPage({
+    title: 'This shared item is not available at the moment',
+    text: [body.err_msg, 'This page tries again by itself.'],
+    link: { url: request.url, text: 'Try again' },
+    retrySeconds: RETRY_SECONDS,
+  });
+  reply.code(status).headers({ 'retry-after': RETRY_SECONDS, 'cache-control': 'no-store' });
+  return reply.type('text/html; charset=utf-8').send(page);
+}
