@@ -15,7 +15,7 @@ const PRIVATE_TEXT = 'confidential';
 const ID = /(?<![0-9a-f])([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{16})(?![0-9a-f])/g;
 const VARIABLE_TEXTS: [pattern: RegExp, replacement: string][] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|\+00:00)?/g, '<time>'],
-  [/\b127(\.\d+){3}(:\d+)?/g, '<address>'],
+  [/\b127(\.\d+){3}((:|%3A)\d+)?/g, '<address>'],
   [/[\w./-]*\/galaxy-replay-[\w./-]*/g, '<path>'],
   [/12D3Koo\w+/g, '<peer>'],
 ];

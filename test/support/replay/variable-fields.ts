@@ -25,10 +25,12 @@ const VARYING: FieldRule[] = [
     /\.(server_startttime|ctime|create_time_pretty)$|\[(start_epoch|end_epoch|runtime_seconds)(#\d)?\]\.(raw_)?value$/,
   ],
   [NODE_REPORTS, /(At|Ms|Seconds|\.at|\.now)$/],
-  [/\/biocompute$/, /^\.etag$/],
+  [/\/biocompute(\/download)?$/, /^\.etag$/],
   // Secrets.
   [/\/(api_key|api_key\/detailed|baseauth|api\/session)$/, /^(\.(api_)?key)?$/],
   [/\/api_key\/inputs$|\/reset_user_password\?/, /^\.inputs\[\]\.value$/],
+  [/\/api_keys$/, /\.ends_with$/],
+  [/\/api\/courses\b/, /\.join_url$/],
   [/\/operator\/api\/invitations/, /\.(id|line)$/],
   // The machine: its paths, disk, load and installed programs.
   [ANY, /\.command_line$|\[galaxy_memory_mb\]\.(raw_)?value$/],
