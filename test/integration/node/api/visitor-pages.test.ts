@@ -90,7 +90,7 @@ it('opens an item that is shared by link only after the link, and gives its read
 it("offers a history's archive to its readers only", async () => {
   const { browser, history, share } = await openScene();
   const reader = browser();
-  expect((await reader.get(`/api/histories/${history}/exports`)).status).toBe(404);
+  expect((await reader.get(`/api/histories/${history}/exports`)).status).toBe(403);
   await share('publish');
   const [{ download_url }] = JSON.parse((await reader.get(`/api/histories/${history}/exports`)).text);
   expect((await reader.get(download_url)).headers['content-disposition']).toContain('Reads');
