@@ -17,6 +17,7 @@ import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams } from '../http/queries.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
+import { serializeCitations } from '../serializers/citation.js';
 import { summarizeInvocationJobs } from '../serializers/invocation.js';
 import { serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { findToolForJob, getApiJobState } from '../serializers/job.js';
@@ -104,8 +105,7 @@ export const historyJobSummaryAndCitationRoutes: ApiRouteRegistrar<Uses> = (app,
       },
     );
     const citations = Array.from(used.values()).flatMap((job) => findToolForJob(toolbox, job)?.citations ?? []);
-    const once = new Map(citations.map((one) => [one.content, one]));
-    return Array.from(once.values(), ({ type, content }) => ({ format: 'bibtex', type, content }));
+    return serializeCitations(citations);
   });
 
   app.put('/api/histories/:id/contents', async (request) => {

@@ -167,6 +167,9 @@ export function buildClientConfiguration(
     help_forum_api_url: '',
     support_url: 'https://galaxyproject.org/support/',
     citation_url: 'https://galaxyproject.org/citing-galaxy',
+    citations_export_message_html:
+      'These are the references of the tools that this history used. Where a tool gives only a DOI, follow its link ' +
+      'for the authors and title, or add the DOI to your reference manager.',
     quota_url: '',
     lims_doc_url: '',
     screencasts_url: '',

@@ -27,6 +27,7 @@ import { TAGS_PER_ITEM_MAX, tagListOrTextSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
+import { serializeCitations } from '../serializers/citation.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
@@ -212,7 +213,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       case 'build':
         return buildForm(deps, request, tool, readBuildRequest(request));
       case 'citations':
-        return tool.citations.map(({ type, content }) => ({ format: 'bibtex', type, content }));
+        return serializeCitations(tool.citations);
       case 'raw_tool_source':
         if (deps.options['api.strictGalaxy']) requireAdmin(request);
         return reply

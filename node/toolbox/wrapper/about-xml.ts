@@ -40,7 +40,8 @@ export function parseCitations(
     if (type === 'bibtex') return [{ type, content: text }];
     if (type !== 'doi') return leaveOut(`a <citation> of type "${type}" is ignored: only doi and bibtex are supported`);
     const doi = text.replace(/^(?:https?:\/\/)?(?:dx\.)?doi\.org\//i, '').replace(/^doi:\s*/i, '');
-    if (!/^10\.\d{3,9}\/[^\s"<>]+$/.test(doi))
+    // Older DOIs name the page in angle brackets, as in `10.1002/(SICI)1096-987X(199604)17:5/6<490::AID-JCC1>3.0.CO;2-P`.
+    if (!/^10\.\d{3,9}\/[^\s"<>]+(?:<\d[^\s"<>]*>[^\s"<>]*)?$/.test(doi))
       return leaveOut(`"${text.slice(0, 100)}" is not a valid DOI and is ignored`);
     return [{ type, content: doi }];
   });
