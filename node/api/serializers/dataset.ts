@@ -6,6 +6,8 @@ import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
+import { correctBlurb } from '../../formats/datatypes/blurb.js';
+import { getColumnTitles } from '../../formats/datatypes/column-titles.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
@@ -133,17 +135,24 @@ function getLibraryOriginalId({ record }: ComputedDatasetState): string | null {
 function blurbOf(facts: ComputedDatasetState): string | null {
   if (facts.isLost) return 'lost';
   if (facts.staysAt) return `stored only at ${facts.staysAt}`;
-  return facts.content?.blurb ?? (facts.state === 'queued' || facts.state === 'running' ? facts.state : null);
+  return getContentBlurb(facts) ?? (facts.state === 'queued' || facts.state === 'running' ? facts.state : null);
+}
+
+export function getContentBlurb({ content, extension }: ComputedDatasetState): string | undefined {
+  return content && correctBlurb({ ...content, extension });
 }
 
 /** Renders a dataset's peek as an HTML table. All content is escaped, because the client inserts it as HTML. */
-export function renderDatasetPeek(peek: string, facts: Pick<ComputedDatasetState, 'metadata'>): string {
+export function renderDatasetPeek(
+  peek: string,
+  facts: Pick<ComputedDatasetState, 'metadata'> & { extension?: string },
+): string {
   const lines = peek.split('\n');
   if (lines.at(-1) === '') lines.pop();
   const columns = facts.metadata.columns;
   const isTable = typeof columns === 'number' && columns > 1;
   const delimiter = typeof facts.metadata.delimiter === 'string' ? facts.metadata.delimiter : '\t';
-  const rows = isTable ? [numberedHeader(columns, facts.metadata)] : [];
+  const rows = isTable ? [numberedHeader(columns, facts.metadata, getColumnTitles(facts.extension ?? ''))] : [];
   for (const line of lines) {
     if (!isTable || line.startsWith('#')) {
       rows.push(`<tr><td${isTable ? ` colspan="100%"` : ''}>${escapeHtml(line)}</td></tr>`);
@@ -159,10 +168,14 @@ const PEEK_COLUMNS_MAX = 100;
 
 const INTERVAL_TITLES = { chromCol: 'Chrom', startCol: 'Start', endCol: 'End', strandCol: 'Strand', nameCol: 'Name' };
 
-/** Numbers the columns, and names those that tools read from an interval file. */
-function numberedHeader(columns: number, metadata: ComputedDatasetState['metadata']): string {
+/** Numbers the columns, and adds the format's own titles or names those that tools read from an interval file. */
+function numberedHeader(
+  columns: number,
+  metadata: ComputedDatasetState['metadata'],
+  titles: readonly string[],
+): string {
   const cells = Array.from({ length: Math.min(columns, PEEK_COLUMNS_MAX) }, (_, index) => {
-    const title = Object.entries(INTERVAL_TITLES).find(([name]) => metadata[name] === index + 1)?.[1];
+    const title = titles[index] ?? Object.entries(INTERVAL_TITLES).find(([name]) => metadata[name] === index + 1)?.[1];
     return `<th>${index + 1}${title ? `.${title}` : ''}</th>`;
   });
   return `<tr>${cells.join('')}</tr>`;

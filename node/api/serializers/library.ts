@@ -17,7 +17,7 @@ import {
   type LibraryWithAccountView,
 } from '../../data/libraries/libraries.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { renderDatasetPeek } from './dataset.js';
+import { getContentBlurb, renderDatasetPeek } from './dataset.js';
 import { formatGalaxySize, formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];
@@ -163,7 +163,7 @@ function common({ view, library, folder }: LibraryDataset, facts: ComputedDatase
     file_ext: facts.extension,
     genome_build: facts.genomeBuild,
     message: escapeActiveMarkup(record.message ?? null),
-    misc_blurb: escapeActiveMarkup(content?.blurb ?? null),
+    misc_blurb: escapeActiveMarkup(getContentBlurb(facts) ?? null),
     misc_info: escapeActiveMarkup(facts.info),
     peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
     update_time: formatGalaxyTime(facts.updatedAt),

@@ -11,6 +11,7 @@ import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js
 import { decompressFile, type StreamCompression, underestimateGunzippedSize } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import { BAM_HEADER_READ_BYTES, bamMetadata } from './bam-header.js';
+import { buildBlurb } from './blurb.js';
 import { type DelimitedTextFormat, detectColumnMetadata } from './columns.js';
 import type { DatasetFileInspectionResult, FileLineCountingLimits } from './datatypes.js';
 import { detectIntervalColumns } from './interval-columns.js';
@@ -105,8 +106,9 @@ export async function inspectFile(
   if (is('vcf')) Object.assign(metadata, parseVcfHeaderMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
   else if (is('interval')) Object.assign(metadata, detectIntervalColumns(text));
-  const blurb = counts ? blurbOf(base, is, counts) : formatGalaxySize(size);
-  return { extension, state: 'ok', peek: peekOf(text), blurb, metadata, ...(fault ? { fault } : {}) };
+  const peek = peekOf(text);
+  const blurb = (counts && buildBlurb({ extension, metadata, peek, blanks: counts.blanks })) ?? formatGalaxySize(size);
+  return { extension, state: 'ok', peek, blurb, metadata, ...(fault ? { fault } : {}) };
 }
 
 /** Detects compression from the content, because the datatype may claim a compression that the file does not have. */
@@ -135,30 +137,6 @@ function tableForm(is: (type: string) => boolean, text: string): DelimitedTextFo
 
 function binaryPeek({ extension }: DatatypeWithAncestors): string {
   return extension === 'data' || extension === 'binary' ? 'binary data' : `${extension} file`;
-}
-
-function blurbOf(base: string, is: (type: string) => boolean, counts: LineCounts): string {
-  // Galaxy's blurb says "sequences" and "comments" even for one.
-  if (is('fasta')) return `${groupDigits(counts.headers)} sequences`;
-  if (is('fastq')) return `${groupDigits(Math.floor((counts.lines - counts.blanks) / 4))} sequences`;
-  if (base === 'html') return 'HTML file';
-  if (base === 'json') return 'JavaScript Object Notation (JSON)';
-  if (base === 'xml') return 'XML data';
-  if (base === 'bed' || base === 'interval') {
-    const regions = formatCount(counts.lines - counts.comments - counts.blanks, 'region');
-    return counts.comments > 0 ? `${regions}, ${groupDigits(counts.comments)} comments` : regions;
-  }
-  // Blank lines are not counted in tables.
-  const unit = formatCount(is('tabular') || is('csv') ? counts.lines - counts.blanks : counts.lines, 'line');
-  return is('tabular') && counts.comments > 0 ? `${unit}, ${groupDigits(counts.comments)} comments` : unit;
-}
-
-function groupDigits(count: number): string {
-  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
-}
-
-function formatCount(count: number, noun: string): string {
-  return `${groupDigits(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Returns the first lines as plain text. The API layer renders them as HTML. */

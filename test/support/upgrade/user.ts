@@ -15,7 +15,7 @@ const FIELDS = {
   user: ['email', 'username'],
   history: ['name', 'annotation', 'tags', 'deleted', 'create_time'],
   item: ['history_id', 'hid', 'name', 'tags', 'deleted', 'visible', 'create_time'],
-  dataset: ['state', 'extension', 'purged', 'file_size', 'uuid', 'creating_job', 'misc_blurb'],
+  dataset: ['state', 'extension', 'purged', 'file_size', 'uuid', 'creating_job'],
   collection: ['collection_type', 'element_count'],
   job: ['tool_id', 'state', 'exit_code', 'history_id', 'create_time'],
 };
@@ -102,7 +102,9 @@ export class UpgradeTestUser {
         }
         const details = await script.api<Resource>(`/api/datasets/${item.id}`);
         const bytes = details.purged ? {} : await script.download(item.id);
-        found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), ...bytes };
+        // Since 0.5.0, the number of lines is followed by that of the columns.
+        const summary = String(details.misc_blurb).replace(/ \d+ columns$/, '');
+        found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), summary, ...bytes };
       }
     }
     for (const job of await script.api<Resource[]>('/api/jobs')) found[`job ${job.id}`] = fieldsOf(job, 'job');

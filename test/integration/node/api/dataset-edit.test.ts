@@ -160,12 +160,12 @@ describe('the datatype', () => {
       metadata_columns: 4,
       metadata_column_types: ['str', 'int', 'int', 'str'],
       metadata_data_lines: 2,
-      misc_blurb: '3 lines, 1 comments',
+      misc_blurb: '2 lines 4 columns, 1 comments',
     });
     expect(table.peek).toContain('<th>4</th>');
     await set('datatype', { datatype: 'txt' });
     const text = await shown();
-    expect(text).toMatchObject({ file_ext: 'txt', misc_blurb: '3 lines' });
+    expect(text).toMatchObject({ file_ext: 'txt', misc_blurb: '2 lines' });
     expect(text).not.toHaveProperty('metadata_columns');
     expect(await ana.get(`/api/histories/${history}/contents?q=extension&qv=txt`)).toMatchObject({
       body: [{ hid: 1 }],
@@ -187,7 +187,7 @@ describe('the datatype', () => {
     expect(await shown()).toMatchObject({
       metadata_columns: 4,
       metadata_nameCol: 4,
-      misc_blurb: '2 regions, 1 comments',
+      misc_blurb: '2 regions 4 columns, 1 comments',
     });
   });
 

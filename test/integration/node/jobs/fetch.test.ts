@@ -258,7 +258,7 @@ describe('a real-world upload', () => {
 
   it('in bzip2 has all its streams decompressed', async () => {
     const { result, text } = await processWithRealTypes(TWO_STREAMS);
-    expect(result).toMatchObject({ extension: 'bed', blurb: '2 regions' });
+    expect(result).toMatchObject({ extension: 'bed', blurb: '2 regions 3 columns' });
     expect(text).toBe('chr1\t1\t2\nchr2\t3\t4\n');
     expect((await processWithRealTypes(READS_IN_BZIP2, { extension: 'fastqsanger' })).text).toBe(READS);
   });

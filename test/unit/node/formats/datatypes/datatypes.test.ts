@@ -111,7 +111,7 @@ describe('inspection reports', () => {
       extension: 'txt',
       state: 'ok',
       peek: '1\n2\n\n#3\n5',
-      blurb: '7 lines',
+      blurb: '5 lines',
       metadata: { data_lines: 5 },
     });
   });
@@ -123,7 +123,7 @@ describe('inspection reports', () => {
   it('the columns of a table, their types and names', async () => {
     const text = '#id\tvalue\tnote\n1\t2.5\tx\n2\t\ty\n-3\t1e4\t7\n';
     expect(await datatypes.inspect(await file(text), 'tabular')).toMatchObject({
-      blurb: '4 lines, 1 comments',
+      blurb: '3 lines 3 columns, 1 comments',
       metadata: {
         data_lines: 3,
         comment_lines: 1,
@@ -195,7 +195,9 @@ describe('inspection reports', () => {
   });
 
   it('whitespace-only lines as blank', async () => {
-    expect((await datatypes.inspect(await file(`${BED}  \n\t\n \r\n`), 'bed')).blurb).toBe('2 regions');
+    expect((await datatypes.inspect(await file(`${BED}  \n\t\n \r\n`), 'bed')).blurb).toBe(
+      '2 regions 6 columns, 3 comments',
+    );
   });
 
   it('the header of a CSV as column names', async () => {
@@ -209,7 +211,7 @@ describe('inspection reports', () => {
 
   it('the regions of a BED', async () => {
     expect(await datatypes.inspect(await file(BED), 'bed')).toMatchObject({
-      blurb: '2 regions',
+      blurb: '2 regions 6 columns',
       metadata: { columns: 6, chromCol: 1, startCol: 2, endCol: 3, strandCol: 6 },
     });
   });
@@ -256,8 +258,8 @@ describe('inspection reports', () => {
     const lines = 200_000;
     const { metadata, blurb } = await datatypes.inspect(await file('a\tb\r\n'.repeat(lines)), 'tabular');
     expect(metadata).toMatchObject({ data_lines: lines, columns: 2 });
-    expect(blurb).toBe('200,000 lines');
-    expect((await datatypes.inspect(await file('\n'.repeat(600_000)), 'txt')).blurb).toBe('600,000 lines');
+    expect(blurb).toBe('200,000 lines 2 columns');
+    expect((await datatypes.inspect(await file('a\n'.repeat(600_000)), 'txt')).blurb).toBe('600,000 lines');
   });
 
   it('the size instead of counts when a gzip file exceeds the decompression limit', async () => {
