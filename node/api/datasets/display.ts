@@ -8,6 +8,7 @@
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { getMetadataFileSuffix, sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
@@ -25,7 +26,7 @@ import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../htt
 import { isBrowserNavigation, isWebClient } from '../http/web-client.js';
 import { listExtraZipEntries } from './extra-files.js';
 import { sendHtmlPage } from './html-pages.js';
-import { binaryNotice, sendTextPreview } from './previews.js';
+import { binaryNotice, sendTextPreview, sendTiffPreview } from './previews.js';
 
 const displayQuery = z.object({
   preview: booleanParam.optional(),
@@ -37,6 +38,12 @@ const displayQuery = z.object({
   offset: z.coerce.number().int().min(-1).optional(),
   ck_size: z.coerce.number().int().positive().optional(),
 });
+const elementQuery = z.object({ hdca_id: entityId.optional(), element_identifier: z.string().max(1024).optional() });
+
+interface DownloadLabel {
+  hid: number;
+  name: string;
+}
 
 const CHUNK_BYTES_MAX = 1_000_000;
 /** Maximum length of one line in the table viewer. A longer line is split across chunks. */
@@ -142,12 +149,8 @@ export async function sendDatasetContent(
     return sendHtmlPage(deps, request, reply, view, open);
   if (query.preview && !attached) {
     const kind = file ? undefined : getPreviewKind(deps.datatypes, extension);
-    // Browsers download CSV and hide the tags of XML, so they get all text as plain text. Scripts get its own type.
-    if (
-      kind === 'bam' ||
-      (kind === 'text' &&
-        (isBrowserNavigation(request) || !TEXTUAL.test(open.mimetype) || (await isCompressedFile(open))))
-    )
+    if (kind === 'tiff' && isBrowserNavigation(request)) return sendTiffPreview(request, reply, open);
+    if (kind === 'bam' || (kind === 'text' && (await needsPlainText(request, open))))
       return sendTextPreview(request, reply, open, kind);
     if (!TEXTUAL.test(open.mimetype) && !INLINE.test(open.mimetype)) return binaryNotice(open, reply);
     if (kind !== 'image' && TEXTUAL.test(open.mimetype) && open.size > PREVIEW_BYTES_MAX) {
@@ -158,9 +161,33 @@ export async function sendDatasetContent(
   const inline = !attached && INLINE.test(open.mimetype);
   reply.header(
     'content-disposition',
-    getDatasetContentDisposition(open, inline ? 'inline' : 'attachment', query.to_ext),
+    getDatasetContentDisposition(
+      open,
+      inline ? 'inline' : 'attachment',
+      query.to_ext,
+      await findElementLabel(deps, request),
+    ),
   );
   return sendFileOrRange(request, reply, open, type);
+}
+
+/** Whether a text's preview is sent as plain text. Browsers would download CSV, and hide the tags of XML. */
+async function needsPlainText(request: FastifyRequest, open: OpenedDatasetContent): Promise<boolean> {
+  return isBrowserNavigation(request) || !TEXTUAL.test(open.mimetype) || (await isCompressedFile(open));
+}
+
+/** Returns the number and name for a download that names its collection. Scripts expect those of the dataset. */
+async function findElementLabel(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+): Promise<DownloadLabel | undefined> {
+  if (!isWebClient(request) && !isBrowserNavigation(request) && !deps.options['api.strictGalaxy']) return undefined;
+  const { hdca_id: id, element_identifier: identifier } = parseRequestInput(elementQuery, request.query);
+  if (id === undefined || identifier === undefined) return undefined;
+  const view = await deps.histories.items.holderIfReadable(request.caller, 'collection', id);
+  const record = view?.get('collection', id);
+  if (record === undefined) throw apiErrors('not-found', { what: 'collection', id });
+  return { hid: getHistoryItemNumber(record), name: `${record.name}__${identifier}` };
 }
 
 /** Whether a download must include the extra files. `to_ext=data` always selects the primary file alone. */
@@ -313,12 +340,13 @@ export function getDatasetContentDisposition(
   open: OpenedDatasetContent,
   kind: 'inline' | 'attachment',
   toExt: string | undefined,
+  label: DownloadLabel = { hid: open.facts.hid, name: open.facts.record.name },
 ): string {
   const { facts, file } = open;
   const extension = toExt && /^[\w.+-]+$/.test(toExt) && toExt !== 'data' ? toExt : facts.extension;
   const name =
     file.role !== 'extra'
-      ? `Galaxy${facts.hid}-[${facts.record.name}].${file.role === 'primary' ? extension : getMetadataFileSuffix(file.path)}`
+      ? `Galaxy${label.hid}-[${label.name}].${file.role === 'primary' ? extension : getMetadataFileSuffix(file.path)}`
       : (file.path.split('/').at(-1) ?? 'file');
   return formatContentDisposition(name, kind);
 }

@@ -1,6 +1,6 @@
 /**
  * Shows an HTML dataset to a browser that opens it as a page. A report of an allowed tool runs its scripts in a sandbox,
- * and any other is framed by a notice. See docs/design/decisions/107-html-reports.md.
+ * and any other is framed, with a notice if something in it is blocked. See docs/design/decisions/107-html-reports.md.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -38,6 +38,18 @@ const PROLOGUE = /^(?:\xef\xbb\xbf)?(?:[^>]{0,100}<!doctype[^>]{0,200}>)?/i;
 /** The element with which the versions of fastp load Plotly 1. */
 const REMOTE_PLOTLY =
   /<script src=(['"])https?:\/\/(?:cdn\.plot\.ly|opengene\.org)\/plotly-(?:1[.\d]+|latest)\.min\.js\1><\/script>/;
+/** Markup that the sandbox blocks. A match only adds the notice, so a miss cannot let anything run. */
+const BLOCKED_MARKUP = new RegExp(
+  [
+    /<(?:script|i?frame|object|embed|link|audio|video|form)\b|@import|javascript:/,
+    /\son[a-z]{3,20}\s{0,8}=/,
+    /\s(?:src|srcset|background)\s{0,8}=(?!\s{0,8}["']?data:image)/,
+    /(?:url\(|<(?:image|use)\b[^<>]{0,200}href=)(?!\s{0,8}(?:["']|&quot;)?(?:data:|#))/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'i',
+);
 
 export async function sendHtmlPage(
   { toolbox, options }: Pick<ApiDeps, 'toolbox' | 'options'>,
@@ -49,7 +61,7 @@ export async function sendHtmlPage(
   const source = findHtmlSource(view, open.facts.id);
   reply.type('text/html; charset=utf-8').header('cache-control', 'no-store');
   if (source === undefined || !mayOutputRunScripts(toolbox, options['tools.htmlScripts'], source))
-    return reply.header(CSP_HEADER, NOTICE_POLICY).send(renderBlockedPage(open));
+    return reply.header(CSP_HEADER, NOTICE_POLICY).send(renderBlockedPage(open, await hasBlockedParts(open)));
   reply.header(CSP_HEADER, REPORT_POLICY);
   if (request.method === 'HEAD') return reply.send();
   const end = Math.min(START_BYTES, open.size);
@@ -72,18 +84,25 @@ async function addScripts(start: Buffer): Promise<Buffer> {
   return Buffer.from(completed, 'latin1');
 }
 
+/** Whether a page lacks something when it is shown without scripts and linked files. FastQC's report does not. */
+async function hasBlockedParts(open: OpenedDatasetContent): Promise<boolean> {
+  if (open.size > BLOCKED_PAGE_BYTES_MAX) return true;
+  return BLOCKED_MARKUP.test((await buffer(open.stream())).toString('latin1'));
+}
+
 /** The dataset has its own frame, so that its styles cannot cover the notice. */
-function renderBlockedPage({ facts, size }: OpenedDatasetContent): string {
+function renderBlockedPage({ facts, size }: OpenedDatasetContent, hasNotice: boolean): string {
   const name = escapeHtml(facts.record.name);
   const isCut = size > BLOCKED_PAGE_BYTES_MAX;
   const download = `/api/datasets/${facts.id}/display?to_ext=${encodeURIComponent(facts.extension)}`;
+  const notice = `<p role="note">Scripts and linked files are blocked in this page, so charts or images may be missing.
+${isCut ? 'Only the start of this large file is shown. ' : ''}If you trust its source,
+<a href="${escapeHtml(download)}" download>download it</a> and open it on your computer.</p>`;
   return `<!DOCTYPE html>
 <html lang="en">
 <head><meta charset="utf-8"><title>${name}</title><style>${BLOCKED_PAGE_STYLE}</style></head>
 <body>
-<p role="note">Scripts and linked files are blocked in this page, so charts or images may be missing.
-${isCut ? 'Only the start of this large file is shown. ' : ''}If you trust its source,
-<a href="${escapeHtml(download)}" download>download it</a> and open it on your computer.</p>
+${hasNotice ? notice : ''}
 <iframe title="${name}" src="/datasets/${facts.id}/display/?framed=true${isCut ? '&amp;preview=true' : ''}"></iframe>
 </body>
 </html>

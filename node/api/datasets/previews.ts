@@ -1,4 +1,5 @@
-/** Sends the previews that the node renders itself: text of every kind, and BAM files as SAM. */
+/** Sends the previews that the node renders itself: text of every kind, BAM as SAM, and TIFF as PNG. */
+import { buffer } from 'node:stream/consumers';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
@@ -9,12 +10,15 @@ import {
   readTextPreview,
   type TextPreview,
 } from '../../formats/datatypes/text-preview.js';
+import { renderTiffPreview, TIFF_PREVIEW_BYTES_MAX, UnshownImageError } from '../../formats/images/tiff-preview.js';
+import { getCallerFairShare } from '../http/request-share.js';
 import { isBrowserNavigation } from '../http/web-client.js';
 
 const PLAIN_TEXT = 'text/plain; charset=utf-8';
 const PAGE_STYLE = `body{margin:0}
 p{background:#fff3cd;color:#25303d;font:14px/1.5 system-ui,sans-serif;margin:0;padding:.4em 1em}
-pre{margin:1em 8px;overflow-wrap:break-word;white-space:pre-wrap}`;
+pre{margin:1em 8px;overflow-wrap:break-word;white-space:pre-wrap}
+img{display:block;max-width:100%}`;
 
 /** Sends the start of a dataset as text. The caller sets the sandbox headers. */
 export async function sendTextPreview(
@@ -30,11 +34,40 @@ export async function sendTextPreview(
   if (cut === 'damage' && text === '') return reply.type(PLAIN_TEXT).send(`${describeCut(open, preview)}\n`);
   // The web client ignores the header, so the page itself says that it is incomplete.
   if (cut === undefined || !isBrowserNavigation(request)) return reply.type(PLAIN_TEXT).send(text);
+  // A parser drops the first line feed in `<pre>`.
+  return sendPage(reply, open, describeCut(open, preview), `<pre>\n${escapeHtml(text)}</pre>`);
+}
+
+/** Sends a page that shows a TIFF image, or says why it cannot. The caller sets the sandbox headers. */
+export async function sendTiffPreview(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  open: OpenedDatasetContent,
+): Promise<unknown> {
+  try {
+    if (open.size > TIFF_PREVIEW_BYTES_MAX)
+      throw new UnshownImageError(`is larger than ${formatGalaxySize(TIFF_PREVIEW_BYTES_MAX)}, so it has no preview`);
+    await getCallerFairShare(request).reserve('document');
+    const { png, hasMorePages, range } = await renderTiffPreview(await buffer(open.stream()));
+    const [low, high] = range?.map((value) => Number(value.toPrecision(6))) ?? [];
+    const notes = [
+      ...(hasMorePages ? ['Only the first image in this file is shown.'] : []),
+      ...(range ? [`The brightness is scaled to the values from ${low} to ${high}.`] : []),
+    ];
+    // A sandboxed page's requests have no session, so the image is part of the page.
+    const image = `<img alt="${escapeHtml(open.facts.record.name)}" src="data:image/png;base64,${png.toString('base64')}">`;
+    return sendPage(reply, open, notes.join(' '), image);
+  } catch (error) {
+    if (!(error instanceof UnshownImageError)) throw error;
+    return sendPage(reply, open, `This image ${error.message}. Download it to view it.`, '');
+  }
+}
+
+function sendPage(reply: FastifyReply, { facts }: OpenedDatasetContent, note: string, html: string): unknown {
   return reply.type('text/html; charset=utf-8').send(`<!DOCTYPE html>
 <html lang="en">
-<head><meta charset="utf-8"><title>${escapeHtml(open.facts.record.name)}</title><style>${PAGE_STYLE}</style></head>
-<body><p role="note">${escapeHtml(describeCut(open, preview))}</p><pre>
-${escapeHtml(text)}</pre></body>
+<head><meta charset="utf-8"><title>${escapeHtml(facts.record.name)}</title><style>${PAGE_STYLE}</style></head>
+<body>${note && `<p role="note">${escapeHtml(note)}</p>`}${html}</body>
 </html>
 `);
 }

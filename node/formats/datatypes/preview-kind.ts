@@ -16,6 +16,7 @@ const KINDS_BY_MIMETYPE: ReadonlyMap<string, PreviewKind> = new Map([
   ['image/gif', 'image'],
   ['image/bmp', 'image'],
   ['image/svg+xml', 'image'],
+  ['image/tiff', 'tiff'],
 ]);
 /** Compressed datatypes that usually hold text, although no uncompressed datatype says so. */
 const COMPRESSED_TEXT = /^(gz|bz2|bgzip|gwas_bgzip|gwas_tabix\.gz|warc\.gz)$/;
@@ -29,7 +30,7 @@ export function getPreviewKind(datatypes: Pick<Datatypes, 'get'>, extension: str
   if (isBamDatatype(extension)) return 'bam';
   const kind = KINDS_BY_MIMETYPE.get(datatypes.get(extension)?.mimetype ?? '');
   if (kind !== undefined) return kind;
-  const plain = datatypes.get(stripCompressionSuffix(extension));
+  const plain = datatypes.get(stripCompressionSuffix(extension)) ?? datatypes.get(extension);
   const isText = plain !== undefined && [plain.extension, ...plain.parents].includes('txt');
   return isText || COMPRESSED_TEXT.test(extension) ? 'text' : undefined;
 }

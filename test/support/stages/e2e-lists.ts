@@ -29,6 +29,7 @@ export const NODE_E2E_FILES = [
   'bad-input',
   'campus-network',
   'client-pages',
+  'client-previews',
   'client-results',
   'client',
   'completion',

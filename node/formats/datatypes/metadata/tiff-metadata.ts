@@ -52,6 +52,14 @@ export async function readTiffTagValues(reader: LimitedFileReader, tags: number[
   return (await readFirstPage(reader, tags)).lists;
 }
 
+/** Like `readTiffTagValues`, and also says whether another page follows. */
+export function readTiffPageTags(
+  reader: LimitedFileReader,
+  tags: number[],
+): Promise<Pick<TiffPage, 'lists' | 'hasNext'>> {
+  return readFirstPage(reader, tags);
+}
+
 /** Returns the position of each page in the file, or undefined if the pages are too many or form a cycle. */
 export async function listTiffPageOffsets(
   createReader: () => LimitedFileReader,

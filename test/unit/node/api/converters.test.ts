@@ -2,9 +2,14 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { accountErrors } from '../../../../node/accounts/errors.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
+
+const CONVERTER = `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
+    <inputs><param name="input1" type="data" format="csv"/></inputs>
+    <outputs><data name="output1" format="tabular"/></outputs></tool>`;
 
 let folder: string;
 
@@ -18,12 +23,7 @@ afterEach(async () => {
 });
 
 it('lists all converters and those suitable for a collection, and runs one over the collection', async () => {
-  writeFileSync(
-    join(folder, 'csv_to_tabular.xml'),
-    `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
-    <inputs><param name="input1" type="data" format="csv"/></inputs>
-    <outputs><data name="output1" format="tabular"/></outputs></tool>`,
-  );
+  writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
   const { user } = await openToolApi(folder);
   const [ana, bob] = [await user('ana'), await user('bob')];
   const known = { source: 'csv', target: 'tabular', tool_id: 'csv_to_tabular' };
@@ -47,18 +47,43 @@ it('lists all converters and those suitable for a collection, and runs one over 
 
   const payload = { src: 'hdca', id: both, source_type: 'csv', target_type: 'tabular', history_id };
   const created = await ana.post('/api/tools/csv_to_tabular/convert', payload);
-  expect(created.body).toMatchObject({ jobs: [{}, {}], implicit_collections: [{ element_count: 2 }] });
+  expect(created.body).toMatchObject({
+    jobs: [{}, {}],
+    implicit_collections: [{ name: 'all as tabular', element_count: 2 }],
+  });
   expect(await bob.post('/api/tools/csv_to_tabular/convert', payload)).toMatchObject({ status: 404 });
   expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
 });
 
+it("converts a dataset on its edit page like any job, for the dataset's owner", async () => {
+  writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
+  const { user, jobs } = await openToolApi(folder);
+  const [ana, bob] = [await user('ana'), await user('bob')];
+  const history = (await ana.post('/api/histories', {})).body.id;
+  const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
+  await ana.put(`/api/histories/${history}/publish`);
+  expect((await ana.get(`/dataset/get_edit?dataset_id=${id}`)).body).toMatchObject({
+    conversion_disable: false,
+    conversion_inputs: [{ name: 'target_type', options: [["tabular (using 'CSV to tabular')", 'tabular']] }],
+  });
+  const convert = (by = ana, target_type = 'tabular') =>
+    by.put('/dataset/set_edit', { dataset_id: id, operation: 'conversion', target_type });
+  const rejection = (text: string) => ({ status: 'danger', message: expect.stringContaining(text) });
+  expect((await convert()).body.status).toBe('success');
+  expect((await convert(bob)).status).toBe(404);
+  expect((await convert(ana, 'bam')).body).toEqual(rejection('the available conversions are tabular'));
+  vi.spyOn(jobs, 'submit').mockRejectedValueOnce(accountErrors('over-quota', { used: '2 GB', limit: '1 GB' }));
+  expect((await convert()).body).toEqual(rejection('quota'));
+  await ana.put(`/api/histories/${history}/contents/${id}`, { deleted: true });
+  expect((await convert()).body).toEqual(rejection('deleted'));
+  expect((await ana.get(`/api/histories/${history}/contents`)).body).toMatchObject([
+    { extension: 'csv' },
+    { extension: 'tabular', visible: true },
+  ]);
+});
+
 it('converts a dataset to another datatype once, and again after an edit', async () => {
-  writeFileSync(
-    join(folder, 'csv_to_tabular.xml'),
-    `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
-    <inputs><param name="input1" type="data" format="csv"/></inputs>
-    <outputs><data name="output1" format="tabular"/></outputs></tool>`,
-  );
+  writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
   const { user, jobs } = await openToolApi(folder);
   const [ana, bob] = [await user('ana'), await user('bob')];
   const history = (await ana.post('/api/histories', {})).body.id;
