@@ -13,6 +13,7 @@ import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.j
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { buildDatasetEditForms } from '../serializers/dataset-edit.js';
 import { listConversionOptions, startVisibleConversion, type VisibleConversionDeps } from './converted.js';
 import { listGenomeBuildOptions } from './genomes.js';
@@ -38,7 +39,7 @@ interface EditResponse {
   status: 'success' | 'info' | 'danger';
 }
 
-type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts' | 'tables' | keyof VisibleConversionDeps;
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts' | 'tables' | 'options' | keyof VisibleConversionDeps;
 type Form = z.output<typeof editBody>;
 
 const JOB_REJECTIONS: readonly ErrorKind[] = [
@@ -60,7 +61,10 @@ export const datasetEditRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
     const permissions = buildPermissionInputs(deps.accounts, view, current);
     const builds = listGenomeBuildOptions(view, deps.tables);
-    return buildDatasetEditForms(facts, datatypes, builds, permissions, listConversionOptions(deps, facts));
+    // Scripts written for 0.4.0 and earlier get a form without conversions.
+    const isOffered = isWebClient(request) || deps.options['api.strictGalaxy'];
+    const conversions = isOffered ? listConversionOptions(deps, facts) : undefined;
+    return buildDatasetEditForms(facts, datatypes, builds, permissions, conversions);
   });
 
   app.put('/dataset/set_edit', async (request): Promise<EditResponse> => {

@@ -49,9 +49,11 @@ export function buildDatasetEditForms(
   datatypes: Pick<Datatypes, 'get' | 'all'>,
   builds: readonly Option[],
   permissions: Input[],
-  conversions: readonly Option[] = [],
+  conversions?: readonly Option[],
 ): DatasetEditForms {
   const isReady = facts.content !== undefined;
+  // The client hides a disabled form together with its reason.
+  const noConverter = conversions?.length === 0 ? ' This node has no converter for the present type.' : '';
   return {
     display_name: facts.record.name,
     dataset_id: facts.id,
@@ -79,12 +81,12 @@ export function buildDatasetEditForms(
         label: 'New Type',
         options: datatypes.all().map(({ extension }) => [extension, extension]),
         value: facts.extension,
-        help: "Changes the datatype without converting the dataset's content. Use this if the type was detected incorrectly.",
+        help: `Changes the datatype without converting the dataset's content. Use this if the type was detected incorrectly.${noConverter}`,
       },
     ],
     datatype_disable: !isReady,
-    conversion_inputs: [conversionInput(conversions)],
-    conversion_disable: conversions.length === 0,
+    conversion_inputs: [conversionInput(conversions ?? [])],
+    conversion_disable: !conversions?.length,
     permission_inputs: permissions,
     permission_disable: false,
   };

@@ -267,8 +267,9 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
       const values = { batch: src === 'hdca', values: [{ src, id: source }] };
-      // A converter's label would name the collection after its first dataset.
-      const collectionName = `${from.name} ${to ? `as ${to}` : 'converted'}`;
+      // A converter's label names the collection after its first dataset, which released scripts may look for.
+      const isRenamed = isWebClient(request) || deps.options['api.strictGalaxy'];
+      const collectionName = isRenamed ? `${from.name} ${to ? `as ${to}` : 'converted'}` : undefined;
       const inputs = buildConverterState(tool.id, values, to);
       const result = await runTool(reply, deps, caller, history.id, tool, inputs, { collectionName });
       return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);

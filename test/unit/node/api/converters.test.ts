@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { accountErrors } from '../../../../node/accounts/errors.js';
-import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
+import { closeTestApis, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
 
 const CONVERTER = `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
@@ -22,9 +22,16 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+async function asWebClient(api: TestApi, { account }: TestUser, method: 'GET' | 'POST', url: string, payload?: object) {
+  const cookies = { galaxysession: api.core.accounts.sessions.issue(account).token };
+  const headers = { 'sec-fetch-site': 'same-origin' };
+  return (await api.server.app.inject({ method, url, cookies, headers, ...(payload && { payload }) })).json();
+}
+
 it('lists all converters and those suitable for a collection, and runs one over the collection', async () => {
   writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
-  const { user } = await openToolApi(folder);
+  const api = await openToolApi(folder);
+  const { user } = api;
   const [ana, bob] = [await user('ana'), await user('bob')];
   const known = { source: 'csv', target: 'tabular', tool_id: 'csv_to_tabular' };
   expect((await ana.get('/api/datatypes/converters')).body).toContainEqual(known);
@@ -49,20 +56,28 @@ it('lists all converters and those suitable for a collection, and runs one over 
   const created = await ana.post('/api/tools/csv_to_tabular/convert', payload);
   expect(created.body).toMatchObject({
     jobs: [{}, {}],
-    implicit_collections: [{ name: 'all as tabular', element_count: 2 }],
+    implicit_collections: [{ element_count: 2 }],
   });
+  const fromClient = await asWebClient(api, ana, 'POST', '/api/tools/csv_to_tabular/convert', payload);
+  expect([created.body, fromClient].map((run) => run.implicit_collections[0].name === 'all as tabular')).toEqual([
+    false,
+    true,
+  ]);
   expect(await bob.post('/api/tools/csv_to_tabular/convert', payload)).toMatchObject({ status: 404 });
   expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
 });
 
 it("converts a dataset on its edit page like any job, for the dataset's owner", async () => {
   writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
-  const { user, jobs } = await openToolApi(folder);
+  const api = await openToolApi(folder);
+  const { user, jobs } = api;
   const [ana, bob] = [await user('ana'), await user('bob')];
   const history = (await ana.post('/api/histories', {})).body.id;
   const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
   await ana.put(`/api/histories/${history}/publish`);
-  expect((await ana.get(`/dataset/get_edit?dataset_id=${id}`)).body).toMatchObject({
+  const form = `/dataset/get_edit?dataset_id=${id}`;
+  expect((await ana.get(form)).body.conversion_disable).toBe(true);
+  expect(await asWebClient(api, ana, 'GET', form)).toMatchObject({
     conversion_disable: false,
     conversion_inputs: [{ name: 'target_type', options: [["tabular (using 'CSV to tabular')", 'tabular']] }],
   });
