@@ -66,8 +66,8 @@ export function adviseOnMissingTools(ids: readonly string[], context: MissingToo
     `Ask the administrator of ${node} to install ${them}.`,
     ...(commands.size > 0 ? [`The administrator runs \`${[...commands].join('; ')}\`.`] : []),
     ...(distinct.length > TOOLS_NAMED_MAX ? [`This covers the first ${TOOLS_NAMED_MAX} tools.`] : []),
-    ...(commands.size > 0 && set
-      ? [`\`galaxy-node tool install ${set.name}\` installs ${them} with ${set.others}.`]
+    ...(commands.size > 0 && tools.length === distinct.length && set
+      ? [`Alternatively, \`galaxy-node tool install ${set.name}\` installs ${them} with ${set.others}.`]
       : []),
   ].join(' ');
 }

@@ -21,11 +21,12 @@ describe('the advice on missing tools', () => {
         'The bundled tool "fastqc" under Basics is an equivalent, but its options may differ. ' +
         'Ask the administrator of this node (Ulm) to install it. ' +
         `The administrator runs \`galaxy-node tool install ${FASTQC} --programs\`. ` +
-        '`galaxy-node tool install introduction` installs it with the other tools of the introductory tutorials.',
+        'Alternatively, `galaxy-node tool install introduction` installs it with the other tools of the introductory tutorials.',
     );
     expect(advise(['tp_sort_header_tool'])).toContain('bgruening/text_processing. The bundled tool "sort1"');
     expect(advise(['hisat2', FASTQC])).toMatch(/hisat2 --programs; galaxy-node .*tool install common` installs them/);
     expect(advise(['barchart_gnuplot'])).toMatch(/^barchart_gnuplot ships inside Galaxy.*Visualize tab/);
+    expect(advise(['unheard_of', FASTQC])).not.toContain('Alternatively');
     expect(advise(['unheard_of'])).toBe('Ask the administrator of this node (Ulm) to install it.');
   });
 
