@@ -54,7 +54,7 @@ const NO_SCROLL_ANCHOR = '.listing-layout{overflow-anchor:none}';
 const HTML_PAGE_STYLE = '.html-page :is(td,th){border:1px solid #dee2e6;padding:.3rem}.html-page img{max-width:100%}';
 /** CSS that hides the tools, the current history and the storage meter from a visitor, who has none of them. */
 const READ_ONLY_STYLE =
-  '#columns>:not(#center):has(.activity-bar),#center:has(>#galaxy_main)~.flex-panel,.quota-meter{display:none!important}';
+  '#columns>:not(#center):has(.activity-bar),#center:has(#galaxy_main)~*,.quota-meter{display:none!important}';
 const hidden = [
   ...ABSENT_PARTS,
   ...ABSENT_ADMIN_PAGES.flatMap((page) => [

@@ -107,7 +107,9 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   /** Loads the job in the request path if the caller may read it, including another user's job. */
   const facts = async (request: FastifyRequest): Promise<JobWithAccountAndLiveState> => {
     const id = entityIdParam(request.params);
-    const view = await histories.items.jobHolder(requireAccountOrMasterKey(request), id);
+    // A visitor's page shows the job of a public dataset, with or without an anonymous account.
+    const isPageRead = request.method === 'GET' && isWebClient(request);
+    const view = await histories.items.jobHolder(isPageRead ? request.caller : requireAccountOrMasterKey(request), id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
     const { record, local } = factsOf(view, id);
     const isOwnerOrAdmin = view.account === request.caller.account || request.caller.admin;

@@ -73,7 +73,8 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/api/invocations', async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
-    // Allow anonymous accounts, because the client makes this request for every job that it displays.
+    // Allow visitors, because the client makes this request for every job that it displays.
+    if (query.job_id && request.caller.via === 'anonymous' && isWebClient(request)) return [];
     const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query, isStrict(request));
     reply.header('total_matches', total);
     return answers;

@@ -23,7 +23,7 @@ it("keeps the names of a list's datasets in a run's new history for the web clie
     [ana, 'liver'],
   ] as const) {
     const request = { new_history_name: 'Results', inputs_by: 'name', inputs: { samples } };
-    const run = (await caller.post(`/api/workflows/${workflow}/invocations`, request)).body;
+    const run = JSON.parse((await caller.post(`/api/workflows/${workflow}/invocations`, request)).text);
     expect((await ana.get(`/api/histories/${run.history_id}/contents?types=dataset`)).body).toMatchObject([{ name }]);
   }
 });

@@ -34,7 +34,7 @@ async function openScene(options: Parameters<typeof openTestApi>[0] = {}) {
     for (const item of [`histories/${history}`, `pages/${page}`, `workflows/${workflow}`])
       expect((await ana.put(`/api/${item}/${action}`)).status).toBe(200);
   };
-  return { ...api, ana, history, dataset: outputs[0].id, addresses, share };
+  return { ...api, ana, history, dataset: outputs[0].id, job: jobs[0].id, addresses, share };
 }
 
 async function decide(reader: TestUser, addresses: string[]): Promise<Record<string, string>> {
@@ -95,6 +95,19 @@ it("offers a history's archive to its readers only", async () => {
   const [{ download_url }] = JSON.parse((await reader.get(`/api/histories/${history}/exports`)).text);
   expect((await reader.get(download_url)).headers['content-disposition']).toContain('Reads');
 });
+
+it.each([true, false])(
+  "gives a visitor's page the job of a published dataset if sharing.visitors is %s",
+  async (isOn) => {
+    const { browser, job, share } = await openScene({ 'sharing.visitors': isOn });
+    const reader = browser();
+    expect((await reader.get(`/api/jobs/${job}?full=true`)).status).toBe(403);
+    await share('publish');
+    expect((await reader.get(`/api/jobs/${job}?full=true`)).status).toBe(isOn ? 200 : 403);
+    expect((await reader.delete(`/api/jobs/${job}`)).status).toBe(403);
+    expect((await reader.get(`/api/invocations?job_id=${job}`)).body).toEqual([]);
+  },
+);
 
 it.each([{ requireLogin: true }, { 'sharing.visitors': false }])('keeps the sign-in page with %o', async (options) => {
   const { browser, addresses, share } = await openScene(options);
