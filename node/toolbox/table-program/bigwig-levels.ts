@@ -1,6 +1,6 @@
 /** The levels of a bigWig file: the items themselves, and summaries of them for each zoom factor. */
 import { deflateSync } from 'node:zlib';
-import { type BigWigBlock, encodeUintsLE, type GenomicRegion } from './bigwig-trees.js';
+import { type BigWigBlock, encodeUintsLE, findLastEnd, type GenomicRegion } from './bigwig-trees.js';
 import { LineWriter } from './lines.js';
 
 export interface BigWigItem extends GenomicRegion {
@@ -69,9 +69,9 @@ export abstract class BigWigLevel<T extends GenomicRegion> {
   protected abstract encode(records: T[], region: GenomicRegion): Buffer;
 
   private flush(): void {
-    const [first, last] = [this.pending[0], this.pending.at(-1)];
-    if (first === undefined || last === undefined) return;
-    const region = { chrom: first.chrom, start: first.start, end: last.end };
+    const [first] = this.pending;
+    if (first === undefined) return;
+    const region = { chrom: first.chrom, start: first.start, end: findLastEnd(this.pending) };
     const plain = this.encode(this.pending, region);
     const stored = this.settings.compresses ? deflateSync(plain) : plain;
     this.out.write(stored.toString('latin1'), '');

@@ -24,6 +24,12 @@ export function encodeUintsLE(bytes: 2 | 4 | 8, ...values: number[]): Buffer {
   return buffer;
 }
 
+/** Returns the greatest end on the last chromosome of sorted regions. In bigBed, any of them may reach furthest. */
+export function findLastEnd(regions: readonly GenomicRegion[]): number {
+  const lastChrom = regions.at(-1)?.chrom;
+  return regions.reduce((greatest, { chrom, end }) => (chrom === lastChrom ? Math.max(greatest, end) : greatest), 0);
+}
+
 /** Encodes the B+ tree of chromosomes, which must be sorted by name. `offset` is the tree's position in the file. */
 export function encodeBigWigChromosomeTree(
   chromosomes: { name: string; length: number }[],
@@ -42,13 +48,13 @@ export function encodeBigWigChromosomeTree(
 }
 
 /**
- * Encodes the R-tree of data blocks, which must be sorted and disjoint. `offset` is the tree's position, just after the
+ * Encodes the R-tree of data blocks, which must be sorted by start. `offset` is the tree's position, just after the
  * blocks.
  */
 export function encodeBlockRTree(blocks: BigWigBlock[], blockSize: number, offset: number): Buffer {
   const key = (first: number, last: number) => {
     const [from = NO_REGION, to = NO_REGION] = [blocks[first], blocks[last]];
-    return encodeUintsLE(4, from.chrom, from.start, to.chrom, to.end);
+    return encodeUintsLE(4, from.chrom, from.start, to.chrom, findLastEnd(blocks.slice(first, last + 1)));
   };
   const header = Buffer.concat([
     encodeUintsLE(4, BLOCK_TREE_MAGIC, blockSize),

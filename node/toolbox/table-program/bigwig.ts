@@ -23,6 +23,20 @@ const ZOOM_FACTOR = 4;
 const ITEMS_PER_FINEST_SUMMARY = 10;
 const REDUCTION_MAX = 1e9;
 
+/** The parts of a bigWig or bigBed file. */
+interface BigFileContent {
+  magic: number;
+  /** The chromosomes that have items, in sorted order. */
+  names: string[];
+  items: BigWigLevel<GenomicRegion>;
+  /** The number of blocks in bigWig, and of items in bigBed. */
+  count: number;
+  zooms: BigWigZoomLevel[];
+  total: BigWigStatistics;
+  /** The columns of bigBed. */
+  fields?: { count: number; standardCount: number; autoSql: string };
+}
+
 export function writeBigWig(
   sorted: string,
   out: LineWriter,
@@ -36,21 +50,31 @@ export function writeBigWig(
     items.push(item);
   });
   items.close();
-  const isEmpty = names.length === 0;
-  if (isEmpty && !settings.mayBeEmpty)
+  if (names.length === 0 && !settings.mayBeEmpty)
     throw new Error('There are no values within the chromosomes. Check the dataset and its genome build.');
-  const zooms = isEmpty ? [] : summarize(sorted, items.recordCount, total.bases, settings);
+  const zooms = summarize(sorted, (visit) => eachItem(sorted, visit), items.recordCount, total.bases, settings);
+  writeBigFile(out, { magic: MAGIC, names, items, count: items.blocks.length, zooms, total }, lengths, settings);
+  return '';
+}
 
-  const totalOffset = HEADER_BYTES + zooms.length * ZOOM_HEADER_BYTES;
+export function writeBigFile(
+  out: LineWriter,
+  { magic, names, items, count: dataCount, zooms, total, fields }: BigFileContent,
+  lengths: ReadonlyMap<string, number>,
+  settings: BigWigSettings,
+): void {
+  const autoSql = Buffer.from(fields ? `${fields.autoSql}\0` : '');
+  const autoSqlOffset = HEADER_BYTES + zooms.length * ZOOM_HEADER_BYTES;
+  const totalOffset = autoSqlOffset + autoSql.length;
   const treeOffset = totalOffset + TOTAL_BYTES;
   // Readers need at least one chromosome.
-  const chromosomes = (isEmpty ? [...lengths.keys()].sort() : names).map((name) => ({
+  const chromosomes = (names.length === 0 ? [...lengths.keys()].sort() : names).map((name) => ({
     name,
     length: lengths.get(name) ?? 0,
   }));
   const tree = encodeBigWigChromosomeTree(chromosomes, settings.blockSize, treeOffset);
   let end = treeOffset + tree.length;
-  // Writes one level of the bigWig file (the data or a zoom level): a count, its blocks and their index.
+  // Writes one level of the file (the data or a zoom level): a count, its blocks and their index.
   const place = ({ path, blocks, bytes }: BigWigLevel<GenomicRegion>, count: Buffer) => {
     const dataOffset = end;
     const indexOffset = dataOffset + count.length + bytes;
@@ -59,28 +83,28 @@ export function writeBigWig(
     end = indexOffset + index.length;
     return { path, count, index, offsets: encodeUintsLE(8, dataOffset, indexOffset) };
   };
-  const data = place(items, encodeUintsLE(8, items.blocks.length));
+  const data = place(items, encodeUintsLE(8, dataCount));
   const summaries = zooms.map((zoom) => ({
     ...place(zoom, encodeUintsLE(4, zoom.recordCount)),
     reduction: zoom.reduction,
   }));
   const bufferBytes = settings.compresses ? Math.max(...[items, ...zooms].map((level) => level.blockBytesMax)) : 0;
   const figures = Buffer.alloc(TOTAL_BYTES - 8);
-  if (!isEmpty) for (const [index, figure] of total.figures().entries()) figures.writeDoubleLE(figure, index * 8);
+  if (total.bases > 0)
+    for (const [index, figure] of total.figures().entries()) figures.writeDoubleLE(figure, index * 8);
 
   const write = (...parts: Buffer[]) => out.write(Buffer.concat(parts).toString('latin1'), '');
-  write(encodeUintsLE(4, MAGIC), encodeUintsLE(2, VERSION, zooms.length), encodeUintsLE(8, treeOffset), data.offsets);
-  // The zeros are fields that only bigBed uses.
-  write(encodeUintsLE(2, 0, 0), encodeUintsLE(8, 0, totalOffset), encodeUintsLE(4, bufferBytes), encodeUintsLE(8, 0));
+  write(encodeUintsLE(4, magic), encodeUintsLE(2, VERSION, zooms.length), encodeUintsLE(8, treeOffset), data.offsets);
+  write(encodeUintsLE(2, fields?.count ?? 0, fields?.standardCount ?? 0), encodeUintsLE(8, fields ? autoSqlOffset : 0));
+  write(encodeUintsLE(8, totalOffset), encodeUintsLE(4, bufferBytes), encodeUintsLE(8, 0));
   for (const { reduction, offsets } of summaries) write(encodeUintsLE(4, reduction, 0), offsets);
-  write(encodeUintsLE(8, total.bases), figures, tree);
+  write(autoSql, encodeUintsLE(8, total.bases), figures, tree);
   for (const { count, path, index } of [data, ...summaries]) {
     write(count);
     for (const chunk of readLineChunks(path)) out.write(chunk, '');
     write(index);
   }
-  write(encodeUintsLE(4, MAGIC));
-  return '';
+  write(encodeUintsLE(4, magic));
 }
 
 /** Visits each item of a sorted bedGraph file, and returns the names of the chromosomes that have items. */
@@ -104,14 +128,22 @@ function eachItem(sorted: string, visit: (item: BigWigItem) => void): string[] {
 }
 
 /**
- * Builds the zoom levels that at least halve the record count. Always returns at least one, which some readers need.
+ * Builds the zoom levels that at least halve the record count. If any base has a value, there is at least one,
+ * which some readers need. The names of their temporary files start with `path`.
  */
-function summarize(sorted: string, itemCount: number, bases: number, settings: BigWigSettings): BigWigZoomLevel[] {
+export function summarize(
+  path: string,
+  eachValue: (visit: (item: BigWigItem) => void) => void,
+  itemCount: number,
+  bases: number,
+  settings: BigWigSettings,
+): BigWigZoomLevel[] {
+  if (bases === 0) return [];
   const finest = Math.min(Math.ceil(bases / itemCount) * ITEMS_PER_FINEST_SUMMARY, REDUCTION_MAX);
   const levels = Array.from({ length: ZOOM_LEVELS_MAX }, (_, level) => finest * ZOOM_FACTOR ** level)
     .filter((reduction) => reduction <= REDUCTION_MAX)
-    .map((reduction) => new BigWigZoomLevel(`${sorted}.${reduction}`, settings, reduction));
-  eachItem(sorted, (item) => {
+    .map((reduction) => new BigWigZoomLevel(`${path}.${reduction}`, settings, reduction));
+  eachValue((item) => {
     for (const level of levels) level.add(item);
   });
   const kept: BigWigZoomLevel[] = [];

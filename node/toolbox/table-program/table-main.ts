@@ -6,6 +6,7 @@
 
 import { readFileSync } from 'node:fs';
 import { bgzip } from './bgzf.js';
+import { checkBigBedLines, writeBigBed } from './bigbed.js';
 import { writeBigWig } from './bigwig.js';
 import { convertDelimiters, runTrimTool } from './characters.js';
 import { runComputeColumnsTool } from './compute.js';
@@ -39,6 +40,12 @@ async function run(command: string, input: string, out: LineWriter, args: string
   const parameters = () => JSON.parse(readFileSync(first, 'utf8'));
   // Read the column types from a file: those of a wide table would not fit into one argument.
   const columnTypes = () => readFileSync(second, 'utf8').match(/[^,\s]+/g) ?? [];
+  const bigSettings = () => ({
+    blockSize: Number(second),
+    itemsPerSlot: Number(rest[0]),
+    compresses: !rest.includes('-unc'),
+    mayBeEmpty: rest.includes('-empty'),
+  });
   switch (command) {
     case 'bed-to-fli':
       return bedToFeatureIndex(input, out);
@@ -46,13 +53,12 @@ async function run(command: string, input: string, out: LineWriter, args: string
       return bedToGff(input, out, first !== 'no-header');
     case 'bgzip':
       return bgzip(input, out);
+    case 'bigbed':
+      return writeBigBed({ sorted: input, ends: `${input}.ends` }, out, readChromosomeLengths(first), bigSettings());
     case 'bigwig':
-      return writeBigWig(input, out, readChromosomeLengths(first), {
-        blockSize: Number(second),
-        itemsPerSlot: Number(rest[0]),
-        compresses: !rest.includes('-unc'),
-        mayBeEmpty: rest.includes('-empty'),
-      });
+      return writeBigWig(input, out, readChromosomeLengths(first), bigSettings());
+    case 'check-bigbed':
+      return checkBigBedLines(input, out, readChromosomeLengths(first));
     case 'check-chromosomes':
       return checkChromosomes(input, readChromosomeLengths(first));
     case 'compute':

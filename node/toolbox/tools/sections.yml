@@ -125,6 +125,7 @@
       bed2gff1,
       gff2bed1,
       wig_to_bigWig,
+      bed_to_bigBed,
       CONVERTER_gz_to_uncompressed,
       CONVERTER_bz2_to_uncompressed,
       CONVERTER_uncompressed_to_gz,

@@ -231,6 +231,7 @@ it.each([
 const UNRELEASED_TOOLS: string[] = [
   'Extract_features1',
   'bed2gff1',
+  'bed_to_bigBed',
   'createInterval',
   'gene2exon1',
   'gff_filter_by_attribute',

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { bgzip } from '../../../../node/toolbox/table-program/bgzf.js';
+import { checkBigBedLines, writeBigBed } from '../../../../node/toolbox/table-program/bigbed.js';
 import { writeBigWig } from '../../../../node/toolbox/table-program/bigwig.js';
 import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
 import { readChromosomeLengths, wiggleToBedGraph } from '../../../../node/toolbox/table-program/wiggle.js';
@@ -15,6 +16,10 @@ import json, sys, pyBigWig
 f = pyBigWig.open(sys.argv[1])
 print(json.dumps({c: dict(length=n, all=f.intervals(c), part=f.intervals(c, 700, 701), max=f.stats(c, type="max")[0])
   for c, n in f.chroms().items()}))`;
+const READ_BIGBED = `
+import json, sys, pyBigWig
+f = pyBigWig.open(sys.argv[1])
+print(json.dumps(dict(found=f.entries("c", 80, 90), header=f.header(), fields=f.SQL().decode())))`;
 const DEFAULTS = { blockSize: 256, itemsPerSlot: 1024, compresses: true };
 const LENGTHS = new Map([['c', 100]]);
 
@@ -74,6 +79,36 @@ describe.skipIf(lacks(PYTHON, '-c', 'import pyBigWig'))('bigWig (needs pyBigWig)
     const expected = { length: 20_000, all, part: [[700, 705, 16]], max: 365.75 };
     expect(read).toEqual(Object.fromEntries(names.map((name) => [name, expected])));
   });
+});
+
+describe('bigBed', () => {
+  it.each([
+    ['d\t0\t1', 'no such chromosome'],
+    ['c\t0\t101', 'The chromosome ends at 100'],
+    ['c\t5\t1', 'not an interval'],
+    ['c\t0\t1\nc\t0\t1\tname', 'the same number of columns'],
+  ])('rejects %j', (text, reason) => {
+    expect(() => converted(text, (input, out) => checkBigBedLines(input, out, LENGTHS))).toThrow(reason);
+  });
+
+  it.skipIf(lacks(PYTHON, '-c', 'import pyBigWig'))(
+    'finds an interval that spans later blocks (needs pyBigWig)',
+    () => {
+      const starts = [1, 2, 3, 4, 5, 6, 7, 8];
+      const text = ['c\t0\t100\tlong\t0.5\n', ...starts.map((start) => `c\t${start}\t${start + 2}\tshort\t1\n`)].join(
+        '',
+      );
+      const ends = join(folder, 'ends');
+      writeFileSync(ends, [...starts.map((start) => start + 2), 100].map((end) => `c\t${end}\n`).join(''));
+      const settings = { blockSize: 2, itemsPerSlot: 2, compresses: true };
+      const file = converted(text, (sorted, out) => writeBigBed({ sorted, ends }, out, LENGTHS, settings));
+      expect(JSON.parse(execFileSync(PYTHON, ['-c', READ_BIGBED, file], { encoding: 'utf8' }))).toMatchObject({
+        found: [[0, 100, 'long\t0.5']],
+        header: { nBasesCovered: 100, minVal: 1, maxVal: 3, sumData: 116 },
+        fields: expect.stringMatching(/string name;.*lstring field5;/s),
+      });
+    },
+  );
 });
 
 it.skipIf(lacks('samtools', '--version'))('a compressed file can be indexed (needs samtools)', () => {
