@@ -36,6 +36,7 @@ import { serializeItemForCaller } from '../serializers/item-for-caller.js';
 import { buildJobParametersDisplay, serializeJobMetrics } from '../serializers/job.js';
 import { serializeLibraryAssociation } from '../serializers/library.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
+import { withToolReport } from '../serializers/tool-report.js';
 import { readRawDatasetRows } from './raw-data.js';
 
 const listQuery = z.object({
@@ -162,7 +163,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
-    return serializeItemForCaller(deps, request.caller, view, found, query);
+    return serializeItemForCaller(deps, request.caller, view, withToolReport(request, found), query);
   });
 
   app.put('/api/datasets/:id', async (request) => {

@@ -33,6 +33,7 @@ import { selectHistoryItemFields } from '../serializers/item-keys.js';
 import type { ResponseFieldSelection } from '../serializers/keys.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 import { serializeDatasetProvenance } from '../serializers/provenance.js';
+import { withToolReport } from '../serializers/tool-report.js';
 import { AMBIGUOUS_TAGS_WARNING, findAmbiguousTags } from './ambiguous-tags.js';
 
 type Uses =
@@ -142,7 +143,8 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     // For this route Galaxy returns the summary fields plus those named in `keys`, whereas other routes return only the
     // named fields.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
-    const responses = new LazyJsonList(items, (item) => {
+    const responses = new LazyJsonList(items, (listed) => {
+      const item = withToolReport(request, listed);
       const isRestricted = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
       if (isRestricted) return serializeRestrictedDataset(item);
       const isNamed = named.has('all') || named.has(item.id);
@@ -274,7 +276,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const { view, id } = await openItem(request, typeIn(request));
       const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
       const item = typeIn(request) === 'dataset' ? datasets.get(view, id) : await collections.read(view, id);
-      return serializeItemForCaller(deps, request.caller, view, item, wanted);
+      return serializeItemForCaller(deps, request.caller, view, withToolReport(request, item), wanted);
     });
 
     app.put(base, async (request) => {
