@@ -1,4 +1,4 @@
-/** Sends the previews that the node renders itself: text of every kind, BAM as SAM, and TIFF as PNG. */
+/** Sends the previews that the node renders itself: text and tables, BAM as SAM, and TIFF as PNG. */
 import { buffer } from 'node:stream/consumers';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
@@ -13,12 +13,14 @@ import {
 import { renderTiffPreview, TIFF_PREVIEW_BYTES_MAX, UnshownImageError } from '../../formats/images/tiff-preview.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { isBrowserNavigation } from '../http/web-client.js';
+import { renderTablePreview, TABLE_STYLE } from './table-preview.js';
 
 const PLAIN_TEXT = 'text/plain; charset=utf-8';
 const PAGE_STYLE = `body{margin:0}
 p{background:#fff3cd;color:#25303d;font:14px/1.5 system-ui,sans-serif;margin:0;padding:.4em 1em}
 pre{margin:1em 8px;overflow-wrap:break-word;white-space:pre-wrap}
-img{display:block;max-width:100%}`;
+img{display:block;max-width:100%}
+${TABLE_STYLE}`;
 
 /** Sends the start of a dataset as text. The caller sets the sandbox headers. */
 export async function sendTextPreview(
@@ -32,6 +34,9 @@ export async function sendTextPreview(
   const { text, cut } = preview;
   if (cut === 'limit') reply.header('x-content-truncated', String(PREVIEW_BYTES_MAX));
   if (cut === 'damage' && text === '') return reply.type(PLAIN_TEXT).send(`${describeCut(open, preview)}\n`);
+  const table =
+    isBrowserNavigation(request) && cut !== 'damage' && renderTablePreview(text, cut === 'limit', open.facts);
+  if (table) return sendPage(reply, open, table.isWhole ? '' : describeCut(open, { text, cut: 'limit' }), table.html);
   // The web client ignores the header, so the page itself says that it is incomplete.
   if (cut === undefined || !isBrowserNavigation(request)) return reply.type(PLAIN_TEXT).send(text);
   // A parser drops the first line feed in `<pre>`.

@@ -169,7 +169,7 @@ const PEEK_COLUMNS_MAX = 100;
 const INTERVAL_TITLES = { chromCol: 'Chrom', startCol: 'Start', endCol: 'End', strandCol: 'Strand', nameCol: 'Name' };
 
 /** Numbers the columns, and adds the format's own titles or names those that tools read from an interval file. */
-function numberedHeader(
+export function numberedHeader(
   columns: number,
   metadata: ComputedDatasetState['metadata'],
   titles: readonly string[],
