@@ -56,17 +56,20 @@ async function loadReadableStep(
 ): Promise<{ invocation: ResolvedWorkflowInvocation; index: number }> {
   if (!request.caller.links) requireAuthenticated(request);
   const id = entityIdParam(request.params, 'step');
-  for await (const invocation of iterateReadableInvocations(deps, request)) {
+  for await (const invocation of iterateCandidateInvocations(deps, request)) {
     const index = invocation.definition.steps.findIndex((_, at) => getInvocationStepId(invocation.record, at) === id);
-    if (index >= 0) return { invocation, index };
+    if (index < 0) continue;
+    // An administrator's search covers all accounts, including those that placement rules close to this request.
+    const holder = await deps.histories.items.invocationHolder(request.caller, invocation.record.id);
+    if (holder) return { invocation: deps.invocations.get(holder, invocation.record.id), index };
   }
   requireAuthenticated(request);
   if (namesInvocation(request)) await loadReadableInvocation(deps, request);
   throw noStep(request);
 }
 
-/** Yields the invocations that the caller may read, beginning with the one in the path and its subworkflows. */
-async function* iterateReadableInvocations(
+/** Yields the invocations to search for the caller, beginning with the one in the path and its subworkflows. */
+async function* iterateCandidateInvocations(
   { invocations, histories, accounts }: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
 ): AsyncGenerator<ResolvedWorkflowInvocation> {
@@ -77,10 +80,7 @@ async function* iterateReadableInvocations(
   if (namesInvocation(request)) {
     const named = entityIdParam(request.params, 'invocation');
     const view = await histories.items.invocationHolder(caller, named);
-    for (const { record } of view ? flattenInvocations(invocations.get(view, named)) : []) {
-      const holder = await histories.items.invocationHolder(caller, record.id);
-      if (holder) yield invocations.get(holder, record.id);
-    }
+    if (view) yield* flattenInvocations(invocations.get(view, named));
   }
   if (caller.view) yield* iterateAccount(caller.view);
   if (caller.admin) {

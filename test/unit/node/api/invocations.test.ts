@@ -327,6 +327,11 @@ it('an administrator opens, reviews and cancels the invocations of others', asyn
   expect((await api.anonymous.get(path, { 'x-api-key': MASTER_KEY })).body).toMatchObject({ id: body.id });
   const pause = steps[1]?.id;
   expect((await ada.get(`/api/invocations/steps/${pause}`)).body).toMatchObject({ id: pause, action: null });
+  // Placement rules can close a run to an administrator's request, and its steps then follow it.
+  const closed = vi.spyOn(api.histories.items, 'invocationHolder').mockResolvedValue(undefined);
+  expect((await ada.get(`/api/invocations/steps/${pause}`)).status).toBe(404);
+  expect((await ada.put(`${path}/steps/${pause}`, { action: true })).status).toBe(404);
+  closed.mockRestore();
   expect((await ada.put(`${path}/steps/${pause}`, { action: true })).body).toMatchObject({ action: true });
   expect((await ada.delete(path)).body).toMatchObject({ state: 'cancelled' });
   expect((await anna.get(path)).body).toMatchObject({ state: 'cancelled' });
