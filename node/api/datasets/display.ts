@@ -186,7 +186,8 @@ async function findElementLabel(
   if (id === undefined || identifier === undefined) return undefined;
   const view = await deps.histories.items.holderIfReadable(request.caller, 'collection', id);
   const record = view?.get('collection', id);
-  if (record === undefined) throw apiErrors('not-found', { what: 'collection', id });
+  // A page can share an element without its collection, whose name then stays private.
+  if (record === undefined) return undefined;
   return { hid: getHistoryItemNumber(record), name: `${record.name}__${identifier}` };
 }
 

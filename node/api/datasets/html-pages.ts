@@ -38,6 +38,8 @@ const PROLOGUE = /^(?:\xef\xbb\xbf)?(?:[^>]{0,100}<!doctype[^>]{0,200}>)?/i;
 /** The element with which the versions of fastp load Plotly 1. */
 const REMOTE_PLOTLY =
   /<script src=(['"])https?:\/\/(?:cdn\.plot\.ly|opengene\.org)\/plotly-(?:1[.\d]+|latest)\.min\.js\1><\/script>/;
+/** More characters than a match of `BLOCKED_MARKUP` examines. */
+const MARKUP_CHARS_MAX = 512;
 /** Markup that the sandbox blocks. A match only adds the notice, so a miss cannot let anything run. */
 const BLOCKED_MARKUP = new RegExp(
   [
@@ -87,7 +89,14 @@ async function addScripts(start: Buffer): Promise<Buffer> {
 /** Whether a page lacks something when it is shown without scripts and linked files. FastQC's report does not. */
 async function hasBlockedParts(open: OpenedDatasetContent): Promise<boolean> {
   if (open.size > BLOCKED_PAGE_BYTES_MAX) return true;
-  return BLOCKED_MARKUP.test((await buffer(open.stream())).toString('latin1'));
+  let text = '';
+  for await (const chunk of open.stream()) {
+    text = text.slice(-MARKUP_CHARS_MAX) + Buffer.from(chunk).toString('latin1');
+    // What follows a match can cancel it, so one near the end is examined again with the next chunk.
+    const at = text.search(BLOCKED_MARKUP);
+    if (at >= 0 && at < text.length - MARKUP_CHARS_MAX) return true;
+  }
+  return BLOCKED_MARKUP.test(text);
 }
 
 /** The dataset has its own frame, so that its styles cannot cover the notice. */

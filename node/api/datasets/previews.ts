@@ -29,6 +29,7 @@ export async function sendTextPreview(
   open: OpenedDatasetContent,
   kind: 'text' | 'bam',
 ): Promise<unknown> {
+  await getCallerFairShare(request).turn();
   const preview = await (kind === 'bam' ? readBamPreview(open) : readTextPreview(open));
   if (preview === undefined) return binaryNotice(open, reply);
   const { text, cut } = preview;
@@ -53,6 +54,7 @@ export async function sendTiffPreview(
     if (open.size > TIFF_PREVIEW_BYTES_MAX)
       throw new UnshownImageError(`is larger than ${formatGalaxySize(TIFF_PREVIEW_BYTES_MAX)}, so it has no preview`);
     await getCallerFairShare(request).reserve('document');
+    await getCallerFairShare(request).reserve('image');
     const { png, hasMorePages, range } = await renderTiffPreview(await buffer(open.stream()));
     const [low, high] = range?.map((value) => Number(value.toPrecision(6))) ?? [];
     const notes = [

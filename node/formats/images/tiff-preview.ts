@@ -9,9 +9,24 @@ import { TIFF_DECOMPRESSORS } from './tiff-compression.js';
 export const TIFF_PREVIEW_BYTES_MAX = 64 * 2 ** 20;
 
 const TAGS = {
-  ...{ width: 256, height: 257, bits: 258, compression: 259, colours: 262, stripOffsets: 273, samples: 277 },
-  ...{ stripRows: 278, stripSizes: 279, planar: 284, predictor: 317, palette: 320, tileWidth: 322, tileRows: 323 },
-  ...{ tileOffsets: 324, tileSizes: 325, extraSamples: 338, format: 339 },
+  width: 256,
+  height: 257,
+  bits: 258,
+  compression: 259,
+  colours: 262,
+  stripOffsets: 273,
+  samples: 277,
+  stripRows: 278,
+  stripSizes: 279,
+  planar: 284,
+  predictor: 317,
+  palette: 320,
+  tileWidth: 322,
+  tileRows: 323,
+  tileOffsets: 324,
+  tileSizes: 325,
+  extraSamples: 338,
+  format: 339,
 };
 const COLOURS = { inverted: 0, grey: 1, rgb: 2, palette: 3 };
 const SEGMENTS_MAX = 2 ** 16;
@@ -87,8 +102,23 @@ function readLayout(tags: ReadonlyMap<number, number[]>, isLittleEndian: boolean
   if (size > TIFF_PREVIEW_BYTES_MAX || segments > SEGMENTS_MAX)
     throw new UnshownImageError(`has ${width} × ${height} pixels, which is too large for the preview`);
   return {
-    ...{ width, height, bits, colours, channels, sampleType, isLittleEndian, isPlanar, predictor, decompress },
-    ...{ segmentWidth, segmentRows, pixelSamples, rowBytes, across, planeSegments, segments },
+    width,
+    height,
+    bits,
+    colours,
+    channels,
+    sampleType,
+    isLittleEndian,
+    isPlanar,
+    predictor,
+    decompress,
+    segmentWidth,
+    segmentRows,
+    pixelSamples,
+    rowBytes,
+    across,
+    planeSegments,
+    segments,
     offsets: tags.get(isTiled ? TAGS.tileOffsets : TAGS.stripOffsets) ?? [],
     sizes: tags.get(isTiled ? TAGS.tileSizes : TAGS.stripSizes) ?? [],
     palette: colours === COLOURS.palette ? (tags.get(TAGS.palette) ?? []) : undefined,

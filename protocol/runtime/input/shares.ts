@@ -13,9 +13,9 @@ import { inputLimitErrors } from './limits.js';
 
 /**
  * Memory slots per caller, by kind. Acquire them in this order. Multipart forms and archives are separate because they
- * can take hours.
+ * can take hours. The slots for images are shared by all callers, because the heap's limit does not cover their buffers.
  */
-const SLOTS = { body: 2, multipart: 2, archive: 1, document: 1, export: 2 } as const;
+const SLOTS = { body: 2, multipart: 2, archive: 1, document: 1, export: 2, image: 2 } as const;
 export type MemoryHeavyRequestKind = keyof typeof SLOTS;
 
 const QUANTUM_MS = 50;
@@ -60,6 +60,7 @@ interface CallerState {
 
 export class ApiCallerFairShareScheduler {
   private readonly callers = new Map<string, CallerState>();
+  private readonly imageSlots = new Semaphore(SLOTS.image, QUEUE);
   /** The most recent caller. With `previous`, it shows whether any other caller is active. */
   private latest = { name: '', at: Number.NEGATIVE_INFINITY };
   private previous = this.latest;
@@ -68,7 +69,7 @@ export class ApiCallerFairShareScheduler {
 
   /** Begins a request. After `close`, its waits are rejected, so that abandoned work stops. */
   open(name: string): ApiCallerCpuAndMemoryShare & { close(): void } {
-    const caller = this.callers.get(name) ?? newCaller(name);
+    const caller = this.callers.get(name) ?? newCaller(name, this.imageSlots);
     this.callers.set(name, caller);
     caller.references += 1;
     if (this.latest.name !== name) this.previous = this.latest;
@@ -148,7 +149,7 @@ const QUEUE = {
     inputLimitErrors('over-share', { reason: `${QUEUED_REQUESTS_PER_CALLER_MAX} of them are already waiting` }),
 };
 
-function newCaller(name: string): CallerState {
+function newCaller(name: string, image: Semaphore): CallerState {
   const queues = {
     turn: new Semaphore(1, QUEUE),
     body: new Semaphore(SLOTS.body, QUEUE),
@@ -156,6 +157,7 @@ function newCaller(name: string): CallerState {
     archive: new Semaphore(SLOTS.archive, QUEUE),
     document: new Semaphore(SLOTS.document, QUEUE),
     export: new Semaphore(SLOTS.export, QUEUE),
+    image,
   };
   return { name, references: 0, usedMs: 0, queues };
 }

@@ -126,6 +126,12 @@ it.each([
   expect([text.includes('may be missing'), text.includes('?framed=true')]).toEqual([isWarned, true]);
 });
 
+it('searches all of a long HTML page, and is not misled where its chunks end', async () => {
+  const images = '<img src="data:image/png;base64,AAA">'.repeat(60_000);
+  expect((await eye('html', images)).text).not.toContain('may be missing');
+  expect((await eye('html', `${images}<script>draw()</script>${images}`)).text).toContain('may be missing');
+});
+
 it("names a browser's download after the collection and the element", async () => {
   const id = await store('txt', 'a');
   const element_identifiers = [{ name: 'liver', src: 'hda', id }];
@@ -138,7 +144,8 @@ it("names a browser's download after the collection and the element", async () =
 
   const bob = await api.user('bob');
   const own = (await bob.paste((await bob.post('/api/histories', {})).body.id, 'b')).body.outputs[0].id;
-  expect((await openInBrowser(`/api/datasets/${own}/${query}`, bob)).status).toBe(404);
+  const foreign = await openInBrowser(`/api/datasets/${own}/${query}`, bob);
+  expect([foreign.status, String(foreign.headers['content-disposition']).includes('samples')]).toEqual([200, false]);
 });
 
 it('names the fixed columns of a format in its peek', () => {

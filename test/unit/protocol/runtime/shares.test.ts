@@ -74,6 +74,19 @@ it('gives each caller separate slots, and skips an abandoned request', async () 
   await Promise.all([skipped, third]);
 });
 
+it('shares the slots for images among all callers', async () => {
+  const first = shares.open('ada');
+  await Promise.all([first.reserve('image'), shares.open('ben').reserve('image')]);
+  const third = shares
+    .open('cleo')
+    .reserve('image')
+    .then(() => done.push('cleo'));
+  await settle();
+  expect(done).toEqual([]);
+  first.close();
+  await third;
+});
+
 it('limits how many requests wait, and for how long', async () => {
   const reserve = () =>
     shares
