@@ -37,7 +37,7 @@ function convertLines(
 ): string {
   const invalid = new TableToolFailedLineCounter();
   let converted = 0;
-  const total = eachLine(input, (line, number) => {
+  eachLine(input, (line, number) => {
     if (!isDataLine(line)) return;
     const rows = convert(line.split('\t'), number, converted);
     if (rows === undefined) invalid.add(number, line, 'it is not an interval');
@@ -47,9 +47,7 @@ function convertLines(
   if (converted === 0 && invalid.count > 0) {
     throw new Error(`No line is a complete interval. Check the datatype and its column settings.${invalid.report()}`);
   }
-  const others = total - converted - invalid.count;
-  const skipped = others > 0 ? `\nSkipped ${others} comment, track or blank line(s).` : '';
-  return `${converted} ${converted === 1 ? 'line' : 'lines'} converted.${invalid.report()}${skipped}`;
+  return `${converted} ${converted === 1 ? 'line' : 'lines'} converted.${invalid.report()}`;
 }
 
 /**
@@ -116,7 +114,16 @@ export function bedToGff(input: string, out: LineWriter, hasHeader: boolean): st
     if (exons.length !== parsePosition(cells[9])) incomplete.add(lineNumber, cells.join('\t'), 'a block is unreadable');
     return [feature('mRNA', start, end, `mRNA ${name}`), ...exons];
   });
-  return report + incomplete.report('Omitted exons of');
+  // Only the tool counts the other lines, as Galaxy's does. The converter keeps the report that scripts know.
+  return report + (hasHeader ? '' : describeOtherLines(input)) + incomplete.report('Omitted exons of');
+}
+
+function describeOtherLines(input: string): string {
+  let others = 0;
+  eachLine(input, (line) => {
+    if (!isDataLine(line)) others += 1;
+  });
+  return others > 0 ? `\nSkipped ${others} comment, track or blank line(s).` : '';
 }
 
 /** The blocks of a BED12 line, relative to its start, up to the first one that cannot be read. */
