@@ -28,6 +28,7 @@ import { pagingQuerySchemas } from '../http/queries.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
+import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import {
   findSharedInvocationHolder,
   type InvocationArchiveDepKeys,
@@ -77,7 +78,7 @@ export const historyExportRoutes: ApiRouteRegistrar<
 
   /** Finds the account to export from. Shared histories, their collections and shared runs can be exported; other items only by their owner. */
   const findSource = async (request: FastifyRequest, wanted: ArchiveExportRequest) => {
-    if (wanted.of === 'invocation' && request.caller.via === 'anonymous' && isWebClient(request)) {
+    if (wanted.of === 'invocation' && isVisitorPageRequest(request, deps.options)) {
       const shared = await findSharedInvocationHolder(deps, request.caller, wanted.invocation);
       if (shared) return { view: shared, mayRead: histories.items.readableBy(request.caller, shared) };
     }

@@ -49,6 +49,7 @@ import {
   serializeJobMetrics,
   serializeJobWaitInfo,
 } from '../serializers/job.js';
+import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import { serializeJobCredentialsContext } from '../users/tool-credentials.js';
 
 const showQuery = z.object({ full: booleanParam.optional() });
@@ -107,9 +108,8 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   /** Loads the job in the request path if the caller may read it, including another user's job. */
   const facts = async (request: FastifyRequest): Promise<JobWithAccountAndLiveState> => {
     const id = entityIdParam(request.params);
-    // A visitor's page shows the job of a public dataset, with or without an anonymous account.
-    const isPageRead = request.method === 'GET' && isWebClient(request);
-    const view = await histories.items.jobHolder(isPageRead ? request.caller : requireAccountOrMasterKey(request), id);
+    const reader = isVisitorPageRequest(request, options) ? request.caller : requireAccountOrMasterKey(request);
+    const view = await histories.items.jobHolder(reader, id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
     const { record, local } = factsOf(view, id);
     const isOwnerOrAdmin = view.account === request.caller.account || request.caller.admin;

@@ -61,7 +61,7 @@ export function createClientBootstrap(
         config: {
           ...buildClientConfiguration({ ...deps, server }, request.caller, startedAt),
           // Chooses the page for history exports: the wizard with its records, or the simpler one with a lasting link.
-          enable_celery_tasks: getFileSourceCatalog(deps).hasWritableFor(account),
+          enable_celery_tasks: !hasNoAccount(request) && getFileSourceCatalog(deps).hasWritableFor(account),
           active_view: 'analysis',
           show_inactivity_warning: false,
           tool_dynamic_configs: [],

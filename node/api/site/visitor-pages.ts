@@ -9,6 +9,7 @@ import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { toGalaxyErrorResponse } from '../http/errors.js';
 import { entityId } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { type ClientBootstrapProvider, hasNoAccount } from './boot.js';
 
 type ItemServices = Pick<ApiDeps, 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'libraries'>;
@@ -61,6 +62,15 @@ const RETRY_SECONDS = 10;
 /** Whether the node's options let anybody open shared items in the web client. */
 export function admitsVisitorsToPages(options: Pick<ApiDeps['options'], 'requireLogin' | 'sharing.visitors'>): boolean {
   return options['sharing.visitors'] && options.requireLogin !== true;
+}
+
+/**
+ * Whether a visitor's page, on a node that opens such pages, asks for something that scripts get only with an account.
+ * Any caller can look like a page, so the item's own access check must follow.
+ */
+export function isVisitorPageRequest(request: FastifyRequest, options: ApiDeps['options']): boolean {
+  const isRead = request.method === 'GET' && request.caller.via === 'anonymous';
+  return isRead && admitsVisitorsToPages(options) && isWebClient(request);
 }
 
 /** Wraps the function that serves the web client, so that a page which is open to the caller skips the sign-in page. */

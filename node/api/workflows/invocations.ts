@@ -33,6 +33,7 @@ import {
 } from '../serializers/invocation.js';
 import { serializeJobMetrics } from '../serializers/job.js';
 import { formatGalaxyTime } from '../serializers/time.js';
+import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
 import { INVOCATION_PATHS, loadReadableInvocation } from './invocation-links.js';
 import { type InvocationRequestDepKeys, prepareInvocations } from './invocation-request.js';
@@ -74,7 +75,7 @@ export const invocationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/invocations', async (request, reply) => {
     const query = parseRequestInput(listQuery, request.query);
     // Allow visitors, because the client makes this request for every job that it displays.
-    if (query.job_id && request.caller.via === 'anonymous' && isWebClient(request)) return [];
+    if (query.job_id && isVisitorPageRequest(request, deps.options)) return [];
     const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query, isStrict(request));
     reply.header('total_matches', total);
     return answers;

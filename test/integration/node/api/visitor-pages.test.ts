@@ -96,18 +96,19 @@ it("offers a history's archive to its readers only", async () => {
   expect((await reader.get(download_url)).headers['content-disposition']).toContain('Reads');
 });
 
-it.each([true, false])(
-  "gives a visitor's page the job of a published dataset if sharing.visitors is %s",
-  async (isOn) => {
-    const { browser, job, share } = await openScene({ 'sharing.visitors': isOn });
-    const reader = browser();
-    expect((await reader.get(`/api/jobs/${job}?full=true`)).status).toBe(403);
-    await share('publish');
-    expect((await reader.get(`/api/jobs/${job}?full=true`)).status).toBe(isOn ? 200 : 403);
-    expect((await reader.delete(`/api/jobs/${job}`)).status).toBe(403);
-    expect((await reader.get(`/api/invocations?job_id=${job}`)).body).toEqual([]);
-  },
-);
+it.each([
+  [{}, 200],
+  [{ requireLogin: true }, 403],
+  [{ 'sharing.visitors': false }, 403],
+])("answers a visitor's page that asks for a published dataset's job, with %o, by %i", async (options, status) => {
+  const { browser, job, share } = await openScene(options);
+  const reader = browser();
+  expect((await reader.get(`/api/jobs/${job}?full=true`)).status).toBe(403);
+  await share('publish');
+  expect((await reader.get(`/api/jobs/${job}?full=true`)).status).toBe(status);
+  expect((await reader.get(`/api/invocations?job_id=${job}`)).status).toBe(status);
+  expect((await reader.delete(`/api/jobs/${job}`)).status).toBe(403);
+});
 
 it.each([{ requireLogin: true }, { 'sharing.visitors': false }])('keeps the sign-in page with %o', async (options) => {
   const { browser, addresses, share } = await openScene(options);
