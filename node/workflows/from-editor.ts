@@ -23,13 +23,14 @@ const DISPLAY_FIELDS = [
   'tool_representation',
 ];
 
-/** Removes display-only fields from the steps sent by the editor. Other input is unchanged. */
+/** Removes display-only fields from the editor's steps, and makes their output labels unique. Other input is unchanged. */
 export function stripEditorFields(given: unknown): unknown {
   const sent = given as { steps?: unknown } | null;
   if (typeof sent?.steps !== 'object' || sent.steps === null) return given;
+  const outputLabels = new Set<string>();
   const steps = Object.entries(sent.steps).map(([index, step]) => [
     index,
-    isEditorStep(step) ? toStoredStep(step) : step,
+    isEditorStep(step) ? toStoredStep(withUniqueOutputLabels(step, Number(index), outputLabels)) : step,
   ]);
   return { ...sent, steps: Object.fromEntries(steps) };
 }
@@ -118,6 +119,21 @@ function versionFor(view: AccountView, id: string): string | undefined {
 
 function isEditorStep(step: unknown): step is { [field: string]: unknown } {
   return typeof step === 'object' && step !== null && 'config_form' in step;
+}
+
+/**
+ * Adds the step's number to each output label that is already `taken`, and records the step's labels there. The editor
+ * labels a ticked output with its name, so two steps of one tool get the same label, and it offers to save them so.
+ */
+function withUniqueOutputLabels(step: { [field: string]: unknown }, index: number, taken: Set<string>) {
+  if (!Array.isArray(step.workflow_outputs)) return step;
+  const outputs = step.workflow_outputs.map((output: { label?: unknown } | null) => {
+    if (typeof output?.label !== 'string' || output.label === '') return output;
+    const label = taken.has(output.label) ? `${output.label} (step ${index + 1})` : output.label;
+    taken.add(label);
+    return { ...output, label };
+  });
+  return { ...step, workflow_outputs: outputs };
 }
 
 function toStoredStep(step: { [field: string]: unknown }): object {

@@ -1,0 +1,23 @@
+/** Two steps of one tool have the same output label once both outputs are ticked in the editor. */
+import { expect, it } from 'vitest';
+import { readWorkflow } from '../../../../node/workflows/read.js';
+
+function buildWorkflow(fields: object) {
+  const step = (id: number) => ({
+    id,
+    type: 'tool',
+    tool_id: 'plot',
+    workflow_outputs: [{ output_name: 'png', label: 'png' }],
+    ...fields,
+  });
+  return { name: 'Plots', steps: { 0: step(0), 1: step(1), 2: step(2) } };
+}
+
+it('saves repeated output labels from the editor with the number of their step', () => {
+  const { steps } = readWorkflow(buildWorkflow({ config_form: {} }));
+  expect(steps.map(({ outputs }) => outputs[0]?.label)).toEqual(['png', 'png (step 2)', 'png (step 3)']);
+});
+
+it('rejects repeated output labels in a file', () => {
+  expect(() => readWorkflow(buildWorkflow({}))).toThrow('which another output already has');
+});
