@@ -113,7 +113,7 @@ describe.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
         redirects: 0,
       };
       expect((await browser.fetch(pathname, form)).status).toBe(303);
-      expect(JSON.stringify(await tess.script.api(`/api/courses/${id}`))).toContain('cleo');
+      expect(await tess.script.api(`/api/courses/${id}`)).toMatchObject({ participant_count: 1, places: 20 });
       await responses.remember(tess, `/api/courses/${id}`);
     }
 
@@ -166,7 +166,7 @@ describe.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
       const { invitations } = (await sendControlCommand(folder, 'pool-status', {})) as PoolStatus;
       const revoked = new UpgradeTestUser('cleo', revokedKey, cleo.url);
       return {
-        invitedMachines: invitations.map(({ machines }) => machines),
+        invitedMachines: invitations.map(({ machinesLeft }) => machinesLeft),
         allowsVolunteers: (await cleo.script.api('/api/users/current/placement')).volunteers,
         revokedKeyStatus: (await revoked.script.fetch('/api/histories')).status,
         proxyAccount: (await (await signInByProxy()).whoAmI()).id,
@@ -180,7 +180,7 @@ describe.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
       expect((await cleo.script.fetch(`/api/datasets/${outputs[0]?.id}/display`)).body.toString()).toBe(SITE_TABLE);
       await exportHistory(`${name}.tgz`);
       expect(readFileSync(at('files', `${name}.tgz`)).length).toBeGreaterThan(100);
-      const reader = await signInByProxy();
+      const reader = new SimulatedUser(network.node('uppsala').ready.url);
       await eventually('the link opens the run', async () => {
         await reader.fetch(runLink, { redirects: 0 });
         return (await reader.api(run)).read_only;
@@ -220,12 +220,8 @@ describe.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
       ]);
       await Promise.all([storeCourse(), storeFileSource(), storeAnalysis(), storeRevokedKey(), bea.work('proxied')]);
       await send(cleo, 'PUT', '/api/users/current/placement', { volunteers: false });
-      // The node chooses a disk for each file, so add files until the new disk has one.
-      await eventually('the added disk holds a file', async () => {
-        const { id } = await cleo.script.paste(history, `${(await cleo.script.contents(history)).length}\n`);
-        await cleo.script.waitForDataset(id, PROCESS_HANG_MS);
-        return readdirSync(at('disk'), { recursive: true, encoding: 'utf8' }).some((path) => /\w{40}/.test(path));
-      });
+      await runOldCommand(['storage', 'empty', join(network.folderOf('uppsala'), 'blobs')]);
+      expect(readdirSync(at('disk'), { recursive: true }).join()).toContain('bafk');
       await expectFeaturesWork('old');
       await Promise.all([ada.note(), bob.note(), responses.remember(cleo, `/api/datasets/${deferred}?keys=sources`)]);
       await mixed.allSafe();

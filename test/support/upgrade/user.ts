@@ -101,7 +101,7 @@ export class UpgradeTestUser {
           continue;
         }
         const details = await script.api<Resource>(`/api/datasets/${item.id}`);
-        const bytes = details.purged ? {} : await script.download(item.id);
+        const bytes = details.purged || details.state === 'deferred' ? {} : await script.download(item.id);
         // Since 0.5.0, the number of lines is followed by that of the columns.
         const summary = String(details.misc_blurb).replace(/ \d+ columns$/, '');
         found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), summary, ...bytes };
