@@ -71,7 +71,43 @@ const CLOSED_LEAKS: ReplayException[] = [
   },
 ];
 
+/** Matches a dataset's summary whose numbers changed from `before` to `after`. */
+function changedSummary(before: string, after: string): RegExp {
+  return new RegExp(`.*\\.misc_blurb was "${before}" and is "${after}"`);
+}
+
 const WRONG_RESULTS: ReplayException[] = [
+  {
+    reason: 'the old result was wrong',
+    releases: [...EARLY, '0.3.0', '0.4.0'],
+    request: /^GET \/api\/datatypes\?extension_only=false$/,
+    changes: ['[].display_behavior was "download" and is "inline"'],
+    note: 'The web client offered only a download for datatypes that Galaxy shows.',
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: [...EARLY, '0.3.0', '0.4.0'],
+    request: /^(GET|POST|PUT|DELETE) /,
+    changes: [changedSummary('1', '1 [34]'), changedSummary('2', '2 2')],
+    note: "A table's summary lacked the number of columns.",
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.4.0'],
+    request: /^GET \/api\/datasets\/\$(csv|tsv|url|picked)/,
+    changes: [
+      ...[changedSummary('3', '3 [12]'), changedSummary('4', '4 2')],
+      ...[changedSummary('2', '1 3 1'), changedSummary('3', '2 [12] 1'), changedSummary('4', '3 [123] 1')],
+    ],
+    note: "A table's summary lacked the number of columns, and counted the header of a CSV or TSV file as a data line.",
+  },
+  {
+    reason: 'the old result was wrong',
+    releases: ['0.4.0'],
+    request: /^GET \/api\/(tools\/\$wrapper|histories\/\$tables)\/citations$/,
+    changes: [/\[\]\.content was "10\.1000\/182" and is "@misc\{10\.1000\/182,.*/],
+    note: 'A bare DOI was declared to be BibTeX, so the web client dropped it.',
+  },
   {
     reason: 'the old result was wrong',
     releases: ['0.2.0', '0.3.0', '0.4.0'],
