@@ -41,17 +41,12 @@ const REMOTE_PLOTLY =
 /** More characters than a match of `BLOCKED_MARKUP` examines. */
 const MARKUP_CHARS_MAX = 512;
 /** Markup that the sandbox blocks. A match only adds the notice, so a miss cannot let anything run. */
-const BLOCKED_MARKUP = new RegExp(
-  [
-    /<(?:script|i?frame|object|embed|link|audio|video|form)\b|@import|javascript:/,
-    /\son[a-z]{3,20}\s{0,8}=/,
-    /\s(?:src|srcset|background)\s{0,8}=(?!\s{0,8}["']?data:image)/,
-    /(?:url\(|<(?:image|use)\b[^<>]{0,200}href=)(?!\s{0,8}(?:["']|&quot;)?(?:data:|#))/,
-  ]
-    .map(({ source }) => source)
-    .join('|'),
-  'i',
-);
+const BLOCKED_MARKUP = [
+  /<(?:script|i?frame|object|embed|link|audio|video|form)\b|@import|javascript:/i,
+  /\son[a-z]{3,20}\s{0,8}=/i,
+  /\s(?:src|srcset|background)\s{0,8}=(?!\s{0,8}["']?data:image)/i,
+  /(?:url\(|<(?:image|use)\b[^<>]{0,200}href=)(?!\s{0,8}(?:["']|&quot;)?(?:data:|#))/i,
+];
 
 export async function sendHtmlPage(
   { toolbox, options }: Pick<ApiDeps, 'toolbox' | 'options'>,
@@ -93,10 +88,14 @@ async function hasBlockedParts(open: OpenedDatasetContent): Promise<boolean> {
   for await (const chunk of open.stream()) {
     text = text.slice(-MARKUP_CHARS_MAX) + Buffer.from(chunk).toString('latin1');
     // What follows a match can cancel it, so one near the end is examined again with the next chunk.
-    const at = text.search(BLOCKED_MARKUP);
-    if (at >= 0 && at < text.length - MARKUP_CHARS_MAX) return true;
+    if (hasBlockedMarkup(text, text.length - MARKUP_CHARS_MAX)) return true;
   }
-  return BLOCKED_MARKUP.test(text);
+  return hasBlockedMarkup(text, text.length);
+}
+
+/** Whether blocked markup begins before the position `end`. */
+function hasBlockedMarkup(text: string, end: number): boolean {
+  return BLOCKED_MARKUP.some((pattern) => (pattern.exec(text)?.index ?? end) < end);
 }
 
 /** The dataset has its own frame, so that its styles cannot cover the notice. */

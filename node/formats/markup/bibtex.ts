@@ -4,7 +4,6 @@
  */
 
 const VALID_HEAD = /^@[a-z]{1,20}\s*\{[^\s,={}]+\s*,\s*$/i;
-const FIELD_NAME = /([a-z][\w-]{0,40})\s{0,40}=\s*/gi;
 
 /** Returns a single entry in valid syntax. Valid entries, lists of entries and other text are returned unchanged. */
 export function repairBibtex(text: string): string {
@@ -13,7 +12,7 @@ export function repairBibtex(text: string): string {
   const fields: string[] = [];
   /** The text before, between and after the fields. */
   const gaps: string[] = [];
-  const names = new RegExp(FIELD_NAME);
+  const names = /([a-z][\w-]{0,40})\s{0,40}=\s*/gi;
   let end = 0;
   for (let name = names.exec(text); name !== null; name = names.exec(text)) {
     gaps.push(text.slice(end, name.index));
