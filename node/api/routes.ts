@@ -14,6 +14,7 @@ import { genomeRoutes } from './datasets/genomes.js';
 import { materializeRoutes } from './datasets/materialize.js';
 import { permissionFormRoutes } from './datasets/permission-forms.js';
 import { asyncTaskStatusRoutes } from './datasets/tasks.js';
+import { toolReportRoutes } from './datasets/tool-report.js';
 import { zipDownloadRoutes } from './histories/archives.js';
 import { historyItemImportExportRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
@@ -130,6 +131,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   datasetEditRoutes,
   datasetDisplayRoutes,
   datasetConversionRoutes,
+  toolReportRoutes,
   displayApplicationRoutes,
   drsRoutes,
   asyncTaskStatusRoutes,
