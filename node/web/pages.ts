@@ -32,6 +32,7 @@ export const API_KEYS_SCRIPT_PATH = '/static/galaxy-node/api-keys.js';
 export const LIST_ROWS_SCRIPT_PATH = '/static/galaxy-node/lists.js';
 export const SHARED_RUNS_SCRIPT_PATH = '/static/galaxy-node/shared-runs.js';
 export const SIGN_IN_SITES_SCRIPT_PATH = '/static/galaxy-node/sign-in-sites.js';
+export const ABSENT_PAGES_SCRIPT_PATH = '/static/galaxy-node/absent-pages.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
 
 /**
@@ -91,6 +92,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
     API_KEYS_SCRIPT_PATH,
     LIST_ROWS_SCRIPT_PATH,
     SHARED_RUNS_SCRIPT_PATH,
+    ABSENT_PAGES_SCRIPT_PATH,
     ...(page.network?.signInSites ? [SIGN_IN_SITES_SCRIPT_PATH] : []),
   ];
   const paths = [...(network === undefined ? [] : [HOME_NODE_REDIRECT_SCRIPT_PATH]), ...own, ...scripts];

@@ -22,6 +22,7 @@ import {
   type WebClientInstallState,
 } from './client-installer.js';
 import {
+  ABSENT_PAGES_SCRIPT_PATH,
   API_KEYS_SCRIPT_PATH,
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
@@ -101,6 +102,7 @@ const VERSIONED = {
   [API_KEYS_SCRIPT_PATH]: 'api-keys.js',
   [LIST_ROWS_SCRIPT_PATH]: 'lists.js',
   [SHARED_RUNS_SCRIPT_PATH]: 'shared-runs.js',
+  [ABSENT_PAGES_SCRIPT_PATH]: 'absent-pages.js',
   '/static/galaxy-node/again.js': 'again.js',
   '/static/galaxy-node/node.js': 'node/node.js',
   '/static/galaxy-node/admin.js': 'node/admin.js',
