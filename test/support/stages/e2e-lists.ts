@@ -21,6 +21,7 @@ export const CORE_E2E_FILES = {
   tools: ['tool-shed'],
   uploads: ['uploads'],
   sharing: ['sharing'],
+  'the web client': ['client-basics'],
 };
 
 /** The other files that test a single node, or a program without a network. */
@@ -28,6 +29,8 @@ export const NODE_E2E_FILES = [
   'api-shapes',
   'bad-input',
   'campus-network',
+  'client-controls',
+  'client-datatypes',
   'client-pages',
   'client-previews',
   'client-results',
@@ -72,6 +75,7 @@ export const NETWORK_E2E_FILES = [
   'api-clients',
   'bad-machine',
   'bundles',
+  'client-published',
   'coordinator-lost',
   'dashboard',
   'entrances',
