@@ -21,6 +21,7 @@ import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import {
   type AnonymousUserResponse,
   type DetailedUser,
@@ -147,7 +148,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.get('/api/users/:id/usage/:label', (request) => usage(request));
   app.get('/api/users/:id/objectstore_usage', async (request) => {
     const { bytes } = (await accounts.administration.user(requireSelfOrAdmin(request))).view.usage();
-    return [{ object_store_id: 'default', total_disk_usage: bytes }];
+    // The client lists the datasets that have this id as their storage. Released scripts have always read `default`.
+    return [{ object_store_id: isWebClient(request) ? 'blobs' : 'default', total_disk_usage: bytes }];
   });
   // Usage is derived on every request, so there is nothing to recalculate. Galaxy also responds with 204.
   app.put('/api/users/:id/recalculate_disk_usage', async (request, reply) => {
