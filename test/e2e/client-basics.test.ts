@@ -18,8 +18,10 @@ let user: ClientWalker;
 
 beforeAll(async () => {
   const { network, items } = await startWalkNetwork(scratch.path);
-  visitor = await ClientWalker.open('basics-visitor', network.networkUrl, items);
-  user = await ClientWalker.open('basics-user', network.node('home').ready.url, items, 'ada');
+  [visitor, user] = await Promise.all([
+    ClientWalker.open('basics-visitor', network.networkUrl, items),
+    ClientWalker.open('basics-user', network.node('home').ready.url, items, 'ada'),
+  ]);
 });
 afterAll(async () => {
   await Promise.all([visitor?.browser.close(), user?.browser.close()]);

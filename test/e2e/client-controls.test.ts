@@ -50,15 +50,18 @@ describe.each(Object.entries(CONTROLS))('%s:', (_subject, table) => {
 });
 
 describe.each([
-  ['histories', 'history'],
-  ['pages', 'page'],
-  ['workflows', 'workflow'],
-  ['visualizations', 'visualization'],
-])('the sharing page of %s', (kind, item) => {
+  ['histories', 'history', '/u/ada/h/phage-history'],
+  ['pages', 'page', '/u/ada/p/phage-notes'],
+  ['workflows', 'workflow', '/u/ada/w/phage-workflow'],
+  ['visualizations', 'visualization', '/u/ada/v/phage-table'],
+])('the sharing page of %s', (kind, item, link) => {
   const address = `/${kind}/sharing?id={${item}}`;
   const toggle = (control: string) => (page: Page) =>
     page.locator(`.make-${control} label`).click({ position: { x: 5, y: 5 } });
-  const canColleagueRead = async () => (await colleague.fetch(`/api/${kind}/${items[item]}`)).status === 200;
+  const canColleagueRead = async () => {
+    await colleague.open(link);
+    return (await colleague.fetch(`/api/${kind}/${items[item]}`)).status === 200;
+  };
   const isListed = async () =>
     (await colleague.fetch(`/api/${kind}?show_published=true&show_own=false`)).body.includes(items[item] as string);
 

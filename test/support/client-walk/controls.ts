@@ -42,7 +42,11 @@ async function openEditTab(page: Page, dataset: string, tab: string): Promise<vo
 async function chooseEntry(page: Page, scope: string, text: string): Promise<void> {
   await page.locator(`${scope} .multiselect`).filter({ visible: true }).first().click();
   await page.keyboard.type(text);
-  await page.locator(`${scope} .multiselect__option`, { hasText: text }).filter({ visible: true }).first().click();
+  await page
+    .locator(`${scope} .multiselect__option`)
+    .getByText(text, { exact: true })
+    .filter({ visible: true })
+    .click();
 }
 
 export const SHOW_PLOT: PageExpectation = {
@@ -172,7 +176,7 @@ const SELECTIONS: ControlTable = {
     async act(page) {
       await applyToSelection(page, ['to be tagged'], 'add tags');
       const dialog = page.locator('#add-tags-to-selected-content');
-      await dialog.getByRole('button', { name: 'Add Tags' }).click();
+      await dialog.locator('.toggle-link, input').filter({ visible: true }).first().click();
       await dialog.locator('input').fill('fasting');
       await page.keyboard.press('Enter');
       // The list of suggestions covers the buttons until the field loses the focus.
@@ -206,7 +210,7 @@ const HISTORY_MENUS: ControlTable = {
     'History archives are removed at regular intervals',
   ),
   'Archive History': chooseOption('Archive History', 'Archiving a history will remove it'),
-  'Extract Workflow': chooseOption('Extract Workflow', 'Concatenate datasets', 'joined', 'Create Workflow'),
+  'Extract Workflow': chooseOption('Extract Workflow', 'Concatenate datasets', 'joined', 'Create the workflow'),
   'Show Invocations': chooseOption('Show Invocations', 'Phage history', /no .*invocations/i),
   'Share & Manage Access': chooseOption('Share & Manage Access', '/u/ada/h/phage-history'),
   'Copy Datasets': {

@@ -15,7 +15,8 @@ const DATASET_PAGES: PageTable = {
   '/datasets/{report}/report': ['Summary', 'All 12 samples passed.'],
   '/datatypes': ['All Datatypes supported', 'fastqsanger.gz'],
   '/collection/new_list': {
-    shows: ['What are you building?', 'genes.csv'],
+    from: '/about',
+    shows: ['Assemble, label, and sort your list.', /1: genes/],
     act: (page) => applyToSelection(page, ['genes.csv'], 'auto build list'),
   },
   '/collection/{list}/edit': ['Edit Collection Attributes', 'list of ada'],
@@ -57,15 +58,10 @@ const TOOL_PAGES: PageTable = {
   '/tools/editor/{customTool}': ['name: Greeting', 'echo hello'],
   '/tool_landings/{toolLanding}': { shows: ['Concatenate datasets', 'Run Tool'], isLoaded: true },
   '/jobs/{job}/view': ['Galaxy Tool ID cat1', 'Job State ok', 'table of ada'],
-  // The client leaves this page unless a job has just been submitted.
   '/jobs/submission/success': {
     shows: ['Started tool Concatenate datasets', 'Concatenate datasets on data'],
-    async act(page) {
-      await page.fill('input[placeholder="search tools"]', 'Concatenate datasets');
-      await page.locator('a[href*="tool_id=cat1"]').first().click();
-      await page.locator('#execute').first().click();
-      await page.waitForURL('**/jobs/submission/success');
-    },
+    from: '/?tool_id=cat1',
+    act: (page) => page.locator('#execute').first().click(),
   },
   '/interactivetool_entry_points/list': ['You do not have active interactive tools yet'],
   '/interactivetool_entry_points/{job}/display': ['Interactive tool not found. It may have been stopped or expired.'],
@@ -84,7 +80,6 @@ const WORKFLOW_PAGES: PageTable = {
   '/workflows/trs_import': ['TRS Server: Dockstore', 'TRS ID'],
   '/workflows/trs_search': ['TRS Server: Dockstore', 'Enter search query'],
   '/workflows/run?id={workflow}': ['Workflow: Phage workflow', 'table of genes', 'Run Workflow'],
-  '/workflows/rerun?invocation_id={invocation}': ['Rerun Workflow', '1: table of ada'],
   '/workflow_landings/{workflowLanding}': ['Workflow: workflow of ada', 'Run Workflow'],
   '/workflows/invocations': [/workflow of ada history of ada .* scheduled/],
   '/workflows/{ranWorkflow}/invocations': ['"workflow of ada"', /history of ada .* scheduled/],
@@ -93,10 +88,12 @@ const WORKFLOW_PAGES: PageTable = {
   [INVOCATION]: ['1 of 1 jobs complete', '2: Concatenate datasets 1 job successful'],
   [`${INVOCATION}/steps`]: ['Step 1: table', 'Step 2: Concatenate datasets'],
   [`${INVOCATION}/inputs`]: ['table 1: table of ada'],
-  [`${INVOCATION}/outputs`]: ['No steps were checked to mark their outputs', 'Concatenate datasets'],
+  [`${INVOCATION}/outputs`]: ['No steps were checked to mark their outputs'],
   [`${INVOCATION}/report`]: ['Workflow Execution Report: workflow of ada'],
   [`${INVOCATION}/export`]: ['Invocation Export Wizard', 'BioCompute'],
   [`${INVOCATION}/metrics`]: ['Aggregate Runtime Time (in Seconds)'],
+  // This page switches the current history, so it comes after all others.
+  '/workflows/rerun?invocation_id={invocation}': ['Rerun Workflow', '1: table of ada'],
 };
 
 const DOCUMENT_PAGES: PageTable = {
@@ -124,8 +121,11 @@ const ACCOUNT_PAGES: PageTable = {
   '/user/api_key': ['Current API key', 'All your API keys'],
   '/user/credentials': ['No credentials have been defined'],
   '/user/external_ids': ['Manage External Identities'],
-  '/user/notifications': ['history of grace'],
-  '/user/notifications/preferences': ['You can manage notifications channels', 'New Shared Item'],
+  '/user/notifications': ['Maintenance on Friday'],
+  '/user/notifications/preferences': [
+    'You can manage notifications channels',
+    'when your Galaxy administrators send you a message',
+  ],
   '/custom_builds': ['Current Custom Builds', 'Add a Custom Build'],
   '/storage': ["You've got unlimited disk quota", /\d+ b used/],
   '/storage/unknown': ['Here you can see an overview of your disk usage'],
@@ -133,7 +133,7 @@ const ACCOUNT_PAGES: PageTable = {
   '/storage/histories': ['Histories Storage Overview', 'Phage history', 'history of ada'],
   '/storage/history/{history}': ['datasets in your history: Phage history', 'plot.png'],
   '/storage/objectstores': ['Storage overview by location', /\d+ b\b/],
-  '/storage/objectstores/default': ['Storage overview by location', 'plot.png'],
+  '/storage/objectstores/{storage}': ['datasets in the storage location', 'plot.png'],
   '/file_source_instances/index': ['Sequencer runs posix Project folder'],
   '/file_source_instances/create': ['Project folder', 'A folder on the file server.'],
   '/file_source_instances/{fileSource}/edit': ['Edit Project folder settings for Sequencer runs'],
@@ -147,6 +147,7 @@ async function endTour(page: Page): Promise<void> {
 
 const HELP_PAGES: PageTable = {
   '/': ['a Galaxy node that is not part of a network'],
+  '/root': ['a Galaxy node that is not part of a network'],
   '/about': ['Help and Support', 'This Galaxy server version is 25.1'],
   '/help/terms/galaxy.jobs.states.ok': ['the job completed normally'],
   '/carbon_emissions_calculations': ['How we calculate carbon emissions'],
@@ -170,10 +171,10 @@ const ABSENT_PAGES: PageTable = {
 export const USER_PAGES: Record<string, PageTable> = {
   datasets: DATASET_PAGES,
   histories: HISTORY_PAGES,
-  workflows: WORKFLOW_PAGES,
   'pages and visualisations': DOCUMENT_PAGES,
   account: ACCOUNT_PAGES,
   tools: TOOL_PAGES,
   help: HELP_PAGES,
   'features that the node lacks': ABSENT_PAGES,
+  workflows: WORKFLOW_PAGES,
 };

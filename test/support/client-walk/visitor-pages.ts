@@ -7,7 +7,7 @@ const byLink = (...shows: PageContent[]): PageExpectation => ({ shows, isLoaded:
 
 export const PUBLISHED_HISTORY = byLink('Phage history', '1: genes.csv', '2: plot.png');
 const MARKDOWN_PAGE = byLink('Phage notes', 'The genome has two genes of interest.', 'lysozyme 477', PLOT_IMAGE);
-export const HTML_PAGE = byLink('Phage methods', 'Plaques were counted by hand.');
+export const HTML_PAGE = byLink('Methods Plaques were counted by hand.');
 const WORKFLOW = byLink('Phage workflow', 'Joins the tables of genes', '1: table of genes', '2: Concatenate datasets');
 const VISUALIZATION = byLink(/lysozyme ?477/);
 

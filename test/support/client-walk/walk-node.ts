@@ -44,12 +44,20 @@ export async function startWalkNode(scratch: string, listen: string): Promise<{ 
   const libraryDataset = await sendAs(grace, 'POST', `/api/folders/${administered.folders}/contents`, {
     from_hda_id: administered.datasets,
   });
+  const content = { category: 'message', subject: 'Maintenance on Friday', message: 'Jobs will wait.' };
+  await sendAs(grace, 'POST', '/api/notifications', {
+    recipients: { user_ids: [user.account], group_ids: [], role_ids: [] },
+    notification: { source: 'admin', variant: 'info', category: 'message', content },
+  });
   // An active broadcast would cover every page.
   const broadcast = administered['notifications/broadcast'];
   await sendAs(grace, 'PUT', `/api/notifications/broadcast/${broadcast}`, {
     publication_time: '2999-01-01T00:00:00',
     expiration_time: '2999-02-01T00:00:00',
   });
+
+  const usagePath = '/api/users/current/objectstore_usage';
+  const [storage] = await ada.api<{ object_store_id: string }[]>(usagePath, { headers: { referer: url } });
 
   const items = {
     ...published,
@@ -65,6 +73,7 @@ export async function startWalkNode(scratch: string, listen: string): Promise<{ 
     failed: await createFailedDataset(ada, owned.histories as string, owned.datasets as string),
     sheet: await createSampleSheet(ada, owned.histories as string, owned.datasets as string),
     report: (await ada.paste(owned.histories as string, REPORT, { name: 'report', ext: 'tool_markdown' })).id,
+    storage: storage?.object_store_id,
     fileSource: fileSource.uuid,
     customTool: await createCustomTool(ada),
     role: administered.roles,

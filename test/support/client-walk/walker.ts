@@ -20,6 +20,8 @@ export interface PageExpectation {
   within?: string;
   /** What the user does after the page has opened. */
   act?: (page: Page) => Promise<unknown>;
+  /** The page on which `act` starts, if only a control leads to the address. */
+  from?: string;
   /** Whether the page is loaded by its address, as from a link elsewhere, instead of through the router. */
   isLoaded?: boolean;
   /** Failed requests and console errors that belong to the page. */
@@ -116,8 +118,8 @@ export class ClientWalker {
    * @throws if content is missing, or the page has a problem
    */
   async visit(address: string, expectation: PageExpectation, name = address): Promise<void> {
-    const { act, isLoaded, tolerates = [] } = expectation;
-    const path = address.replace(/\{(\w+)\}/g, (_, name: string) => this.requireItem(name));
+    const { act, from = address, isLoaded, tolerates = [] } = expectation;
+    const path = from.replace(/\{(\w+)\}/g, (_, name: string) => this.requireItem(name));
     this.browser.problems.length = 0;
     try {
       if (isLoaded || !(await this.hasRouter())) await this.load(path);
