@@ -70,7 +70,8 @@
       // The client passes the error in memory, so it is lost in a reload.
       if (route.name === 'error') replacePage(route, ({ error }) => !error && FORGOTTEN_ERROR);
     }
-    // Adding a route makes the router show the current address again.
+    // The first page has been rendered already.
+    for (const { instances } of $router.currentRoute.matched) instances.default?.$forceUpdate();
     $router.addRoute({ path: '*', component: { render: (create) => renderNotice(create, UNKNOWN_ADDRESS) } });
   });
 })();
