@@ -51,5 +51,9 @@ for (const [extension, { shows, embeds }] of Object.entries(DATATYPE_SAMPLES)) {
   // The client has a page of its own for reports, without the dataset's heading.
   const heading = extension === 'tool_markdown' ? name : `${name} ok`;
   it(`the eye shows a dataset of the type ${extension}`, () =>
-    walker.visit('/about', { act: embeds ? openViewer : clickEye, shows: [heading, ...shows] }, extension));
+    walker.visit(
+      '/about',
+      { act: embeds ? openViewer : clickEye, shows: [heading, ...shows], lacksViewer: embeds !== undefined },
+      extension,
+    ));
 }

@@ -53,7 +53,7 @@ const TOOL_PAGES: PageTable = {
   '/tools/list': ['Discover Tools in this Galaxy', 'bedtools BAM to BED'],
   '/tools/list/ontologies': ['EDAM Ontologies', 'No ontologies found'],
   // The page has only a description of the tools for search engines.
-  '/tools/json': { shows: ['"SoftwareApplication"', 'Concatenate datasets'], within: '#center script' },
+  '/tools/json': { shows: ['"SoftwareApplication"', 'Concatenate datasets'], within: '#schema-json' },
   '/tools/editor': ['Tool Editor', 'class: GalaxyUserTool'],
   '/tools/editor/{customTool}': ['name: Greeting', 'echo hello'],
   '/tool_landings/{toolLanding}': { shows: ['Concatenate datasets', 'Run Tool'], isLoaded: true },

@@ -24,8 +24,8 @@ export interface PageExpectation {
   from?: string;
   /** Whether the page is loaded by its address, as from a link elsewhere, instead of through the router. */
   isLoaded?: boolean;
-  /** Failed requests and console errors that belong to the page. */
-  tolerates?: readonly ExpectedPageProblem[];
+  /** Whether a spinner may stay, because the headless browser lacks the viewer that the page waits for. */
+  lacksViewer?: boolean;
 }
 
 /** Expectations by address. `{name}` stands for an item's id, and a list for `{ shows: list }`. */
@@ -91,7 +91,10 @@ export class ClientWalker {
     const { page } = browser;
     page.setDefaultTimeout(CONTENT_WAIT_MS);
     page.setDefaultNavigationTimeout(PAGE_WAIT_MS);
-    page.on('request', (request) => this.pendingRequests.add(request));
+    page.on('request', (request) => {
+      // The end of a worker's script is not always reported.
+      if (['fetch', 'xhr'].includes(request.resourceType())) this.pendingRequests.add(request);
+    });
     page.on('requestfinished', (request) => this.pendingRequests.delete(request));
     page.on('requestfailed', (request) => this.pendingRequests.delete(request));
   }
@@ -118,15 +121,16 @@ export class ClientWalker {
    * @throws if content is missing, or the page has a problem
    */
   async visit(address: string, expectation: PageExpectation, name = address): Promise<void> {
-    const { act, from = address, isLoaded, tolerates = [] } = expectation;
+    const { act, from = address, isLoaded } = expectation;
     const path = from.replace(/\{(\w+)\}/g, (_, name: string) => this.requireItem(name));
     this.browser.problems.length = 0;
+    this.pendingRequests.clear();
     try {
       if (isLoaded || !(await this.hasRouter())) await this.load(path);
       else await this.navigate(path);
       await act?.(this.page);
       await this.waitForContent(expectation);
-      const problems = this.browser.unexpected([EXTERNAL_IMAGES, ...tolerates]);
+      const problems = this.browser.unexpected([EXTERNAL_IMAGES]);
       if (problems.length > 0) throw new Error(`${path} has problems:\n${[...new Set(problems)].join('\n')}`);
     } catch (error) {
       await this.saveScreenshot(name).catch(() => {});
@@ -141,7 +145,7 @@ export class ClientWalker {
    * Waits until the page shows the content and has stopped loading. A warning or error message counts as a fault unless
    * it has some of the expected content.
    */
-  private async waitForContent({ shows, lacks = [], within = '#center' }: PageExpectation): Promise<void> {
+  private async waitForContent({ shows, lacks = [], within = '#center', lacksViewer }: PageExpectation): Promise<void> {
     const check = async () => {
       const isRequesting = this.pendingRequests.size > 0;
       const { text, alerts, isLoading } = await this.readContent(within);
@@ -152,7 +156,7 @@ export class ClientWalker {
         ...lacks.filter((content) => contains(text, content)).map((content) => `shows "${content}"`),
         ...alerts.filter((alert) => !isExpected(alert)).map((alert) => `warns "${alert}"`),
         ...(rawValue === undefined ? [] : [`has the raw value "${rawValue}"`]),
-        ...(isLoading || isRequesting ? ['is loading'] : []),
+        ...(!lacksViewer && (isLoading || isRequesting) ? ['is loading'] : []),
       ];
       if (faults.length === 0) return true;
       throw new Error(`${this.page.url()} ${faults.join(', ')}. It shows: ${text.slice(0, 1500)}`);
@@ -185,7 +189,6 @@ export class ClientWalker {
 
   private async load(path: string): Promise<void> {
     await this.page.goto('about:blank');
-    this.pendingRequests.clear();
     await this.page.goto(this.url + path);
     await this.page.locator('#masthead').waitFor({ timeout: PAGE_WAIT_MS });
   }
