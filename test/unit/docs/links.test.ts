@@ -43,12 +43,13 @@ interface Link {
 }
 
 const links: Link[] = documents.flatMap((file) =>
-  [...prose(file).matchAll(/\]\(([^)\s]+)(?: "[^"]*")?\)/g), ...readProjectFile(file).matchAll(/<img[^>]+src="([^"]+)"/g)].map(
-    (match) => ({
-      file,
-      target: match[1] as string,
-    }),
-  ),
+  [
+    ...prose(file).matchAll(/\]\(([^)\s]+)(?: "[^"]*")?\)/g),
+    ...readProjectFile(file).matchAll(/<img[^>]+src="([^"]+)"/g),
+  ].map((match) => ({
+    file,
+    target: match[1] as string,
+  })),
 );
 
 describe('references in the documentation', () => {

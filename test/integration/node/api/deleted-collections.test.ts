@@ -13,7 +13,14 @@ async function openScene() {
   /** Starts a job that never ends, with one hidden dataset for each name. */
   const start = async (...names: string[]) => {
     const outputs = names.map((name) => ({ name, label: name, extension: 'txt', hidden: true }));
-    const submission = { history, tool: 'cat1', toolVersion: '1', state: {}, inputs: {}, outputs } satisfies JobSubmission;
+    const submission = {
+      history,
+      tool: 'cat1',
+      toolVersion: '1',
+      state: {},
+      inputs: {},
+      outputs,
+    } satisfies JobSubmission;
     const job = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
     const made = (await api.core.log.view(ana.account)).get('job', job)?.outputs ?? {};
     return { job, outputs: names.map((name) => made[name] as string) };
