@@ -55,7 +55,9 @@ async function eye(extension: string, bytes: string | Buffer) {
 }
 
 it('tells the client which datatypes are images, and which can only be downloaded', async () => {
-  const { ext_to_class_name: names, class_to_classes: classes } = (await ana.get('/api/datatypes/mapping')).body;
+  const { ext_to_class_name: names, class_to_classes: classes } = JSON.parse(
+    (await ana.get('/api/datatypes/mapping')).text,
+  );
   const images = Object.keys(names).filter((type) => classes[names[type]]['galaxy.datatypes.images.Image']);
   expect(images).toEqual(['bmp', 'gif', 'jpg', 'png', 'svg']);
   const behaviour = async (type: string) => (await ana.get(`/api/datatypes/${type}`)).body.display_behavior;

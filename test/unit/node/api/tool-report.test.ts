@@ -20,7 +20,7 @@ async function runTool(stderr: string) {
   const contents = `/api/histories/${history}/contents`;
   const id = (await ana.get(contents)).body[0].id as string;
   const getShownInfo = async (path = `/api/datasets/${id}`) =>
-    [(await browser.get(path, FROM_PAGE)).body].flat()[0].misc_info;
+    [(await browser.get(path, FROM_PAGE)).body].flat()[0]?.misc_info;
   return { ana, contents, id, getShownInfo };
 }
 
@@ -28,7 +28,7 @@ it('adds stderr to the info for the web client, and not for scripts', async () =
   const { ana, contents, id, getShownInfo } = await runTool('discarded 3 reads\n');
   for (const path of [`/api/datasets/${id}`, `${contents}/${id}`, `${contents}?v=dev&details=${id}`]) {
     expect(await getShownInfo(path)).toBe('cut-off 35\ndiscarded 3 reads');
-    expect([(await ana.get(path)).body].flat()[0].misc_info).toBe('cut-off 35\n');
+    expect([(await ana.get(path)).body].flat()[0]?.misc_info).toBe('cut-off 35\n');
   }
 });
 

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { decodeImagePixels } from '../../../../node/commands/tool-test/image-pixels.js';
+import { ToolTestFile } from '../../../../node/commands/tool-test/test-file.js';
 import { renderTiffPreview } from '../../../../node/formats/images/tiff-preview.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
 
@@ -12,7 +13,7 @@ const eachPixel = (colour: (x: number, y: number) => number[]) =>
 
 async function render(name: string) {
   const { png, ...notes } = await renderTiffPreview(read(name));
-  const { channels, sample } = await decodeImagePixels({ bytes: png, name });
+  const { channels, sample } = await decodeImagePixels(new ToolTestFile(png, name));
   const pixels = eachPixel((x, y) => Array.from({ length: channels }, (_, channel) => sample(y * 40 + x, channel)));
   return { pixels, ...notes };
 }
