@@ -4,6 +4,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
 import { resolveToolReport } from '../../data/datasets/report-labels.js';
+import { findProducingJob } from '../../data/provenance/lineage.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -30,7 +31,9 @@ export const toolReportRoutes: ApiRouteRegistrar<'histories' | 'datasets'> = (ap
     };
     try {
       const text = await readReportText(await datasets.open(view, id, { signal: createDisconnectSignal(reply) }));
-      const job = record.job === undefined ? undefined : view.get('job', record.job);
+      // This job names only items that the caller may read, and the copies in a copied history.
+      const records = await histories.items.provenanceFor(request.caller, view, record);
+      const job = records.get('job', findProducingJob(view, record)?.job ?? '');
       return { ...report, content: job ? resolveToolReport(text, job) : text };
     } catch (error) {
       // After an error response the client shows "Loading" for ever, so it gets the reason as the report's text.

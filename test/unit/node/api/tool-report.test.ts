@@ -40,3 +40,25 @@ it('shortens a long report, and omits it from a copy and from an info that the u
   await ana.put(`${contents}/${id}`, { info: 'mine' });
   expect(await getShownInfo()).toBe('mine');
 });
+
+it("resolves a report's labels for its copy too, and hides a private input from its readers", async () => {
+  const api = await openTestApi();
+  const ana = await api.user('ana');
+  const createHistory = async () => (await ana.post('/api/histories', {})).body.id as string;
+  const history = await createHistory();
+  const reads = (await ana.paste(await createHistory(), 'ACGT\n')).body.outputs[0].id;
+  const outputs = [{ name: 'out', label: 'report', extension: 'txt', hidden: false }];
+  const inputs = { reads: [{ kind: 'dataset' as const, id: reads }] };
+  const submission = { history, tool: 'cat1', toolVersion: '1', state: {}, inputs, outputs };
+  const job = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
+  await api.jobs.finish(ana.account, job, { out: '```galaxy\nhistory_dataset_display(input=reads)\n```\n' });
+  const contents = `/api/histories/${history}/contents`;
+  const { id } = (await ana.get(contents)).body[0];
+  const copy = (await ana.post(contents, { source: 'hda', content: id, type: 'dataset' })).body.id;
+  await ana.put(`/api/histories/${history}/publish`);
+  for (const report of [id, copy].map((one) => `/api/datasets/${one}/report`)) {
+    expect((await ana.get(report)).text).toContain(`history_dataset_id=${reads}`);
+    const { status, text } = await api.anonymous.get(report);
+    expect([status, text.includes(reads)]).toEqual([200, false]);
+  }
+});
