@@ -27,7 +27,7 @@ const DISPLAY_FIELDS = [
 export function stripEditorFields(given: unknown): unknown {
   const sent = given as { steps?: unknown } | null;
   if (typeof sent?.steps !== 'object' || sent.steps === null) return given;
-  const outputLabels = new Set<string>();
+  const outputLabels = new Set(Object.values(sent.steps).flatMap(listSavedOutputLabels));
   const steps = Object.entries(sent.steps).map(([index, step]) => [
     index,
     isEditorStep(step) ? toStoredStep(withUniqueOutputLabels(step, Number(index), outputLabels)) : step,
@@ -121,14 +121,24 @@ function isEditorStep(step: unknown): step is { [field: string]: unknown } {
   return typeof step === 'object' && step !== null && 'config_form' in step;
 }
 
+type EditorOutput = { label?: unknown; uuid?: unknown } | null;
+
+/** Saved outputs have a UUID, which the editor does not give to one that has just been ticked. */
+function listSavedOutputLabels(step: unknown): string[] {
+  const outputs: EditorOutput[] =
+    isEditorStep(step) && Array.isArray(step.workflow_outputs) ? step.workflow_outputs : [];
+  return outputs.flatMap((output) => (output?.uuid && typeof output.label === 'string' ? [output.label] : []));
+}
+
 /**
- * Adds the step's number to each output label that is already `taken`, and records the step's labels there. The editor
+ * Adds the step's number to each new output's label that is already `taken`, and records the label there. The editor
  * labels a ticked output with its name, so two steps of one tool get the same label, and it offers to save them so.
  */
 function withUniqueOutputLabels(step: { [field: string]: unknown }, index: number, taken: Set<string>) {
   if (!Array.isArray(step.workflow_outputs)) return step;
-  const outputs = step.workflow_outputs.map((output: { label?: unknown } | null) => {
-    if (typeof output?.label !== 'string' || output.label === '') return output;
+  const outputs = step.workflow_outputs.map((output: EditorOutput) => {
+    // Reports and scripts may refer to a saved label, so it stays with its output.
+    if (typeof output?.label !== 'string' || output.label === '' || output.uuid) return output;
     const label = taken.has(output.label) ? `${output.label} (step ${index + 1})` : output.label;
     taken.add(label);
     return { ...output, label };

@@ -18,6 +18,13 @@ it('saves repeated output labels from the editor with the number of their step',
   expect(steps.map(({ outputs }) => outputs[0]?.label)).toEqual(['png', 'png (step 2)', 'png (step 3)']);
 });
 
+it('leaves a saved label with its output when an earlier step gets the same one', () => {
+  const workflow = buildWorkflow({ config_form: {} });
+  Object.assign(workflow.steps[2].workflow_outputs[0] ?? {}, { uuid: '0b1f6d52-6a0e-4b53-9f0c-2f6a1c7d8e90' });
+  const { steps } = readWorkflow(workflow);
+  expect(steps.map(({ outputs }) => outputs[0]?.label)).toEqual(['png (step 1)', 'png (step 2)', 'png']);
+});
+
 it('rejects repeated output labels in a file', () => {
   expect(() => readWorkflow(buildWorkflow({}))).toThrow('which another output already has');
 });
