@@ -64,7 +64,7 @@ const TEXTUAL = /^(text\/|application\/(json|xml|xhtml\+xml)|image\/svg\+xml)/;
  */
 const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
-type Uses = 'histories' | 'datasets' | 'datatypes' | 'options' | 'toolbox';
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'options' | 'toolbox' | 'clock';
 
 export const datasetDisplayRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const paths = [
@@ -149,7 +149,7 @@ export async function sendDatasetContent(
     return sendHtmlPage(deps, request, reply, view, open);
   if (query.preview && !attached) {
     const kind = file ? undefined : getPreviewKind(deps.datatypes, extension);
-    if (kind === 'tiff' && isBrowserNavigation(request)) return sendTiffPreview(request, reply, open);
+    if (kind === 'tiff' && isBrowserNavigation(request)) return sendTiffPreview(deps.clock, request, reply, open);
     if (kind === 'bam' || (kind === 'text' && (await needsPlainText(request, open))))
       return sendTextPreview(request, reply, open, kind);
     if (!TEXTUAL.test(open.mimetype) && !INLINE.test(open.mimetype)) return binaryNotice(open, reply);

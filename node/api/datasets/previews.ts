@@ -1,6 +1,7 @@
 /** Sends the previews that the node renders itself: text and tables, BAM as SAM, and TIFF as PNG. */
 import { buffer } from 'node:stream/consumers';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { OpenedDatasetContent } from '../../data/datasets/dataset-reader.js';
@@ -15,6 +16,7 @@ import { getCallerFairShare } from '../http/request-share.js';
 import { isBrowserNavigation } from '../http/web-client.js';
 import { renderTablePreview, TABLE_STYLE } from './table-preview.js';
 
+const IMAGE_RESPONSE_MS_MAX = 120_000;
 const PLAIN_TEXT = 'text/plain; charset=utf-8';
 const PAGE_STYLE = `body{margin:0}
 p{background:#fff3cd;color:#25303d;font:14px/1.5 system-ui,sans-serif;margin:0;padding:.4em 1em}
@@ -46,6 +48,7 @@ export async function sendTextPreview(
 
 /** Sends a page that shows a TIFF image, or says why it cannot. The caller sets the sandbox headers. */
 export async function sendTiffPreview(
+  clock: Clock,
   request: FastifyRequest,
   reply: FastifyReply,
   open: OpenedDatasetContent,
@@ -55,6 +58,11 @@ export async function sendTiffPreview(
       throw new UnshownImageError(`is larger than ${formatGalaxySize(TIFF_PREVIEW_BYTES_MAX)}, so it has no preview`);
     await getCallerFairShare(request).reserve('document');
     await getCallerFairShare(request).reserve('image');
+    // All callers share the slot, so a client that stops reading must not keep it.
+    reply.raw.once(
+      'close',
+      clock.after(IMAGE_RESPONSE_MS_MAX, () => reply.raw.destroy()),
+    );
     const { png, hasMorePages, range } = await renderTiffPreview(await buffer(open.stream()));
     const [low, high] = range?.map((value) => Number(value.toPrecision(6))) ?? [];
     const notes = [

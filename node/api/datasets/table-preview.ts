@@ -36,7 +36,10 @@ export function renderTablePreview(
   if (isCut || lines.at(-1) === '') lines.pop();
   if (lines.length === 0) return undefined;
   const rowsMax = Math.min(TABLE_ROWS_MAX, Math.floor(TABLE_CELLS_MAX / columns));
-  const rows = lines.slice(0, rowsMax).map((line) => renderRow(line, delimiter, columns));
+  const shown = lines.slice(0, rowsMax);
+  // A quoted field that continues on the next line would put its row's other values under wrong columns.
+  if (delimiter !== '\t' && shown.some((line) => line.split('"').length % 2 === 0)) return undefined;
+  const rows = shown.map((line) => renderRow(line, delimiter, columns));
   const header = numberedHeader(columns, metadata, getColumnTitles(extension));
   const html = `<table><thead>${header}</thead><tbody>${rows.join('\n')}</tbody></table>`;
   return { html, isWhole: !isCut && lines.length <= rowsMax };

@@ -48,6 +48,10 @@ it('keeps comments, surplus fields and quoted commas', () => {
   expect(readCells(render('"5,000 m",1\r\n', 2, { delimiter: ',' })?.html)).toEqual([['5,000 m', '1']]);
 });
 
+it('leaves a CSV file with a line break in a field as text', () => {
+  expect(render('1,"a\nb",3\n', 3, { delimiter: ',' })).toBeUndefined();
+});
+
 it('never shows part of a line, and reports that lines are missing', () => {
   const cut = render('a\t100\nb\t1', 2, { isCut: true });
   expect([readCells(cut?.html), cut?.isWhole]).toEqual([[['a', '100']], false]);
