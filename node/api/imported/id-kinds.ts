@@ -66,7 +66,7 @@ const BY_PATH: readonly (readonly [RegExp, ImportedIdKind | null])[] = [
 export const ID_FIELD_KINDS: Kinds = {
   ...named('history', 'history_id history_ids from_history_id source_history target_history_ids'),
   ...named(HDA, 'dataset_id from_hda_id hda_ids source_content_ids'),
-  ...named(HDCA, 'from_hdca_id hdca_ids'),
+  ...named(HDCA, 'from_hdca_id hdca_id hdca_ids'),
   ...named('job', 'job_id job_ids rerun_remap_job_id'),
   ...named('implicit_collection_jobs', 'implicit_collection_jobs_id implicit_collection_jobs_ids'),
   ...named('stored_workflow', 'workflow_id workflow_ids shared_workflow_id'),
