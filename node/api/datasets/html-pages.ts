@@ -87,7 +87,7 @@ async function hasBlockedParts(open: OpenedDatasetContent): Promise<boolean> {
   let text = '';
   for await (const chunk of open.stream()) {
     text = text.slice(-MARKUP_CHARS_MAX) + Buffer.from(chunk).toString('latin1');
-    // What follows a match can cancel it, so one near the end is examined again with the next chunk.
+    // The patterns have negative lookaheads, so a match near the chunk's end is checked again with the next chunk.
     if (hasBlockedMarkup(text, text.length - MARKUP_CHARS_MAX)) return true;
   }
   return hasBlockedMarkup(text, text.length);

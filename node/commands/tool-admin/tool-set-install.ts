@@ -76,7 +76,7 @@ export async function installToolSet(
   const findSetTools = (toolbox: Toolbox) => wanted.flatMap((one) => findWantedTool(toolbox, one) ?? []);
 
   const newestRevisions = new Set(newest.map(({ outcome }) => outcome?.repository));
-  // Of an older revision, only the named tools get their programs, because each environment takes minutes to create.
+  // Creating a conda environment takes minutes, so skip the tools of older revisions that the set does not list.
   const chooseTools = (toolbox: Toolbox) => [
     ...findSetTools(toolbox),
     ...toolbox.tools().filter(({ repository }) => repository && newestRevisions.has(formatRepositoryLabel(repository))),
@@ -95,7 +95,7 @@ export async function installToolSet(
     const failure = isNotOffered(one.outcome) ? 'not-offered' : 'failed';
     const version = tool?.version ?? one.version ?? null;
     const about = { repository: getRepositoryLabel(one.member), tool: one.member.id, version };
-    // The newest version may also be a named one.
+    // The key removes the duplicate that arises when the set lists a tool's newest version explicitly.
     tools.set(JSON.stringify(about), { ...about, state: cause ? failure : 'installed', ...(cause && { cause }) });
   }
   const outcomes = [...new Set(wanted.flatMap(({ outcome }) => (outcome && !isNotOffered(outcome) ? outcome : [])))];

@@ -114,7 +114,7 @@ export function bedToGff(input: string, out: LineWriter, hasHeader: boolean): st
     if (exons.length !== parsePosition(cells[9])) incomplete.add(lineNumber, cells.join('\t'), 'a block is unreadable');
     return [feature('mRNA', start, end, `mRNA ${name}`), ...exons];
   });
-  // Only the tool counts the other lines, as Galaxy's does. Both must say if their result lacks exons.
+  // As in Galaxy, bed2gff1 reports skipped comment lines and the implicit converter does not. Both report omitted exons.
   return report + (hasHeader ? '' : describeOtherLines(input)) + incomplete.report('Omitted exons of');
 }
 
