@@ -29,6 +29,16 @@ export const fileSourceErrors = defineErrors('file-sources', {
     say: '{uri} cannot be read: {reason}.',
     mend: 'Tell the administrator of this node.',
   },
+  changed: {
+    kind: 'conflict',
+    say: '{uri} changed while it was being read, so it may still be arriving.',
+    mend: 'Wait until the file is complete, and import it again.',
+  },
+  arriving: {
+    kind: 'conflict',
+    say: 'The folder contains an unfinished upload: {uri}.',
+    mend: 'Wait until it is complete, or remove it, or select the other files one by one.',
+  },
   down: {
     kind: 'unavailable',
     say: 'The server of {uri} is unavailable: {reason}.',

@@ -5,6 +5,7 @@
 
 import { relative, resolve, sep } from 'node:path';
 import { uploadErrors } from '../../data/datasets/errors.js';
+import { isArrivingName } from '../../data/file-sources/arriving-files.js';
 import {
   type FileSourceLocation,
   type FolderFileSource,
@@ -18,6 +19,7 @@ import {
 } from '../../data/file-sources/file-sources.js';
 import { type FileSourceDeps, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
+import { fileSourceErrors } from '../../remote/errors.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -44,13 +46,17 @@ export async function listFileSourceFolder(
   recursive: boolean,
 ): Promise<FileSourceFileToImport[]> {
   requireBrowsable(place.source);
-  const { entries, total } = await listFileSource(deps, place, { recursive, offset: 0, limit: 2 * UPLOAD_ITEMS_MAX });
+  const options = { recursive, includesArriving: true, offset: 0, limit: 2 * UPLOAD_ITEMS_MAX };
+  const { entries, total } = await listFileSource(deps, place, options);
   const files = entries.filter(({ isFolder }) => !isFolder);
   if (total > entries.length || files.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   const depth = place.path === '' ? 0 : place.path.split('/').length;
   return files.map(({ path }) => {
     const names = path.split('/').slice(depth);
-    return { uri: formatFileSourceUri(place.source, path), name: names.at(-1) ?? '', folders: names.slice(0, -1) };
+    const file = toFileSourceFileToImport({ source: place.source, path });
+    // Skipping the file would give a collection that lacks a sample and looks complete.
+    if (isArrivingName(file.name)) throw fileSourceErrors('arriving', { uri: file.uri });
+    return { ...file, folders: names.slice(0, -1) };
   });
 }
 

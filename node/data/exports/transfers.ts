@@ -236,7 +236,13 @@ export class ExportTransfers {
   }
 
   private async findSize({ source, path }: FileSourceLocation): Promise<number | undefined> {
-    const options = { recursive: false, query: posix.basename(path), offset: 0, limit: SIMILAR_NAMES_MAX };
+    const options = {
+      recursive: false,
+      includesArriving: true,
+      query: posix.basename(path),
+      offset: 0,
+      limit: SIMILAR_NAMES_MAX,
+    };
     try {
       const { entries } = await listFileSource(this.deps.sourceDeps(), { source, path: getParentPath(path) }, options);
       return entries.find((entry) => entry.path === path && !entry.isFolder)?.size;

@@ -107,6 +107,8 @@ export interface FileSourceListOptions {
   recursive: boolean;
   /** Case-insensitive substring that the listed names must contain. */
   query?: string | undefined;
+  /** Whether to list other programs' unfinished uploads too. */
+  includesArriving?: boolean;
   offset: number;
   limit: number;
 }

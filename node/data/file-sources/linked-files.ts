@@ -82,16 +82,16 @@ export class LinkedDatasetFileReader {
 
   /**
    * Streams bytes `start` to `end` (exclusive) of a linked file.
-   * @throws The same errors as `path`
+   * @throws `file-sources/changed`, and the errors of `path`
    */
   async *read(
     linked: LinkedFile,
     name: string,
     range: { start: number; end: number } = { start: 0, end: linked.size },
   ): AsyncGenerator<Buffer> {
-    const { file } = await this.open(linked, name);
+    const { file, stat } = await this.open(linked, name);
     try {
-      for await (const { bytes } of readFileChunks(file, linked.uri, range)) yield bytes;
+      for await (const { bytes } of readFileChunks(file, linked.uri, range, stat)) yield bytes;
     } finally {
       await file.close();
     }

@@ -5,9 +5,11 @@
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isInside } from '../../../protocol/runtime/paths.js';
 import { downloadTooLargeError, type UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
+import { awaitQuietPeriod } from './arriving-files.js';
 import {
   type FileSource,
   type FileSourceEntry,
@@ -17,7 +19,7 @@ import {
   type FolderFileSource,
   formatFileSourceUri,
 } from './file-sources.js';
-import { isPartialName } from './source-paths.js';
+import { isListedName } from './listing-page.js';
 
 /** Maximum number of directory entries scanned by one request. */
 const SCANNED_MAX = 50_000;
@@ -36,7 +38,6 @@ export async function listFolder(
 ) {
   const uri = formatFileSourceUri(location.source, location.path);
   const { root, real } = await resolveInside(location, 'folder');
-  const query = options.query?.toLowerCase() ?? '';
   const found: string[] = [];
   let scanned = 0;
   const visit = async (folder: string, path: string, depth: number): Promise<void> => {
@@ -44,10 +45,10 @@ export async function listFolder(
     for await (const entry of await opendir(folder)) {
       scanned += 1;
       if (scanned > scannedMax) throw fileSourceErrors('too-many', { uri, max: scannedMax });
-      if (isPartialName(entry.name)) continue;
       const own = path === '' ? entry.name : `${path}/${entry.name}`;
       if (entry.isDirectory() && options.recursive && depth < DEPTH_MAX) folders.push(entry.name);
-      if (entry.name.toLowerCase().includes(query) && (await isShown(root, join(folder, entry.name), entry))) {
+      const isListed = isListedName(entry.name, entry.isDirectory(), options);
+      if (isListed && (await isShown(root, join(folder, entry.name), entry))) {
         found.push(own);
       }
     }
@@ -80,21 +81,23 @@ export async function statFileSourcePath(location: FileSourceLocation<FolderFile
 
 /**
  * Streams a file from a folder file source.
- * @throws `file-sources/not-there`, `file-sources/unreadable`, or a plain `Error` if the file is too large
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/changed`, or a plain `Error` if the file is
+ * too large
  */
 export async function* streamFileFromFolderSource(
   location: FileSourceLocation<FolderFileSource>,
   { bytesMax, signal, onSize, onProgress }: Omit<UrlDownloadOptions, 'privateHosts'>,
+  /** Programs written against 0.2.0 omit it. */
+  clock: Clock | undefined,
 ): AsyncGenerator<Buffer> {
+  const uri = formatFileSourceUri(location.source, location.path);
   const { file, stat: opened } = await openFileInFolderSource(location);
   try {
     if (opened.size > bytesMax) throw downloadTooLargeError(bytesMax);
     await onSize?.(opened.size);
-    // Read only up to the size at opening, because a file that is still being written might never end.
-    for await (const chunk of readFileChunks(file, formatFileSourceUri(location.source, location.path), {
-      start: 0,
-      end: opened.size,
-    })) {
+    if (clock) await awaitQuietPeriod(clock, opened.mtimeMs, signal);
+    await requireUnchangedFile(file, uri, opened);
+    for await (const chunk of readFileChunks(file, uri, { start: 0, end: opened.size }, opened)) {
       signal.throwIfAborted();
       onProgress?.(chunk.end, opened.size);
       yield chunk.bytes;
@@ -134,21 +137,34 @@ export async function openFileInFolderSource(
 }
 
 /**
- * Streams bytes `start` to `end` (exclusive) of a file, yielding each chunk with its end offset.
- * @throws `file-sources/unreadable`
+ * Streams bytes `start` to `end` (exclusive) of a file, yielding each chunk with its end offset. The last chunk is
+ * withheld if the file is no longer as it was `opened`, so that a reader who counts bytes notices the failure too.
+ * @throws `file-sources/changed`
  */
 export async function* readFileChunks(
   file: FileHandle,
   uri: string,
   { start, end }: { start: number; end: number },
+  opened?: Stats,
 ): AsyncGenerator<{ bytes: Buffer; end: number }> {
+  const before = opened ?? (await file.stat());
   for (let at = start; at < end; ) {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - at));
     const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
-    if (bytesRead === 0) throw fileSourceErrors('unreadable', { uri, reason: 'it was truncated while being read' });
+    if (bytesRead === 0) throw fileSourceErrors('changed', { uri });
     at += bytesRead;
+    if (at === end) await requireUnchangedFile(file, uri, before);
     yield { bytes: chunk.subarray(0, bytesRead), end: at };
   }
+}
+
+/**
+ * Compares the size and the modification time. The change time is ignored, because a new mode or name alters it too.
+ * @throws `file-sources/changed`
+ */
+export async function requireUnchangedFile(file: FileHandle, uri: string, opened: Stats): Promise<void> {
+  const { size, mtimeMs } = await file.stat();
+  if (size !== opened.size || mtimeMs !== opened.mtimeMs) throw fileSourceErrors('changed', { uri });
 }
 
 /**

@@ -55,15 +55,15 @@ export async function listFileSource(
 }
 
 /**
- * Streams a file from a file source.
- * @throws `file-sources/not-there`, `file-sources/unreadable`, and the plain `Error`s of `download`
+ * Streams a file from a file source. The stream fails unless all its bytes belong to one version of the file.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/changed`, and the plain `Error`s of `download`
  */
 export async function* readFromFileSource(
   deps: FileSourceDeps,
   { source, path }: FileSourceLocation,
   options: Omit<UrlDownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  if ('folder' in source) return yield* streamFileFromFolderSource({ source, path }, options);
+  if ('folder' in source) return yield* streamFileFromFolderSource({ source, path }, options, deps.clock);
   checkSourcePath({ source, path }, 'read');
   if ('bucket' in source) return yield* readFromBucket(deps, { source, path }, options);
   const { readRemoteFile } = await import('./rclone/rclone-reader.js');

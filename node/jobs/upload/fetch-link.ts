@@ -3,10 +3,12 @@
  * reads only a limited amount, because linked files tend to be large.
  */
 import { rm, symlink } from 'node:fs/promises';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
+import { awaitQuietPeriod } from '../../data/file-sources/arriving-files.js';
 import { formatFileSourceUri, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
 import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
-import { openFileInFolderSource } from '../../data/file-sources/source-folder.js';
+import { openFileInFolderSource, requireUnchangedFile } from '../../data/file-sources/source-folder.js';
 import { computeFileChecksum } from '../../formats/archives/archive.js';
 import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
 import { detectCompression, readDecompressedPrefix, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
@@ -36,6 +38,8 @@ export async function linkFileAsDataset(
   deps: LinkFileAsDatasetDeps,
   item: UploadJobFileSpec,
   sources: readonly OfferedFileSource[],
+  /** Programs written against 0.2.0 omit it. */
+  clock: Clock | undefined,
 ): Promise<JobRunOutputResult> {
   const { output, link, remote } = item;
   if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');
@@ -44,7 +48,6 @@ export async function linkFileAsDataset(
   if (getJsonByteLength(uri) > LINK_BYTES_MAX)
     throw fileSourceErrors('not-linked', { uri, reason: 'its path is too long' });
   const { file, stat, real } = await openFileInFolderSource(place);
-  await file.close();
   try {
     await rm(output.file, { force: true });
     // Link the file into the run's folder, so that an index can be created next to it.
@@ -52,9 +55,12 @@ export async function linkFileAsDataset(
     await checkHashes(output.file, item.hashes);
     const notes = stat.size === 0 ? [] : await findWarnings(deps, item);
     const { file: _, info, ...seen } = await deps.indexed(await inspectOutput(deps, output, '', LIMITS));
+    if (clock) await awaitQuietPeriod(clock, stat.mtimeMs);
+    await requireUnchangedFile(file, uri, stat);
     const infoText = [item.info ?? '', info, ...notes].filter((line) => line !== '').join('\n');
     return { ...seen, info: infoText, linked: { ...link, uri, ...getSizeAndMtime(stat) } };
   } finally {
+    await file.close();
     await rm(output.file, { force: true });
   }
 }

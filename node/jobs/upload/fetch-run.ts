@@ -137,7 +137,7 @@ class UploadRun {
         return await this.recordResult(item, buildDeferredOutput(item, extension));
       }
       if (item.link) {
-        const linked = await linkFileAsDataset(this.deps, item, this.spec.limits.fileSources ?? []);
+        const linked = await linkFileAsDataset(this.deps, item, this.spec.limits.fileSources ?? [], this.deps.clock);
         return await this.recordResult(item, { ...linked, ...getUploadSourceAndHashes(item) });
       }
       const { serverName, scan } = await this.downloadItem(item, index);

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { isDomainError } from '../../../../protocol/runtime/errors.js';
 import { downloadTooLargeError, type UrlDownloadOptions } from '../../../remote/download.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
+import { awaitQuietPeriod } from '../arriving-files.js';
 import { type FileSourceEntry, formatFileSourceUri, type RemoteFileSource } from '../file-sources.js';
 import type { FileSourceDeps, FileSourceStat } from '../source-access.js';
 import { hasParentSegment, joinSourcePath } from '../source-paths.js';
@@ -111,15 +112,16 @@ export async function* readRemoteFile(
   let bytes = 0;
   for await (const chunk of runRclone(deps, location, command)) {
     bytes += chunk.length;
-    if (bytes > (size ?? bytes)) throw fileSourceErrors('unreadable', { uri, reason: 'it grew while being read' });
+    if (bytes > (size ?? bytes)) throw fileSourceErrors('changed', { uri });
     if (bytes > bytesMax) throw downloadTooLargeError(bytesMax);
     onProgress?.(bytes, size);
     yield chunk;
   }
-  if (bytes < (size ?? 0)) throw fileSourceErrors('down', { uri, reason: `it sent only ${bytes} of ${size} bytes` });
+  await awaitQuietPeriod(deps.clock, Date.parse(found.modified), signal);
   // rclone notices no change, even when it resumes after a broken connection.
   if (!isDeepStrictEqual(await statRemotePath(deps, location, signal), found))
-    throw fileSourceErrors('unreadable', { uri, reason: 'it changed while being read' });
+    throw fileSourceErrors('changed', { uri });
+  if (bytes < (size ?? 0)) throw fileSourceErrors('down', { uri, reason: `it sent only ${bytes} of ${size} bytes` });
 }
 
 /**

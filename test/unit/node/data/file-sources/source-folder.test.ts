@@ -8,6 +8,7 @@ import {
   rejectDataFolderOverlap,
   streamFileFromFolderSource,
 } from '../../../../../node/data/file-sources/source-folder.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
 
 let base: string;
 let folder: string;
@@ -23,22 +24,26 @@ const at = (path: string) => parseFileSourceUri([{ id: 'a', label: 'A', doc: '',
 
 async function read(path: string, { bytesMax = 1000, onSize = async () => {} } = {}): Promise<string> {
   const chunks: Buffer[] = [];
-  for await (const chunk of streamFileFromFolderSource(at(path), {
-    bytesMax,
-    onSize,
-    signal: new AbortController().signal,
-  })) {
+  for await (const chunk of streamFileFromFolderSource(
+    at(path),
+    {
+      bytesMax,
+      onSize,
+      signal: new AbortController().signal,
+    },
+    new ManualClock(),
+  )) {
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();
 }
 
-it('reads a file up to its size when opened, including through a link inside the folder', async () => {
+it('reads through a link inside the folder, and rejects a file that grows meanwhile', async () => {
   writeFileSync(join(folder, 'run.txt'), 'first');
   symlinkSync('run.txt', join(folder, 'latest'));
   const grows = async () => appendFileSync(join(folder, 'run.txt'), ' and more');
-  expect(await read('latest', { onSize: grows })).toBe('first');
-  expect(await read('run.txt')).toBe('first and more');
+  await expect(read('latest', { onSize: grows })).rejects.toMatchObject({ code: 'file-sources/changed' });
+  expect(await read('latest')).toBe('first and more');
 });
 
 it('rejects paths outside the folder, folders and oversized files', async () => {

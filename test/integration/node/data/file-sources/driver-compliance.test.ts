@@ -1,0 +1,97 @@
+/** What every driver of file sources must do with files that are still arriving, against real servers. */
+import { appendFileSync, chmodSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect } from 'vitest';
+import { listFileSourceFolder } from '../../../../../node/api/uploads/server-files.js';
+import { QUIET_PERIOD_MS } from '../../../../../node/data/file-sources/arriving-files.js';
+import type { FileSource } from '../../../../../node/data/file-sources/file-sources.js';
+import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
+import {
+  createTestFolder,
+  expectFailure,
+  SourceClient,
+  stopAfterTest,
+} from '../../../../fixtures/node/data/source-client.js';
+import { buildBucketSource } from '../../../../support/file-servers/bucket-server.js';
+import {
+  buildRemoteSource,
+  type FileServer,
+  startFtpServer,
+  startOpenSshServer,
+  startWebDavServer,
+} from '../../../../support/file-servers/file-servers.js';
+import { itWithPrograms } from '../../../../support/programs.js';
+import { startS3 } from '../../../../support/s3-server.js';
+
+const it = itWithPrograms('rclone', 'ssh-keygen', 'weed');
+const CONTENT = Buffer.alloc(2 ** 20, 'A');
+const LONG_AGO = new Date('2020-01-01');
+
+async function serve(starting: Promise<FileServer>): Promise<FileSource> {
+  return buildRemoteSource(await stopAfterTest(starting));
+}
+
+/** The drivers whose files can change in place. An object in a bucket can only be replaced whole. */
+const FOLDER_DRIVERS: Record<string, (folder: string) => Promise<FileSource>> = {
+  'a folder': async (folder) => ({ id: 'lab', label: 'Lab', doc: '', folder, writable: true }),
+  WebDAV: (folder) => serve(startWebDavServer(folder)),
+  OpenSSH: (folder) => serve(startOpenSshServer(folder, createTestFolder())),
+  FTP: (folder) => serve(startFtpServer(folder)),
+};
+const ALL_DRIVERS = {
+  ...FOLDER_DRIVERS,
+  'a bucket': async (folder: string) => buildBucketSource(await stopAfterTest(startS3(folder))),
+};
+
+describe.each(Object.entries(ALL_DRIVERS))('%s', (_, start) => {
+  it('does not offer an unfinished upload, and does not import its folder without it', async () => {
+    const client = new SourceClient(await start(createTestFolder()));
+    for (const name of ['a.fastq', 'b.fastq.filepart']) await client.write(`run/${name}`, 'reads');
+    expect(await client.list('run')).toEqual(['run/a.fastq']);
+    const whole = listFileSourceFolder(client.deps, { source: client.source, path: 'run' }, true);
+    await expectFailure(whole, 'arriving', 'b.fastq.filepart');
+  });
+});
+
+describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
+  it('fails the read of a file that grows, shrinks or is rewritten, but not of one that gets another mode', async () => {
+    const folder = createTestFolder();
+    const client = new SourceClient(await start(folder));
+    const readDuring = (name: string, change: (file: string) => void) => {
+      const file = join(folder, name);
+      writeFileSync(file, CONTENT);
+      utimesSync(file, LONG_AGO, LONG_AGO);
+      return client.read(name, { onProgress: () => change(file) });
+    };
+    await expectFailure(
+      readDuring('grown', (file) => appendFileSync(file, 'B')),
+      'changed',
+    );
+    await expectFailure(
+      readDuring('cut', (file) => truncateSync(file, 10)),
+      'changed',
+    );
+    await expectFailure(
+      readDuring('rewritten', (file) => writeFileSync(file, 'B', { flag: 'r+' })),
+      'changed',
+    );
+    expect((await readDuring('shared', (file) => chmodSync(file, 0o664))).equals(CONTENT)).toBe(true);
+  });
+
+  it('fails the read of a small file that a slow upload continues a moment later', async () => {
+    const folder = createTestFolder();
+    const file = join(folder, 'slow');
+    writeFileSync(file, 'first');
+    const { mtimeMs } = statSync(file);
+    const clock: Clock = {
+      ...systemClock,
+      now: () => mtimeMs,
+      after(delayMs, run) {
+        if (delayMs > QUIET_PERIOD_MS) return systemClock.after(delayMs, run);
+        appendFileSync(file, ' and more');
+        return systemClock.after(0, run);
+      },
+    };
+    await expectFailure(new SourceClient(await start(folder), { clock }).read('slow'), 'changed');
+  });
+});
