@@ -23,7 +23,10 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
         const valid = problems.every(({ level }) => level === 'note' || level === 'warning');
         const counted = reports.flatMap(({ subject, entries }) => (entries === undefined ? [] : [[subject, entries]]));
         const entries = counted.length > 0 && { entries: Object.fromEntries(counted) };
-        printResult(flags, { valid, problems, ...entries }, () => formatReports(reports, valid));
+        const files = reports.flatMap((report) => report.files);
+        printResult(flags, { valid, problems, ...entries, ...(files.length > 0 && { files }) }, () =>
+          formatReports(reports, valid),
+        );
         return valid ? 0 : 1;
       }, flags),
     );

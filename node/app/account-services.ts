@@ -65,9 +65,12 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
   });
   const namesOf = async (account: string) =>
     (await log.view(account, { inPassing: true })).get('account', account) ?? neighbours.directory.byId(account);
-  const ldap = lifecycle.add('LDAP', new LdapService({ accounts, namesOf, clock, log: logger }, options));
+  const ldap = new LdapService({ accounts, namesOf, clock, log: logger }, options);
+  // The file is read before any service starts, so that its secrets are hidden from the first job.
+  const useAuthConf = await ldap.prepare(options['accounts.authConf'], core.adminFiles);
+  lifecycle.add('LDAP', { start: async () => useAuthConf(), stop: () => ldap.stop() });
   core.live.prepare(['accounts.authConf', 'accounts.recheckSeconds'], (next) =>
-    ldap.prepare(next['accounts.authConf']),
+    core.adminFiles.prepareChange((adminFiles) => ldap.prepare(next['accounts.authConf'], adminFiles)),
   );
   const proxy = options['accounts.proxySignIn'];
   const proxySignIn = proxy

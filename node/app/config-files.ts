@@ -1,6 +1,7 @@
 /** Lists the readers of Galaxy's configuration files for `config validate`, which runs without a node. */
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
+import { AdminFiles } from '../formats/admin-files.js';
 import type { ConfigFileProblem } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
 
@@ -10,15 +11,21 @@ export interface ConfigFileReport {
   /** The number of entries that work, if the subject has countable entries. */
   entries?: number;
   problems: readonly ConfigFileProblem[];
+  /** The files that were read or named, which are hidden from jobs. */
+  files: string[];
 }
 
 /** Returns undefined if no file is configured, and throws if a file is entirely unusable. Must change nothing. */
-type ConfigFileCheck = (options: NodeOptions, clock: Clock) => Promise<ConfigFileReport | undefined>;
+type ConfigFileCheck = (
+  options: NodeOptions,
+  adminFiles: AdminFiles,
+  clock: Clock,
+) => Promise<Omit<ConfigFileReport, 'files'> | undefined>;
 
-const checkJobRouting: ConfigFileCheck = async (options, clock) => {
+const checkJobRouting: ConfigFileCheck = async (options, adminFiles, clock) => {
   const { loadRouting } = await import('../jobs/routing/load.js');
   const { problems, isEmpty } = await loadRouting(
-    { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] },
+    { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'], adminFiles },
     // The default job resources do not affect validation, so placeholders are enough.
     { cores: 1, memoryMb: null, walltimeMs: null, isOffloadOff: !options['jobs.offload'] },
     { clock, privateHosts: options['uploads.privateHosts'] },
@@ -26,25 +33,27 @@ const checkJobRouting: ConfigFileCheck = async (options, clock) => {
   return isEmpty && problems.length === 0 ? undefined : { subject: JOB_ROUTING_SUBJECT, problems };
 };
 
-const checkAuthConf: ConfigFileCheck = async (options) => {
+const checkAuthConf: ConfigFileCheck = async (options, adminFiles) => {
   const file = options['accounts.authConf'];
   if (file === null) return undefined;
   const { readAuthConf } = await import('../accounts/ldap/auth-conf.js');
-  const { authenticators, problems } = await readAuthConf(file);
-  const entries = authenticators.filter(({ kind, directory }) => kind === 'local' || directory).length;
+  const { authenticators, problems } = await readAuthConf(file, adminFiles);
+  const entries = authenticators.filter(
+    ({ kind, directory }) => kind === 'local' || (directory && !directory.isClosed),
+  ).length;
   return { subject: 'authenticators', entries, problems };
 };
 
-const checkSourceTemplates: ConfigFileCheck = async (options) => {
+const checkSourceTemplates: ConfigFileCheck = async (options, adminFiles) => {
   const file = options['uploads.fileSourceTemplates'];
   if (file === null) return undefined;
   const { readTemplateFile } = await import('../data/file-sources/own/template-file.js');
-  const { templates, problems } = await readTemplateFile(file, process.env);
+  const { templates, problems } = await readTemplateFile(file, process.env, adminFiles);
   return { subject: 'file source templates', entries: templates.length, problems };
 };
 
-const checkFileSources: ConfigFileCheck = async (options) => {
-  const conf = await (await import('./file-source-catalog.js')).readFileSourceConf(options);
+const checkFileSources: ConfigFileCheck = async (options, adminFiles) => {
+  const conf = await (await import('./file-source-catalog.js')).readFileSourceConf(options, undefined, adminFiles);
   if (conf === undefined) return undefined;
   const entries = conf.sources.filter(({ problem }) => problem === undefined).length + conf.templates.length;
   return { subject: 'file sources', entries, problems: conf.problems };
@@ -78,8 +87,9 @@ const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
 export async function checkConfigFiles(options: NodeOptions, clock: Clock): Promise<ConfigFileReport[]> {
   const reports: ConfigFileReport[] = [];
   for (const check of CONFIG_FILE_CHECKS) {
-    const report = await check(options, clock);
-    if (report !== undefined) reports.push(report);
+    const adminFiles = new AdminFiles();
+    const report = await check(options, adminFiles, clock);
+    if (report !== undefined) reports.push({ ...report, files: adminFiles.paths });
   }
   return reports;
 }

@@ -59,6 +59,7 @@ import { StandaloneLeases } from '../accounts/local-leases.js';
 import { isOwnInstitutionUser } from '../accounts/own-users.js';
 import { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import type { FileSourceCatalog } from '../data/file-sources/catalog.js';
+import { AdminFiles } from '../formats/admin-files.js';
 import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
@@ -121,6 +122,7 @@ export interface NodeCore {
   /** The current option values. Live options are updated in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
+  adminFiles: AdminFiles;
   runtime: Omit<Required<NodeSystemInterfaces>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch' | 'runDuckDb'> &
     Pick<NodeSystemInterfaces, 'hasher' | 'referenceDisk' | 'fetch' | 'runDuckDb'>;
   folder: DataFolder;
@@ -238,7 +240,17 @@ export async function openNodeCore(
       });
     const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data, isOwn);
     await lifecycle.start();
-    const core = { ...base, store, lineage, info, ...ownership, ...data, ...accounts, isOwnUser: isOwn };
+    const core = {
+      ...base,
+      store,
+      lineage,
+      info,
+      ...ownership,
+      ...data,
+      ...accounts,
+      isOwnUser: isOwn,
+      adminFiles: new AdminFiles(),
+    };
     return { ...core, fileSourceCatalog: createFileSourceCatalog(core) };
   } catch (error) {
     await lifecycle.stop();

@@ -7,6 +7,7 @@ import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../da
 import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
 import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
 import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
+import type { AdminFiles } from '../formats/admin-files.js';
 import { logConfigProblems } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
 import type { NodeCore } from './core.js';
@@ -46,35 +47,44 @@ export function listOwnFolders(options: NodeOptions): string[] {
 }
 
 /** Returns undefined if neither option is set. */
-export async function readFileSourceConf(options: NodeOptions, nodeFile?: string): Promise<FileSourceConf | undefined> {
+export async function readFileSourceConf(
+  options: NodeOptions,
+  nodeFile?: string,
+  adminFiles?: AdminFiles,
+): Promise<FileSourceConf | undefined> {
   const { 'uploads.fileSourcesConf': file, 'uploads.userFolder': userFolder } = options;
   if (file === null && userFolder === null) return undefined;
   const { loadFileSourceConf } = await import('../data/file-sources/configured/conf-file.js');
   const unprovenNames: FileSourceConfOptions['unprovenNames'] = needsEmailVerification(options, 'user')
     ? ['username']
     : ['username', 'email'];
-  return loadFileSourceConf({
-    ...{ file, userFolder, environment: process.env },
+  const confOptions = {
+    file,
+    userFolder,
+    environment: process.env,
     takenIds: options['uploads.fileSources'].map(({ id }) => id),
     ownPaths: [...listOwnFolders(options), ...(nodeFile === undefined ? [] : [nodeFile])],
     unprovenNames: options.allowRegistration && !options['accounts.providerOnly'] ? unprovenNames : [],
-  });
+  };
+  return loadFileSourceConf(confOptions, undefined, adminFiles);
 }
 
 /** Reads the configuration now, and again whenever it may have changed. */
 export async function followFileSourceConf(core: NodeCore): Promise<void> {
   const { options, live, log, fileSourceCatalog: catalog } = core;
   const { logger, sources } = core.runtime;
-  const prepare = async (next: NodeOptions) => {
-    const conf =
-      (await readFileSourceConf({ ...next, dataFolder: core.folder.path }, sources.file)) ?? EMPTY_SOURCE_CONF;
-    return () => {
-      catalog.conf = conf;
-      live.recompute();
-      logConfigProblems(logger, conf.problems);
-      return registerKnownUsers(core);
-    };
-  };
+  const prepare = (next: NodeOptions) =>
+    core.adminFiles.prepareChange(async (adminFiles) => {
+      const conf =
+        (await readFileSourceConf({ ...next, dataFolder: core.folder.path }, sources.file, adminFiles)) ??
+        EMPTY_SOURCE_CONF;
+      return () => {
+        catalog.conf = conf;
+        live.recompute();
+        logConfigProblems(logger, conf.problems);
+        return registerKnownUsers(core);
+      };
+    });
   await (await prepare(options))();
   live.prepare(CONF_OPTIONS, prepare);
   // A name must be registered before its account gives it up, even if the user has never opened a source.

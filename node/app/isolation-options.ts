@@ -13,7 +13,7 @@ interface IsolationSources {
   folder: Pick<NodeCore['folder'], 'path' | 'file'>;
   runtime: Pick<NodeCore['runtime'], 'sources'>;
   /** Programs written against earlier releases omit it. */
-  fileSourceCatalog?: Pick<NodeCore['fileSourceCatalog'], 'conf' | 'exposedFolders'>;
+  fileSourceCatalog?: Pick<NodeCore['fileSourceCatalog'], 'exposedFolders'>;
 }
 
 export function getJobIsolationOptions(sources: IsolationSources): JobIsolationOptions {
@@ -42,12 +42,6 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     options['storage.sharedFolder'],
     prepareFallbackSocketFolder(folder.path),
     runtime.sources.file,
-    // Job routing files may contain passwords for some tools.
-    options['jobs.conf'],
-    options['jobs.tpv'],
-    catalog?.conf.secretFiles,
-    options['accounts.authConf'],
-    options['uploads.fileSourceTemplates'],
     findSecretFiles(options),
     listSystemPathsHiddenFromJobs(process.env),
   ];
@@ -66,32 +60,6 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     },
     added: { read: options['jobs.readable'], write: options['jobs.writable'], hidden: options['jobs.hidden'] },
   };
-}
-
-/**
- * Returns a function that lists the client keys that auth_conf.xml names, or has named since the start. It reads the
- * file by itself, because jobs start before the LDAP service does.
- */
-export async function followLdapKeyFiles({
-  options,
-  live,
-}: Pick<NodeCore, 'options' | 'live'>): Promise<() => string[]> {
-  const keyFiles = new Set(await readLdapKeyFiles(options['accounts.authConf']));
-  live.prepare(['accounts.authConf'], async (next) => {
-    const files = await readLdapKeyFiles(next['accounts.authConf']);
-    return () => {
-      for (const file of files) keyFiles.add(file);
-    };
-  });
-  return () => [...keyFiles];
-}
-
-async function readLdapKeyFiles(file: string | null): Promise<string[]> {
-  if (!file) return [];
-  const { readAuthConf } = await import('../accounts/ldap/auth-conf.js');
-  // The LDAP service rejects a file that cannot be read, and says why.
-  const conf = await readAuthConf(file).catch(() => undefined);
-  return conf?.authenticators.flatMap(({ directory }) => directory?.keyFiles ?? []) ?? [];
 }
 
 function getSiblingLibraryFolders(programFolder: string): string[] {

@@ -3,6 +3,7 @@ import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { AdminFiles } from '../formats/admin-files.js';
 import { logConfigProblems } from '../formats/config-problems.js';
 import type { JobManagerOptions, ReloadableJobSettings } from '../jobs/manager.js';
 import { ROUTING_DOWNLOAD_ENTITY } from '../jobs/routing/download.js';
@@ -41,10 +42,10 @@ export function getJobLimits(options: NodeOptions) {
 /** Loads the job routing rules from their files. Throws if a file is entirely unusable. */
 export async function loadJobRules(
   options: NodeOptions,
-  node?: { clock: Clock; dataFolder: string },
+  node?: { clock: Clock; dataFolder: string; adminFiles: AdminFiles },
 ): Promise<ReloadableJobSettings> {
   const { coresPerJob: cores, walltimeMs } = getJobLimits(options);
-  const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
+  const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'], adminFiles: node?.adminFiles };
   const downloads = node && {
     clock: node.clock,
     privateHosts: options['uploads.privateHosts'],

@@ -21,7 +21,7 @@ import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 import type { FetchAccountBlob } from './data-services.js';
-import { followLdapKeyFiles, getJobIsolationOptions } from './isolation-options.js';
+import { getJobIsolationOptions } from './isolation-options.js';
 import { getJobLimits, loadJobRules, logJobRoutingProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
 
@@ -57,14 +57,14 @@ export async function createJobManager(
         executor: pool,
         coordinator: () => membership.record?.coordinator,
         storageFolders: () => blobs.folders?.hiddenPaths ?? [],
-        secretFiles: await followLdapKeyFiles(core),
+        secretFiles: () => core.adminFiles.paths,
         clock,
         log: logger,
       },
       live.follow(() => getJobIsolationOptions(core)),
     ),
   );
-  const rules = await loadJobRules(options, { clock, dataFolder: folder.path });
+  const rules = await loadJobRules(options, { clock, dataFolder: folder.path, adminFiles: core.adminFiles });
   logJobRoutingProblems(logger, rules);
   const sharedFolder = options['storage.sharedFolder'];
   return lifecycle.add(

@@ -29,16 +29,18 @@ interface ReconfigurableServices {
 }
 
 export function registerOptionChangeHandlers(
-  { live, folder, blobs, runtime, audit }: NodeCore,
+  { live, folder, blobs, runtime, audit, adminFiles }: NodeCore,
   parts: ReconfigurableServices,
 ): void {
-  live.prepare(JOB_LIMIT_AND_ROUTING_OPTION_NAMES, async (next) => {
-    const rules = await loadJobRules(next, { clock: runtime.clock, dataFolder: folder.path });
-    return () => {
-      logJobRoutingProblems(runtime.logger, rules);
-      parts.jobs.reconfigure(rules);
-    };
-  });
+  live.prepare(JOB_LIMIT_AND_ROUTING_OPTION_NAMES, (next) =>
+    adminFiles.prepareChange(async (pending) => {
+      const rules = await loadJobRules(next, { clock: runtime.clock, dataFolder: folder.path, adminFiles: pending });
+      return () => {
+        logJobRoutingProblems(runtime.logger, rules);
+        parts.jobs.reconfigure(rules);
+      };
+    }),
+  );
   live.prepare(['uploads.fileSources'], async (next) => {
     for (const own of [folder.path, next['storage.sharedFolder'], ...(blobs.folders?.paths ?? [])]) {
       if (own !== null) await rejectDataFolderOverlap(next['uploads.fileSources'], own);

@@ -3,17 +3,18 @@ import { InstitutionKeys } from '../accounts/institution/institution-keys.js';
 import type { FileSourceTemplate } from '../data/file-sources/own/template.js';
 import { UserSources } from '../data/file-sources/own/user-sources.js';
 import { checkFileSource, forgetHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
+import type { AdminFiles } from '../formats/admin-files.js';
 import { logConfigProblems } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
 import type { NodeCore } from './core.js';
 import { listOwnFolders, registerKnownUsers } from './file-source-catalog.js';
 
 /** Returns undefined if no file is configured. */
-async function loadSourceTemplates(options: NodeOptions) {
+async function loadSourceTemplates(options: NodeOptions, adminFiles: AdminFiles) {
   const file = options['uploads.fileSourceTemplates'];
   if (file === null) return undefined;
   const { readTemplateFile } = await import('../data/file-sources/own/template-file.js');
-  return readTemplateFile(file, process.env);
+  return readTemplateFile(file, process.env, adminFiles);
 }
 
 export async function createUserSourceServices(core: NodeCore) {
@@ -40,17 +41,18 @@ export async function createUserSourceServices(core: NodeCore) {
   };
   live.follow(offerTemplates);
   core.fileSourceCatalog.useProvider(userSources.resolver);
-  const prepare = async (next: NodeOptions) => {
-    const loaded = await loadSourceTemplates(next);
-    return () => {
-      logConfigProblems(logger, loaded?.problems ?? []);
-      fromFile = loaded?.templates ?? [];
-      offerTemplates();
-      // Jobs must not see the templates' folders.
-      live.recompute();
-      return registerKnownUsers(core);
-    };
-  };
+  const prepare = (next: NodeOptions) =>
+    core.adminFiles.prepareChange(async (adminFiles) => {
+      const loaded = await loadSourceTemplates(next, adminFiles);
+      return () => {
+        logConfigProblems(logger, loaded?.problems ?? []);
+        fromFile = loaded?.templates ?? [];
+        offerTemplates();
+        // Jobs must not see the templates' folders.
+        live.recompute();
+        return registerKnownUsers(core);
+      };
+    });
   await (await prepare(options))();
   live.prepare(['uploads.fileSourceTemplates'], prepare);
   return { userSources, institutionKeys };

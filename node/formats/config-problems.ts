@@ -3,6 +3,7 @@
  * collects them here, so that `config validate` and the log name them in the same way.
  */
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { findClosestName } from '../../protocol/runtime/text/near-miss.js';
 
 const PROBLEMS_LOGGED_MAX = 20;
 
@@ -34,6 +35,14 @@ export function formatConfigProblem(problem: ConfigFilePlace & { message: string
 
 export function formatIgnoredKeys(names: readonly string[]): string {
   return `Not supported and ignored: ${names.join(', ')}.`;
+}
+
+/** Returns the known key that a written one stands for, despite a typo, its case, its separators or its word order. */
+export function findMeantKey(written: string, known: readonly string[]): string | undefined {
+  const toWords = (key: string) => key.toLowerCase().split(/[^a-z0-9]+/);
+  const isClose = (a: string[], b: string[]) => findClosestName(a.join(''), [b.join('')]) !== undefined;
+  const words = toWords(written);
+  return known.find((key) => isClose(words, toWords(key)) || isClose(words.toSorted(), toWords(key).toSorted()));
 }
 
 export class ConfigProblemCollector {

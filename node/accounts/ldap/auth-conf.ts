@@ -1,12 +1,11 @@
-/**
- * This folder signs users in through LDAP and Active Directory, as Galaxy's auth_conf.xml describes.
- *
- * This file reads that file. An authenticator that cannot be followed signs nobody in, and still keeps out the users
- * whom it might have kept out.
- */
-import { readFile, stat } from 'node:fs/promises';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import { type ConfigFilePlace, type ConfigFileProblem, ConfigProblemCollector } from '../../formats/config-problems.js';
+import { AdminFiles } from '../../formats/admin-files.js';
+import {
+  type ConfigFilePlace,
+  type ConfigFileProblem,
+  ConfigProblemCollector,
+  findMeantKey,
+} from '../../formats/config-problems.js';
 import {
   childElement,
   childElements,
@@ -35,6 +34,8 @@ export interface Authenticator {
 export interface AuthConf {
   authenticators: Authenticator[];
   problems: ConfigFileProblem[];
+  /** The first error with which the file cannot take effect. A misspelt restriction only closes its authenticator. */
+  fatal: ConfigFileProblem | undefined;
 }
 
 /** The elements under `<options>`. Those that are never read are reported as having no effect. */
@@ -66,33 +67,47 @@ export class AuthenticatorOptions {
     return parseXmlBoolean(this.text(name), false);
   }
 
+  setDefault(name: string, text: string): void {
+    if (!this.texts.has(name)) this.texts.set(name, text);
+  }
+
   listUnread(): string[] {
     return [...this.unread];
   }
 }
 
 const LDAP_TYPES = ['ldap', 'ldap3', 'activedirectory'];
-const FILE_BYTES_MAX = 2 ** 20;
+/** The options without which more people would get in, or their passwords would travel unencrypted. */
+const RESTRICTING_OPTIONS = ['search-memberof-filter', 'search-filter', 'search-fields', 'start-tls', 'allow-register'];
 
 /** @throws `ldap/bad-conf` */
-export async function readAuthConf(file: string): Promise<AuthConf> {
+export async function readAuthConf(file: string, adminFiles = new AdminFiles()): Promise<AuthConf> {
   try {
-    const stats = await stat(file);
-    if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw new Error('it is not a regular file of at most 1 MB');
-    const root = parseXml(await readFile(file), file);
+    const root = parseXml(await adminFiles.readBytes(file), file);
     if (root.name !== 'auth') throw new Error('its root element is not <auth>');
+    for (const keyFile of childElements(root).flatMap(listKeyFiles)) adminFiles.record(keyFile);
     return parseAuthConf(root, file);
   } catch (cause) {
     throw ldapErrors('bad-conf', { file, reason: getErrorMessage(cause).replace(/\.$/, '') }, { cause });
   }
 }
 
+/** Lists an authenticator's client keys, whether or not it can be followed. */
+function listKeyFiles(authenticator: XmlElement): string[] {
+  const pairs = childElements(childElement(authenticator, 'options'), 'ldap-options').flatMap((one) =>
+    elementText(one).split(','),
+  );
+  return pairs.flatMap((pair) => /^OPT_X_TLS_KEYFILE\s*=\s*(.+)$/.exec(pair.trim())?.[1] ?? []);
+}
+
 export function parseAuthConf(root: XmlElement, file: string): AuthConf {
   const problems = new ConfigProblemCollector();
+  const misspellings = new ConfigProblemCollector();
   const authenticators = childElements(root).map((element, index) => {
     const type = elementText(childElement(element, 'type')).trim();
     const place = { file, line: element.line, entity: `authenticator ${index + 1} (${type || 'no type'})` };
-    return readAuthenticator(element, type, place, problems);
+    const authenticator = readAuthenticator(element, type, place, problems);
+    return closeIfMisspelt(authenticator, element, (message) => misspellings.add('error', place, message));
   });
   if (authenticators.length === 0)
     problems.add(
@@ -100,7 +115,43 @@ export function parseAuthConf(root: XmlElement, file: string): AuthConf {
       { file, entity: '<auth>' },
       'It has no authenticator, so no user of this institution can use a password.',
     );
-  return { authenticators, problems: problems.list() };
+  const fatal = problems.list().find(({ level }) => level === 'error');
+  return { authenticators, problems: [...problems.list(), ...misspellings.list()], fatal };
+}
+
+/** Finds the elements that look like a restriction, but are misspelt or in the wrong place. */
+function findMisspellings(authenticator: XmlElement): { written: XmlElement; meant: string }[] {
+  const unknown = [
+    ...childElements(authenticator).filter(({ name }) => name !== 'filter'),
+    ...childElements(childElement(authenticator, 'options')).filter(({ name }) => !RESTRICTING_OPTIONS.includes(name)),
+  ];
+  return unknown.flatMap((written) => {
+    const meant = /member.?of/i.test(written.name)
+      ? 'search-memberof-filter'
+      : findMeantKey(written.name, ['filter', ...RESTRICTING_OPTIONS]);
+    return meant === undefined ? [] : { written, meant };
+  });
+}
+
+/** Closes what a misspelt restriction was meant to guard, because ignoring it would let everybody in. */
+function closeIfMisspelt(
+  authenticator: Authenticator,
+  element: XmlElement,
+  report: (message: string) => void,
+): Authenticator {
+  const closed = { ...authenticator };
+  for (const { written, meant } of findMisspellings(element)) {
+    const closesSignUp = meant === 'allow-register' || (meant === 'filter' && closed.kind === 'local');
+    if (closesSignUp) closed.allowsRegistration = false;
+    else if (closed.directory) closed.directory = { ...closed.directory, isClosed: true };
+    else continue;
+    const effect = closesSignUp ? 'nobody can register' : 'this directory signs nobody in';
+    const parent = meant === 'filter' ? 'authenticator' : 'options';
+    report(
+      `<${written.name}> looks like a restriction but is unknown there, so ${effect}. Write <${meant}> directly inside <${parent}>.`,
+    );
+  }
+  return closed;
 }
 
 function readAuthenticator(
@@ -112,6 +163,9 @@ function readAuthenticator(
   const options = new AuthenticatorOptions(childElement(element, 'options'), (level, message) => {
     problems.add(level, place, message);
   });
+  // Without these two, the other options would be invalid, and the node would not start.
+  for (const { written, meant } of findMisspellings(element))
+    if (meant === 'search-filter' || meant === 'search-fields') options.setDefault(meant, elementText(written));
   const source = elementText(childElement(element, 'filter')).trim();
   // In Galaxy, an empty <filter> evaluates to None.
   const filter = childElement(element, 'filter') ? parseAuthFilter(source || 'False') : () => true;

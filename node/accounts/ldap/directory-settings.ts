@@ -16,8 +16,8 @@ export interface LdapSettings {
   /** Tried in order. */
   servers: { url: string; usesStartTls: boolean }[];
   tls: Pick<ConnectionOptions, 'ca' | 'cert' | 'key'>;
-  /** The files with a client certificate's key, which jobs must not read. */
-  keyFiles: string[];
+  /** Whether nobody may sign in, because a restriction is misspelt. Those who have signed in are still checked. */
+  isClosed?: boolean;
   timeoutMs: number;
   /** Absent if users bind without being searched first. */
   search?: { base: string; filter: string; user: string | undefined; password: string };
@@ -138,10 +138,9 @@ function readServers(options: AuthenticatorOptions, text: string, type: string):
   });
 }
 
-function readConnectionOptions(options: AuthenticatorOptions): Pick<LdapSettings, 'tls' | 'keyFiles' | 'timeoutMs'> {
+function readConnectionOptions(options: AuthenticatorOptions): Pick<LdapSettings, 'tls' | 'timeoutMs'> {
   const tls: LdapSettings['tls'] = {};
   const authorities: string[] = [];
-  const keyFiles: string[] = [];
   const ignored: string[] = [];
   let seconds = TIMEOUT_SECONDS;
   for (const pair of options.text('ldap-options')?.split(',') ?? []) {
@@ -151,10 +150,8 @@ function readConnectionOptions(options: AuthenticatorOptions): Pick<LdapSettings
       else if (name === 'OPT_X_TLS_CACERTDIR')
         authorities.push(...requireCertificates(readdirSync(value).map((file) => join(value, file))));
       else if (name === 'OPT_X_TLS_CERTFILE') tls.cert = readFileSync(value);
-      else if (name === 'OPT_X_TLS_KEYFILE') {
-        tls.key = readFileSync(value);
-        keyFiles.push(value);
-      } else if (/^OPT_(NETWORK_)?TIMEOUT$/.test(name) && Number(value) > 0)
+      else if (name === 'OPT_X_TLS_KEYFILE') tls.key = readFileSync(value);
+      else if (/^OPT_(NETWORK_)?TIMEOUT$/.test(name) && Number(value) > 0)
         seconds = Math.min(Number(value), TIMEOUT_SECONDS_MAX);
       else if (name !== 'OPT_X_TLS_REQUIRE_CERT') ignored.push(`${name} in ldap-options`);
       else if (!/_(DEMAND|HARD)$/.test(value))
@@ -167,7 +164,7 @@ function readConnectionOptions(options: AuthenticatorOptions): Pick<LdapSettings
     }
   }
   if (ignored.length > 0) options.report('note', formatIgnoredKeys(ignored));
-  return { tls: authorities.length > 0 ? { ...tls, ca: authorities } : tls, keyFiles, timeoutMs: seconds * 1000 };
+  return { tls: authorities.length > 0 ? { ...tls, ca: authorities } : tls, timeoutMs: seconds * 1000 };
 }
 
 function requireCertificates(files: string[]): string[] {

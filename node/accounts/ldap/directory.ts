@@ -42,10 +42,11 @@ export class LdapDirectory {
 
   /**
    * Checks a password. `rejected` means that the name is, or may be, in the directory.
-   * @throws `ldap/away`, `ldap/ambiguous`
+   * @throws `ldap/away`, `ldap/ambiguous`, `ldap/closed`
    */
-  authenticate(names: LoginNames, password: string): Promise<LdapPerson | 'unknown' | 'rejected'> {
+  async authenticate(names: LoginNames, password: string): Promise<LdapPerson | 'unknown' | 'rejected'> {
     const { settings } = this;
+    if (settings.isClosed) throw ldapErrors('closed');
     return LdapConnection.use(this.deps, settings, async (connection) => {
       // If the password is checked for one name, the other name must not find another person's entry.
       const [bound] = listNameFields(settings.bind.user);

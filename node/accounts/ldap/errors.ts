@@ -12,6 +12,11 @@ export const ldapErrors = defineErrors('ldap', {
     say: "The institution's directory cannot be used at the moment: {reason}.",
     mend: 'Try again later, or tell the administrator. Existing sessions and API keys keep working.',
   },
+  closed: {
+    kind: 'unavailable',
+    say: "Sign-in through the institution's directory is closed, because a restriction in its configuration is misspelt.",
+    mend: 'Tell the administrator, who finds it with `galaxy-node config validate`. Existing sessions and API keys keep working.',
+  },
   ambiguous: {
     kind: 'forbidden',
     say: "Several entries of the institution's directory match this name, so it cannot be used to sign in.",

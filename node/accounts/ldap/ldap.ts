@@ -1,8 +1,9 @@
 /** Puts `accounts.authConf` into effect, and repeats the check of its users. Loads the LDAP code only if it is set. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { AdminFiles } from '../../formats/admin-files.js';
 import { logConfigProblems } from '../../formats/config-problems.js';
 import type { Accounts } from '../accounts.js';
 import type { LdapAuthenticators, LdapAuthenticatorsDeps } from './authenticators.js';
@@ -17,7 +18,7 @@ export interface LdapServiceDeps extends Pick<LdapCheckDeps, 'namesOf' | 'log'> 
 /** A member needs its network to reach the users whose home is another node. */
 const FIRST_CHECK_MS = 10_000;
 
-export class LdapService implements LifecycleService {
+export class LdapService {
   /** What the last check could not do, for the node's health. */
   problems: readonly string[] = [];
   private chain: LdapAuthenticators | undefined;
@@ -28,14 +29,10 @@ export class LdapService implements LifecycleService {
 
   constructor(
     private readonly deps: LdapServiceDeps,
-    private readonly options: { 'accounts.authConf': string | null; 'accounts.recheckSeconds': number },
+    private readonly options: { 'accounts.recheckSeconds': number },
   ) {
     this.background = new BackgroundTasks(deps);
     this.wakeup = new WakeupSignal(deps.clock);
-  }
-
-  async start(): Promise<void> {
-    (await this.prepare(this.options['accounts.authConf']))();
   }
 
   stop(): Promise<void> {
@@ -46,17 +43,16 @@ export class LdapService implements LifecycleService {
    * Reads the file, and returns a function that puts it into effect.
    * @throws `ldap/bad-conf`
    */
-  async prepare(file: string | null): Promise<() => void> {
+  async prepare(file: string | null, adminFiles: AdminFiles): Promise<() => void> {
     if (file === null) return () => this.use(undefined);
     const [{ readAuthConf }, { LdapAuthenticators }] = await Promise.all([
       import('./auth-conf.js'),
       import('./authenticators.js'),
     ]);
-    const { authenticators, problems } = await readAuthConf(file);
+    const { authenticators, problems, fatal } = await readAuthConf(file, adminFiles);
     // A running node keeps the rules that work, rather than lock its users out.
-    const error = problems.find(({ level }) => level === 'error');
-    if (error !== undefined)
-      throw ldapErrors('bad-conf', { file, reason: `${error.entity}: ${error.message.replace(/\.$/, '')}` });
+    if (fatal !== undefined)
+      throw ldapErrors('bad-conf', { file, reason: `${fatal.entity}: ${fatal.message.replace(/\.$/, '')}` });
     return () => {
       logConfigProblems(this.deps.log, problems);
       this.use(new LdapAuthenticators(this.deps, authenticators));

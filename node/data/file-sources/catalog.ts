@@ -56,13 +56,12 @@ export interface FileSourceConf {
   sources: readonly ConfiguredSource[];
   /** The entries that users fill in, as templates for their own sources. */
   templates: readonly FileSourceTemplate[];
-  secretFiles: readonly string[];
   /** The local folders of the entries that are left out. A mistake must not show them to jobs. */
   closedFolders?: readonly string[];
   problems: readonly ConfigFileProblem[];
 }
 
-export const EMPTY_SOURCE_CONF: FileSourceConf = { sources: [], templates: [], secretFiles: [], problems: [] };
+export const EMPTY_SOURCE_CONF: FileSourceConf = { sources: [], templates: [], problems: [] };
 
 /** The sources that users add themselves. Their `uriRoot` is `gxuserfiles://UUID`. */
 export interface UserFileSourceProvider {

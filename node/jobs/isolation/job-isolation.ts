@@ -56,7 +56,7 @@ export interface JobIsolationDeps {
   coordinator(): string | undefined;
   /** The added storage folders, which change while the node runs. */
   storageFolders?(): readonly string[];
-  /** The secret files that a configuration file names, which change with a reload. */
+  /** The administrator's files, to which a reload can add. */
   secretFiles?(): readonly string[];
   clock: Clock;
   log: Pick<Logger, 'warn'>;

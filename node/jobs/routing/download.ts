@@ -6,9 +6,10 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { ADMIN_FILE_BYTES_MAX } from '../../formats/admin-files.js';
 import { fetchText } from '../../remote/text.js';
 import type { JobRoutingProblemCollector } from './problems.js';
-import { type JobRoutingYamlSource, parseJobRoutingYaml, ROUTING_FILE_BYTES_MAX } from './source.js';
+import { type JobRoutingYamlSource, parseJobRoutingYaml } from './source.js';
 
 const DOWNLOAD_MS = 15_000;
 /** The `entity` of the problem that reports a failed download. */
@@ -42,7 +43,7 @@ export async function downloadRoutingFile(
   const name = `${createHash('sha256').update(url).digest('hex')}.yml`;
   try {
     const text = await runWithTimeout(clock, DOWNLOAD_MS, undefined, (signal) =>
-      fetchText({ clock }, { url }, { privateHosts, bytesMax: ROUTING_FILE_BYTES_MAX, signal, checkUrl }),
+      fetchText({ clock }, { url }, { privateHosts, bytesMax: ADMIN_FILE_BYTES_MAX, signal, checkUrl }),
     );
     const source = parseJobRoutingYaml(file, text);
     if (!['global', 'tools', 'users', 'roles', 'destinations'].some((key) => key in source.data))

@@ -1,6 +1,7 @@
 /** Converts Galaxy's job_conf.xml to the structure of job_conf.yml, which the rest of this folder reads. */
 import { dirname } from 'node:path';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import type { AdminFiles } from '../../formats/admin-files.js';
 import { expandMacros } from '../../toolbox/wrapper/macros.js';
 import {
   createHashedSourceFile,
@@ -35,6 +36,7 @@ export async function readJobConfXml(
   text: string,
   variables: JobConfXmlVariables,
   problems: JobRoutingProblemCollector,
+  adminFiles: AdminFiles,
 ): Promise<JobRoutingYamlSource> {
   let root: XmlElement;
   try {
@@ -43,6 +45,7 @@ export async function readJobConfXml(
     const wrapper = createHashedSourceFile(file, Buffer.from(text));
     const sources: ToolWrapperSourceFiles = { wrapper, imports: new Map(), absent: [] };
     await readToolMacroImports(written, sources, dirname(dirname(file)), new ToolXmlFileReadCache());
+    for (const { path } of sources.imports.values()) adminFiles.record(path);
     root = expandMacros(written, createImportResolver(sources)).root;
   } catch (cause) {
     throw jobRoutingErrors('malformed', { file, reason: getErrorMessage(cause).replace(/\.$/, '') }, { cause });

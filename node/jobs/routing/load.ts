@@ -1,30 +1,24 @@
 /** Loads the routing files. */
 
 import { existsSync } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { detectEncodingAndDecode } from '../../../protocol/runtime/text/text-file.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { AdminFiles } from '../../formats/admin-files.js';
 import { downloadRoutingFile, type RoutingDownloadSettings } from './download.js';
 import { type JobConfEnvironment, readJobConf } from './job-conf.js';
 import { type JobConfXmlVariables, readJobConfXml } from './job-conf-xml.js';
 import { compileJobRouting, isUrlString } from './plan.js';
 import { JobRoutingProblemCollector, jobRoutingErrors } from './problems.js';
 import { JobRoutingRules } from './routing.js';
-import {
-  getYamlSection,
-  isMapping,
-  type JobRoutingYamlSource,
-  parseJobRoutingYaml,
-  ROUTING_FILE_BYTES_MAX,
-} from './source.js';
+import { getYamlSection, isMapping, type JobRoutingYamlSource, parseJobRoutingYaml } from './source.js';
 import type { JobRoutingDefaults } from './types.js';
 
 /** Loads job_conf and the TPV files. Throws if a file is unusable, and reports all other errors in `problems`. */
 export async function loadRouting(
-  options: { jobConf: string | null; tpv: readonly string[] },
+  options: { jobConf: string | null; tpv: readonly string[]; adminFiles?: AdminFiles },
   defaults: JobRoutingDefaults,
   downloads?: RoutingDownloadSettings,
-  readText = readRoutingFileText,
+  readText = (file: string) => readRoutingFileText(file, options.adminFiles),
 ): Promise<JobRoutingRules> {
   if (options.jobConf === null && options.tpv.length === 0) return JobRoutingRules.none(defaults);
   const problems = new JobRoutingProblemCollector();
@@ -37,6 +31,7 @@ export async function loadRouting(
           await readText(options.jobConf),
           { environ: process.env, config: {} },
           problems,
+          options.adminFiles,
         );
   const conf = readJobConf(source, problems);
   const dispatchers = new Map<JobConfEnvironment, JobRoutingYamlSource[]>();
@@ -65,8 +60,9 @@ export async function parseJobConf(
   text: string,
   variables: JobConfXmlVariables,
   problems: JobRoutingProblemCollector,
+  adminFiles = new AdminFiles(),
 ): Promise<JobRoutingYamlSource> {
-  if (text.trimStart().startsWith('<')) return readJobConfXml(file, text, variables, problems);
+  if (text.trimStart().startsWith('<')) return readJobConfXml(file, text, variables, problems, adminFiles);
   const source = parseJobRoutingYaml(file, text);
   if (!isMapping(source.data.galaxy)) return source;
   if (isMapping(source.data.galaxy.job_config)) return getYamlSection(getYamlSection(source, 'galaxy'), 'job_config');
@@ -80,17 +76,10 @@ function resolveConfigPath(jobConf: string, file: string): string {
 }
 
 /** @throws `routing/unreadable` */
-export async function readRoutingFileText(file: string): Promise<string> {
+export async function readRoutingFileText(file: string, adminFiles = new AdminFiles()): Promise<string> {
   const refuse = (reason: string, cause?: unknown) => jobRoutingErrors('unreadable', { file, reason }, { cause });
-  const failed = (cause: NodeJS.ErrnoException) => {
-    throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
-  };
   if (isUrlString(file)) throw refuse('only tpv_config_files in job_conf may contain URLs');
-  const found = await stat(file).catch(failed);
-  // Reading a pipe could block forever.
-  if (!found.isFile()) throw refuse('it is not a regular file');
-  if (found.size > ROUTING_FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
-  const decoded = detectEncodingAndDecode(await readFile(file).catch(failed));
-  if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
-  return decoded.text;
+  return adminFiles.readText(file).catch((cause: unknown) => {
+    throw refuse(getErrorMessage(cause), cause);
+  });
 }

@@ -1,8 +1,8 @@
 /** A parsed YAML routing file, with the line number of each value. */
 
-import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument, Scalar, stringify } from 'yaml';
+import { isMap, isNode, isScalar, isSeq, type Pair, Scalar, stringify } from 'yaml';
 import { z } from 'zod';
-import { getErrorMessage } from '../../../protocol/runtime/errors.js';
+import { parseAdminYaml } from '../../formats/admin-files.js';
 import { type JobRoutingFileLocation, jobRoutingErrors } from './problems.js';
 
 type Path = readonly (string | number)[];
@@ -14,10 +14,6 @@ export interface JobRoutingYamlSource {
   place(entity: string, ...path: Path): JobRoutingFileLocation;
 }
 
-export const ROUTING_FILE_BYTES_MAX = 16 * 2 ** 20;
-/** Maximum number of YAML aliases. Real files use hundreds; the limit prevents exponential expansion. */
-const ALIASES_MAX = 10_000;
-
 export function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
@@ -25,16 +21,8 @@ export function isMapping(value: unknown): value is Record<string, unknown> {
 export function parseJobRoutingYaml(file: string, text: string): JobRoutingYamlSource {
   const refuse = (reason: string) => jobRoutingErrors('malformed', { file, reason });
   if (text.trimStart().startsWith('<')) throw refuse('it is XML, and only YAML is supported');
-  const lineCounter = new LineCounter();
-  const document = parseDocument(text, { lineCounter, merge: true, uniqueKeys: false, intAsBigInt: true });
-  const [error] = document.errors;
-  if (error) throw refuse(error.message.replace(/:?\n[\s\S]*/, ''));
-  let data: unknown;
-  try {
-    data = document.toJS({ maxAliasCount: ALIASES_MAX }) ?? {};
-  } catch (cause) {
-    throw refuse(getErrorMessage(cause));
-  }
+  const parsed = parseAdminYaml(text, 'python', refuse);
+  const data = parsed.data ?? {};
   if (!isMapping(data)) throw refuse('its top level is not a YAML mapping');
 
   // Without an index, finding the lines of thousands of tools would be quadratic.
@@ -48,14 +36,14 @@ export function parseJobRoutingYaml(file: string, text: string): JobRoutingYamlS
     return indexes.get(node)?.get(String(key));
   };
   const place = (entity: string, ...path: Path): JobRoutingFileLocation => {
-    let node: unknown = document.contents;
+    let node: unknown = parsed.root;
     let offset: number | undefined;
     for (const key of path) {
       const found = step(node, key);
       if (isNode(found?.key)) offset = found.key.range?.[0];
       node = found?.value;
     }
-    return offset === undefined ? { file, entity } : { file, line: lineCounter.linePos(offset).line, entity };
+    return offset === undefined ? { file, entity } : { file, line: parsed.getLine(offset), entity };
   };
   return { file, data, place };
 }

@@ -41,6 +41,7 @@ export const NODE_E2E_FILES = [
   'data-in',
   'every-route',
   'galaxy-tool-test',
+  'hidden-configuration',
   'input-limits',
   'interactive',
   'large-uploads',

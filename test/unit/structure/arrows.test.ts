@@ -181,6 +181,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'bin/',
       'node/data/file-sources/configured/conf-file.ts',
       'node/data/tours/tour.ts',
+      'node/formats/admin-files.ts',
       'node/import/accounts/user-mapping.ts',
       'node/import/files/store-config.ts',
       'node/import/setup/file-sources.ts',
@@ -260,12 +261,12 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     [
       'node/api/users/favorites.ts',
       'node/data/bulk/changes.ts',
-      'node/data/file-sources/configured/conf-file.ts',
       'node/data/file-sources/configured/name-registry.ts',
       // These parse rclone's output and the node's own records.
       'node/data/file-sources/rclone/rclone-process.ts',
       'node/data/file-sources/rclone/rclone-reader.ts',
       'node/data/file-sources/transfer-record.ts',
+      'node/formats/admin-files.ts',
       'node/formats/datatypes/sniffing/sample.ts',
       'node/formats/datatypes/upload-warnings.ts',
       'node/jobs/rules/discovered-format.ts',

@@ -1,7 +1,7 @@
-/** Turns one entry of file_sources_conf.yml into a source that can be built for each user. */
-import { readFile } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
-import { isDomainError } from '../../../../protocol/runtime/errors.js';
+import { getErrorMessage, isDomainError } from '../../../../protocol/runtime/errors.js';
+import type { AdminFiles } from '../../../formats/admin-files.js';
+import { findMeantKey } from '../../../formats/config-problems.js';
 import type { ConfiguredSource } from '../catalog.js';
 import { type FileSource, SOURCE_ID_PATTERN } from '../file-sources.js';
 import type { FileSourceTemplate } from '../own/template.js';
@@ -22,8 +22,7 @@ import { CONF_SOURCE_TYPES, type ConfSourceType, type ConfValues, isConfTrue } f
 export interface ConfEntryContext extends ConfTextScope {
   /** The folder at which relative paths start. */
   folder: string;
-  /** Receives the further files that the entry names. They contain secrets. */
-  secretFiles: Set<string>;
+  adminFiles: AdminFiles;
   warn(message: string): void;
   ignoreKeys(keys: string[]): void;
 }
@@ -46,6 +45,7 @@ const COMMON_KEYS = [
 ];
 /** Ignoring a misspelt restriction would open the source to everyone. */
 const RULE_LOOKALIKE = /^(?:requi.*(?:role|group).*|roles?|groups?)$/i;
+const FILE_KEYS = ['pkey', 'config_file', 'remote'];
 const RCLONE_SECRET_FILE =
   /^options\.(?:key|service[_-]account|(?:shared[_-])?credentials|service[_-]principal)[_-]file$/;
 export const SAMPLE_NAMES: SourceUserNames = { id: '0', email: 'name@example.org', username: 'name' };
@@ -79,6 +79,13 @@ function findRuleProblem(entry: ConfEntry): string | undefined {
   for (const [key, rule] of Object.entries(entry)) {
     if (!RULE_KEYS.includes(key)) {
       if (RULE_LOOKALIKE.test(key)) return `"${key}" is unknown. Write ${RULE_KEYS.join(' or ')}.`;
+      // A source is browsable by default, so only "false" restricts it.
+      const meant = findMeantKey(key, [
+        ...RULE_KEYS,
+        'own_users_only',
+        ...(isConfTrue(String(rule)) ? [] : ['browsable']),
+      ]);
+      if (meant !== undefined && meant !== key) return `"${key}" is unknown. Write ${meant}.`;
     } else if (rule !== null && rule !== '' && (typeof rule !== 'string' || parseAccessRule(rule) === undefined)) {
       return `"${key}" must be names joined by and, or, not and parentheses. Put a name with spaces in single quotes.`;
     }
@@ -116,8 +123,6 @@ export async function readConfEntry(
   try {
     if (![...settings.values()].flat().some((part) => typeof part === 'object' && 'preference' in part)) {
       await addFileSettings(settings, context);
-      for (const [key, parts] of settings)
-        if (RCLONE_SECRET_FILE.test(key)) context.secretFiles.add(resolve(renderConfText(parts, {})));
       const source = toConfiguredSource(described, type, settings, context);
       if (source.userFields.length > 0 && isConfTrue(values.prefer_links)) ignored.push('prefer_links');
       if (isConfTrue(values.anon)) ignored.push(...['key', 'secret'].filter((key) => settings.has(key)));
@@ -152,6 +157,30 @@ export async function findEntryFolder(entry: ConfEntry, context: ConfEntryContex
   }
 }
 
+/** Records the secret files that an entry names. They must stay hidden even if the entry cannot be used. */
+export async function recordEntryFiles(entry: ConfEntry, context: ConfEntryContext): Promise<void> {
+  const values = flattenEntry(entry);
+  const settings: Settings = new Map();
+  try {
+    for (const [key, text] of Object.entries(values)) {
+      if (!FILE_KEYS.includes(key) && !RCLONE_SECRET_FILE.test(key)) continue;
+      settings.set(key, isConfTrue(values.disable_templating) ? [text] : parseConfText(key, text, context));
+    }
+    await addFileSettings(settings, context);
+  } catch (error) {
+    // `readConfEntry` reports the problem.
+    if (!(error instanceof ConfEntryError)) throw error;
+  }
+  for (const [key, parts] of settings) {
+    if (RCLONE_SECRET_FILE.test(key) && isFixedText(parts))
+      context.adminFiles.record(resolve(renderConfText(parts, {})));
+  }
+}
+
+function isFixedText(parts: readonly ConfTextPart[]): boolean {
+  return parts.every((part) => typeof part === 'string' || 'variable' in part);
+}
+
 function requireType(name: string | undefined): ConfSourceType {
   if (name === undefined) throw new ConfEntryError('"type" is missing.');
   const type = CONF_SOURCE_TYPES.get(name);
@@ -177,20 +206,17 @@ function readSettings(values: ConfValues, type: ConfSourceType, scope: ConfTextS
 }
 
 /** Replaces the keys that name a file with the file's content, except those that rclone reads itself. */
-async function addFileSettings(settings: Settings, { folder, secretFiles }: ConfEntryContext): Promise<void> {
+async function addFileSettings(settings: Settings, { folder, adminFiles }: ConfEntryContext): Promise<void> {
   const fixed = (key: string) => {
     const parts = settings.get(key);
-    if (listUserFields(parts ?? []).length > 0) throw new ConfEntryError(`"${key}" must be the same for all users.`);
+    if (!isFixedText(parts ?? [])) throw new ConfEntryError(`"${key}" must be the same for all users.`);
     return parts && renderConfText(parts, {});
   };
-  const read = async (key: string, path: string) => {
-    const text = await readFile(resolve(folder, path), 'utf8').catch((error: NodeJS.ErrnoException) => {
-      throw new ConfEntryError(`The file in "${key}" cannot be read (${error.code}).`);
+  const read = (key: string, path: string) =>
+    adminFiles.readText(resolve(folder, path)).catch((error: unknown) => {
+      throw new ConfEntryError(`The file in "${key}" cannot be read: ${getErrorMessage(error)}.`);
     });
-    secretFiles.add(resolve(folder, path));
-    return text;
-  };
-  const [key, file, remote] = ['pkey', 'config_file', 'remote'].map(fixed);
+  const [key, file, remote] = FILE_KEYS.map(fixed);
   if (key !== undefined && !key.includes('PRIVATE KEY')) settings.set('pkey', [await read('pkey', key)]);
   for (const name of settings.keys()) if (name.startsWith('options.')) fixed(name);
   if (file === undefined && remote === undefined) return;

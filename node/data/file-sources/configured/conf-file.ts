@@ -2,10 +2,12 @@
  * This folder reads Galaxy's file_sources_conf.yml, and gives each user the folders that are named after them. This file
  * reads the list of entries. An entry that cannot be used is reported and closed, and the others work.
  */
-import { readFile, realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { isNode, isSeq, LineCounter, parseDocument } from 'yaml';
+import { isNode, isSeq } from 'yaml';
+import { getErrorMessage } from '../../../../protocol/runtime/errors.js';
 import { isInside } from '../../../../protocol/runtime/paths.js';
+import { AdminFiles, parseAdminYaml } from '../../../formats/admin-files.js';
 import { type ConfigFilePlace, ConfigProblemCollector } from '../../../formats/config-problems.js';
 import { fileSourceErrors } from '../../../remote/errors.js';
 import { type ConfiguredSource, type FileSourceConf, namesPrivateRole } from '../catalog.js';
@@ -17,6 +19,7 @@ import {
   describeConfEntry,
   findEntryFolder,
   readConfEntry,
+  recordEntryFiles,
 } from './conf-entry.js';
 import { ConfEntryError, type ConfTextPart, listUserFields, parseConfText } from './conf-text.js';
 
@@ -38,23 +41,25 @@ interface PlacedEntry {
   place: ConfigFilePlace;
 }
 
-const FILE_BYTES_MAX = 4 * 2 ** 20;
 const ENTRIES_MAX = 1000;
-const ALIASES_MAX = 10_000;
 const USER_FOLDER_OPTION = 'uploads.userFolder';
 
 /**
  * Reads the file and the option for users' folders. `text` replaces the file's content.
  * @throws `file-sources/bad-conf` if the file or the option is entirely unusable
  */
-export async function loadFileSourceConf(options: FileSourceConfOptions, text?: string): Promise<FileSourceConf> {
+export async function loadFileSourceConf(
+  options: FileSourceConfOptions,
+  text?: string,
+  adminFiles = new AdminFiles(),
+): Promise<FileSourceConf> {
   const file = options.file === null ? undefined : resolve(options.file);
-  const entries = file === undefined ? [] : parseConfEntries(file, text ?? (await readConfFile(file)));
+  const entries = file === undefined ? [] : parseConfEntries(file, text ?? (await readConfFile(file, adminFiles)));
   const userFolder = parseUserFolder(options);
   const isImplied = userFolder !== undefined && !entries.some(({ entry }) => entry.type === 'gxftp');
   const implied = { entry: { type: 'gxftp' }, place: { file: USER_FOLDER_OPTION, entity: 'the folder of each user' } };
   const problems = new ConfigProblemCollector();
-  const secretFiles = new Set(file === undefined ? [] : [file]);
+  if (file !== undefined) adminFiles.record(file);
   const results: (PlacedEntry & { result: ConfiguredSource | FileSourceTemplate | ConfEntryError })[] = [];
   const taken = new Set(options.takenIds);
   const leftOut: (string | undefined)[] = [];
@@ -62,10 +67,14 @@ export async function loadFileSourceConf(options: FileSourceConfOptions, text?: 
     const { id, uriRoot } = describeConfEntry(entry).identity;
     const names = [id, uriRoot ?? ''].filter(Boolean);
     const context: ConfEntryContext = {
-      ...{ environment: options.environment, userFolder, secretFiles, folder: dirname(file ?? '.') },
+      environment: options.environment,
+      userFolder,
+      adminFiles,
+      folder: dirname(file ?? '.'),
       warn: (message) => problems.add('warning', place, message),
       ignoreKeys: (keys) => problems.addIgnoredKeys(place, keys),
     };
+    await recordEntryFiles(entry, context);
     if (names.some((name) => taken.has(name))) {
       problems.add('error', place, 'An earlier source has the same id, or is of the same stock type. It is left out.');
       leftOut.push(await findEntryFolder(entry, context));
@@ -80,7 +89,7 @@ export async function loadFileSourceConf(options: FileSourceConfOptions, text?: 
     results.push({ entry, place, result });
   }
 
-  const ownPaths = await Promise.all([...options.ownPaths, ...secretFiles].map(findRealPath));
+  const ownPaths = await Promise.all([...options.ownPaths, ...adminFiles.paths].map(findRealPath));
   const conf = { sources: [] as ConfiguredSource[], templates: [] as FileSourceTemplate[] };
   for (const { entry, place, result: read } of results) {
     const result = (await findOverlap(read, ownPaths)) ?? read;
@@ -110,7 +119,7 @@ export async function loadFileSourceConf(options: FileSourceConfOptions, text?: 
     // A folder that contains the node's own, such as the root, would hide what jobs need.
     if (folder !== undefined && (await findOverlap({ folder }, ownPaths)) === undefined) closedFolders.push(folder);
   }
-  return { ...conf, closedFolders, secretFiles: [...secretFiles], problems: problems.list() };
+  return { ...conf, closedFolders, problems: problems.list() };
 }
 
 /** Whether a source without rules contains the folder of one that is restricted or personal. */
@@ -174,13 +183,10 @@ function createUserFolderError({ message }: ConfEntryError) {
   return fileSourceErrors('bad-conf', { file: USER_FOLDER_OPTION, reason: reason.replace(/\.$/, '') });
 }
 
-async function readConfFile(file: string): Promise<string> {
-  const refuse = (reason: string) => fileSourceErrors('bad-conf', { file, reason });
-  const unreadable = ({ code }: NodeJS.ErrnoException) =>
-    Promise.reject(refuse(code === 'ENOENT' ? 'the file does not exist' : `the file cannot be read (${code})`));
-  const stats = await stat(file).catch(unreadable);
-  if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw refuse('it is too large, or not a regular file');
-  return readFile(file, 'utf8').catch(unreadable);
+function readConfFile(file: string, adminFiles: AdminFiles): Promise<string> {
+  return adminFiles.readText(file).catch((cause: unknown) => {
+    throw fileSourceErrors('bad-conf', { file, reason: getErrorMessage(cause) }, { cause });
+  });
 }
 
 /**
@@ -189,25 +195,15 @@ async function readConfFile(file: string): Promise<string> {
  */
 export function parseConfEntries(file: string, text: string): PlacedEntry[] {
   const refuse = (reason: string) => fileSourceErrors('bad-conf', { file, reason });
-  const lineCounter = new LineCounter();
-  const parsing = { schema: 'failsafe', customTags: ['null' as const], merge: true, uniqueKeys: false };
-  const document = parseDocument(text, { ...parsing, lineCounter, logLevel: 'silent' });
-  // The library's messages quote the text, which may be a password.
-  const [error] = [...document.errors, ...document.warnings];
-  if (error) throw refuse(`line ${error.linePos?.[0].line} is not valid YAML (${error.code})`);
-  let listed: unknown;
-  try {
-    listed = JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: ALIASES_MAX }) ?? []));
-  } catch {
-    throw refuse('it has an alias without an anchor, or too many aliases');
-  }
+  const { data, root, getLine } = parseAdminYaml(text, 'text', refuse);
+  const listed = data ?? [];
   if (!Array.isArray(listed)) throw refuse('it must be a YAML list of sources, each with a "type" and an "id"');
   if (listed.length > ENTRIES_MAX) throw refuse(`it has more than ${ENTRIES_MAX} sources`);
-  const nodes = isSeq(document.contents) ? document.contents.items : [];
+  const nodes = isSeq(root) ? root.items : [];
   return listed.map((value: unknown, index) => {
     const entry = (typeof value === 'object' && value !== null ? value : {}) as ConfEntry;
     const node = nodes[index];
-    const { line } = lineCounter.linePos((isNode(node) && node.range?.[0]) || 0);
+    const line = getLine((isNode(node) && node.range?.[0]) || 0);
     const { identity } = describeConfEntry(entry);
     const name = identity.id === '' ? `number ${index + 1}` : `"${identity.id.slice(0, 100)}"`;
     return { entry, place: { file, line, entity: `file source ${name}` } };

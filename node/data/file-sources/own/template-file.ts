@@ -1,16 +1,15 @@
 /** Reads Galaxy's file_source_templates.yml. A template that a node cannot offer is reported, and the others work. */
 import { existsSync } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../../protocol/runtime/errors.js';
 import { validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
+import { AdminFiles, parseAdminYaml } from '../../../formats/admin-files.js';
 import {
   type ConfigFilePlace,
   type ConfigFileProblem,
   ConfigProblemCollector,
 } from '../../../formats/config-problems.js';
-import { parseUserYaml } from '../../../formats/yaml.js';
 import { badTemplateError, userSourceErrors } from './errors.js';
 import { SETTING_ROLES } from './source-settings.js';
 import {
@@ -20,7 +19,6 @@ import {
   templateDefinitionSchema,
 } from './template.js';
 
-const FILE_BYTES_MAX = 2 ** 20;
 const FILES_MAX = 500;
 const TEMPLATES_MAX = 1000;
 
@@ -44,13 +42,15 @@ const isEntry = (value: unknown): value is Entry =>
 export async function readTemplateFile(
   file: string,
   variables: ProcessEnvironment,
+  adminFiles = new AdminFiles(),
 ): Promise<{ templates: FileSourceTemplate[]; problems: ConfigFileProblem[] }> {
   const problems = new ConfigProblemCollector();
   const templates = new Map<string, FileSourceTemplate>();
   // Galaxy runs in its root folder, which is usually the parent of the file's own.
   const locate = (path: string, from: string) =>
     [resolve(dirname(from), path), resolve(dirname(file), '..', path)].find(existsSync) ?? resolve(dirname(from), path);
-  for (const { entry, from } of await expandTemplateIncludes(await readEntries(file), file, { locate, problems })) {
+  const entries = await readEntries(file, adminFiles);
+  for (const { entry, from } of await expandTemplateIncludes(entries, file, { locate, problems }, adminFiles)) {
     const place = { file: from, entity: `template "${String(entry.id)}", version ${String(entry.version ?? 0)}` };
     try {
       if (templates.has(place.entity)) throw badTemplateError('an earlier template has the same id and version');
@@ -69,6 +69,7 @@ export async function expandTemplateIncludes(
   entries: readonly unknown[],
   file: string,
   { locate, problems }: { locate(path: string, from: string): string; problems: ConfigProblemCollector },
+  adminFiles = new AdminFiles(),
 ): Promise<{ entry: Entry; from: string }[]> {
   const found: { entry: Entry; from: string }[] = [];
   const seen = new Set([resolve(file)]);
@@ -83,7 +84,7 @@ export async function expandTemplateIncludes(
         if (seen.has(included)) skip('The file is already included.');
         else if (seen.add(included).size > FILES_MAX) skip(`A node reads at most ${FILES_MAX} files of templates.`);
         else
-          await readEntries(included).then(
+          await readEntries(included, adminFiles).then(
             (inner) => visit(inner, included),
             (error) => skip(describeError(error)),
           );
@@ -94,11 +95,10 @@ export async function expandTemplateIncludes(
   return found;
 }
 
-async function readEntries(file: string): Promise<unknown[]> {
+async function readEntries(file: string, adminFiles: AdminFiles): Promise<unknown[]> {
   try {
-    const stats = await stat(file);
-    if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw new Error('it is too large, or not a regular file');
-    const document = parseUserYaml(await readFile(file, 'utf8'), 'The file') ?? [];
+    const text = await adminFiles.readText(file);
+    const document = parseAdminYaml(text, 'json', (reason) => new Error(reason)).data ?? [];
     if (typeof document !== 'object') throw new Error('it must contain a list of templates');
     return [document].flat();
   } catch (cause) {

@@ -35,11 +35,11 @@ async function openNode(options: Record<string, string | null> = {}, given?: Nod
   const { accounts } = core;
   const ldap = new LdapService(
     { accounts, namesOf: (account) => accounts.record(account), clock: systemClock, log: silentLogger },
-    { 'accounts.authConf': null, 'accounts.recheckSeconds': 3600 },
+    { 'accounts.recheckSeconds': 3600 },
   );
   onTestFinished(() => ldap.stop());
   const use = async (...authenticators: string[]) =>
-    (await ldap.prepare(writeAuthConf(join(scratch.path, 'auth_conf.xml'), ...authenticators)))();
+    (await ldap.prepare(writeAuthConf(join(scratch.path, 'auth_conf.xml'), ...authenticators), core.adminFiles))();
   await use(server.authenticator(options), LOCAL_AUTHENTICATOR);
   const attempt = (login: string, password = PASSWORD) => accounts.signIn({ login, password, from: '192.0.2.1' });
   /** Returns the account, or the error's code. */
@@ -201,6 +201,22 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     expect((await signUp(PASSWORD))?.account).toBe(await signIn('ada'));
     for (let n = 0; n < 10; n += 1) await signIn('ada', 'guess');
     expect(await signIn('ada')).toBe('accounts/too-many-attempts');
+  });
+
+  it('stops new sign-ins while a restriction is misspelt, and revokes nobody', async () => {
+    const { accounts, ldap, use, signIn, enter } = await openNode();
+    const access = await enter('ada');
+    const local = await accounts.signUp({ email: 'lo@example.org', username: 'lo', password: 'local password' });
+    for (const key of ['search-memberOf-filter', 'search_memberof_filter', 'serch-filter', 'starttls', 'filter']) {
+      await use(server.authenticator({ [key]: 'cn=galaxy' }), LOCAL_AUTHENTICATOR);
+      expect([key, await signIn('ada')]).toEqual([key, 'ldap/closed']);
+    }
+    expect(await ldap.check()).toMatchObject({ checked: 1, revoked: [] });
+    expect([await access(), await signIn('lo', 'local password')]).toEqual([[true, true], local.account]);
+    await use(server.authenticator({ allow_register: 'False' }), LOCAL_AUTHENTICATOR);
+    const form = { email: 'new@example.org', username: 'new', password: PASSWORD, from: '192.0.2.2' };
+    await expect(accounts.passwordRules.chain?.signUp(form)).rejects.toMatchObject({ code: 'ldap/no-sign-up' });
+    expect(await signIn('ada')).toEqual(ID);
   });
 
   it('maps groups to roles, and withdraws only what it granted', async () => {

@@ -1,8 +1,10 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
+import { readAuthConf } from '../../../../node/accounts/ldap/auth-conf.js';
 import type { NodeCore } from '../../../../node/app/core.js';
-import { followLdapKeyFiles, getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
+import { getJobIsolationOptions } from '../../../../node/app/isolation-options.js';
+import { AdminFiles } from '../../../../node/formats/admin-files.js';
 import { JobIsolation, type JobSandboxAccessNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
 import type { BubblewrapInfo } from '../../../../node/jobs/run-spec.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -80,16 +82,17 @@ it('hides the client key that auth_conf.xml names, also after a reload', async (
     writeFileSync(at(key), 'key');
     writeFileSync(at('auth_conf.xml'), `<auth>${authenticator}</auth>`);
   };
-  const options = { 'accounts.authConf': at('auth_conf.xml') };
-  const prepare = vi.fn();
-  writeConf('first.key');
-  const secretFiles = await followLdapKeyFiles({ options, live: { prepare } } as unknown as NodeCore);
-  writeConf('second.key');
-  const apply = await prepare.mock.calls[0]?.[1](options);
-  apply();
-  const isolation = await isolateJob([], 'index', {}, {}, { secretFiles });
-  for (const key of ['first.key', 'second.key'])
-    expect(isolation?.rules.findLast(({ path }) => path === at(key))?.access).toBe('hidden');
+  const adminFiles = new AdminFiles();
+  for (const key of ['first.key', 'second.key', 'rejected.key']) {
+    writeConf(key);
+    const apply = await adminFiles.prepareChange((pending) =>
+      readAuthConf(at('auth_conf.xml'), pending).then(() => () => {}),
+    );
+    if (key !== 'rejected.key') apply();
+  }
+  const isolation = await isolateJob([], 'index', {}, {}, { secretFiles: () => adminFiles.paths });
+  const getAccess = (key: string) => isolation?.rules.findLast(({ path }) => path === at(key))?.access;
+  expect(['first.key', 'second.key', 'rejected.key'].map(getAccess)).toEqual(['hidden', 'hidden', undefined]);
 });
 
 it('exposes the libraries of an environment on the PATH', async () => {

@@ -10,6 +10,7 @@ import {
   loadFileSourceConf,
 } from '../../../../../node/data/file-sources/configured/conf-file.js';
 import { parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
+import { AdminFiles } from '../../../../../node/formats/admin-files.js';
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'source-conf-')));
 const file = join(root, 'config', 'file_sources_conf.yml');
@@ -19,9 +20,9 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 const NAMES = { id: '1', email: 'ada@example.org', username: 'ada' };
 
-function load(text: string, more: Partial<FileSourceConfOptions> = {}) {
+function load(text: string, more: Partial<FileSourceConfOptions> = {}, adminFiles?: AdminFiles) {
   const fixed = { file, userFolder: null, takenIds: [], ownPaths: [join(root, 'node')], unprovenNames: [] };
-  return loadFileSourceConf({ ...fixed, environment: { SECRET: 's3cret' }, ...more }, text);
+  return loadFileSourceConf({ ...fixed, environment: { SECRET: 's3cret' }, ...more }, text, adminFiles);
 }
 
 async function buildOne(entry: string) {
@@ -173,11 +174,29 @@ it('lists the folders and the files with secrets that jobs must not see', async 
   writeFileSync(join(root, 'config', 'other.conf'), '[lab]\ntype = sftp\nkey_file = /etc/k\n');
   const text =
     '- {type: posix, id: a, root: /srv/home/$user.username/in}\n- {type: rclone, id: b, config_file: other.conf, remote: lab}';
-  const { exposedFolders, conf } = await openCatalog(text, {});
-  expect([exposedFolders, conf.secretFiles]).toEqual([
-    ['/srv/home'],
-    [file, join(root, 'config', 'other.conf'), '/etc/k'],
-  ]);
+  expect((await openCatalog(text, {})).exposedFolders).toEqual(['/srv/home']);
+  const closed = text.replace('remote: lab', 'remote: lab, require_roles: r');
+  for (const one of [text, closed]) {
+    const adminFiles = new AdminFiles();
+    await load(one, {}, adminFiles);
+    expect(adminFiles.paths).toEqual([file, join(root, 'config', 'other.conf'), '/etc/k']);
+  }
+});
+
+it.each([
+  'own-users-only: true',
+  'ownUsersOnly: true',
+  'only_own_users: true',
+  'reqires_groups: g',
+  'browseable: false',
+])('closes only the source with the misspelt restriction %s', async (line) => {
+  const { sources, problems } = await load(
+    `- {type: posix, id: a, root: /srv/a, ${line}}\n- {type: posix, id: b, root: /srv/b, browseable: true}`,
+  );
+  expect(sources.map(({ isOpen }) => isOpen)).toEqual([false, true]);
+  expect(problems).toContainEqual(
+    expect.objectContaining({ level: 'error', message: expect.stringContaining(line.replace(/:.*/, '')) }),
+  );
 });
 
 it("hides the folder of an entry that is left out, unless it contains the node's own", async () => {
