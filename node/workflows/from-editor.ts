@@ -27,10 +27,11 @@ const DISPLAY_FIELDS = [
 export function stripEditorFields(given: unknown): unknown {
   const sent = given as { steps?: unknown } | null;
   if (typeof sent?.steps !== 'object' || sent.steps === null) return given;
-  const outputLabels = new Set(Object.values(sent.steps).flatMap(listSavedOutputLabels));
+  const saved = findSavedOutputs(Object.values(sent.steps));
+  const taken = new Set(Array.from(saved, (output) => output?.label));
   const steps = Object.entries(sent.steps).map(([index, step]) => [
     index,
-    isEditorStep(step) ? toStoredStep(withUniqueOutputLabels(step, Number(index), outputLabels)) : step,
+    isEditorStep(step) ? toStoredStep(withUniqueOutputLabels(step, Number(index), saved, taken)) : step,
   ]);
   return { ...sent, steps: Object.fromEntries(steps) };
 }
@@ -123,23 +124,37 @@ function isEditorStep(step: unknown): step is { [field: string]: unknown } {
 
 type EditorOutput = { label?: unknown; uuid?: unknown } | null;
 
-/** Saved outputs have a UUID, which the editor does not give to one that has just been ticked. */
-function listSavedOutputLabels(step: unknown): string[] {
-  const outputs: EditorOutput[] =
-    isEditorStep(step) && Array.isArray(step.workflow_outputs) ? step.workflow_outputs : [];
-  return outputs.flatMap((output) => (output?.uuid && typeof output.label === 'string' ? [output.label] : []));
+/**
+ * Saved outputs have a UUID, which the editor does not give to one that has just been ticked. Its Duplicate copies the
+ * UUIDs into a later step, so only the first output with each counts.
+ */
+function findSavedOutputs(steps: unknown[]): Set<EditorOutput> {
+  const outputs: EditorOutput[] = steps
+    .filter(isEditorStep)
+    .flatMap((step) => (Array.isArray(step.workflow_outputs) ? step.workflow_outputs : []));
+  const byUuid = new Map<unknown, EditorOutput>();
+  for (const output of outputs) if (output?.uuid && !byUuid.has(output.uuid)) byUuid.set(output.uuid, output);
+  return new Set(byUuid.values());
 }
 
 /**
  * Adds the step's number to each new output's label that is already `taken`, and records the label there. The editor
  * labels a ticked output with its name, so two steps of one tool get the same label, and it offers to save them so.
  */
-function withUniqueOutputLabels(step: { [field: string]: unknown }, index: number, taken: Set<string>) {
+function withUniqueOutputLabels(
+  step: { [field: string]: unknown },
+  index: number,
+  saved: Set<EditorOutput>,
+  taken: Set<unknown>,
+) {
   if (!Array.isArray(step.workflow_outputs)) return step;
-  const outputs = step.workflow_outputs.map((output: EditorOutput) => {
+  const outputs = step.workflow_outputs.map((sent: EditorOutput) => {
     // Reports and scripts may refer to a saved label, so it stays with its output.
-    if (typeof output?.label !== 'string' || output.label === '' || output.uuid) return output;
-    const label = taken.has(output.label) ? `${output.label} (step ${index + 1})` : output.label;
+    if (saved.has(sent)) return sent;
+    const output = sent?.uuid ? { ...sent, uuid: undefined } : sent;
+    if (typeof output?.label !== 'string' || output.label === '') return output;
+    let label = output.label;
+    while (taken.has(label)) label += ` (step ${index + 1})`;
     taken.add(label);
     return { ...output, label };
   });

@@ -25,6 +25,16 @@ it('leaves a saved label with its output when an earlier step gets the same one'
   expect(steps.map(({ outputs }) => outputs[0]?.label)).toEqual(['png (step 1)', 'png (step 2)', 'png']);
 });
 
+it('treats the outputs of a duplicated step as new', () => {
+  const uuid = '0b1f6d52-6a0e-4b53-9f0c-2f6a1c7d8e90';
+  const workflow = buildWorkflow({ config_form: {} });
+  for (const { id, workflow_outputs: outputs } of Object.values(workflow.steps))
+    Object.assign(outputs[0] ?? {}, { uuid, label: id === 2 ? 'relabelled' : 'plot' });
+  const { steps } = readWorkflow(workflow);
+  expect(steps.map(({ outputs }) => outputs[0]?.label)).toEqual(['plot', 'plot (step 2)', 'relabelled']);
+  expect(steps.map(({ outputs }) => outputs[0]?.uuid === uuid)).toEqual([true, false, false]);
+});
+
 it('rejects repeated output labels in a file', () => {
   expect(() => readWorkflow(buildWorkflow({}))).toThrow('which another output already has');
 });
