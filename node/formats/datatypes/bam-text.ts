@@ -9,6 +9,8 @@ export interface RangedFile {
 /** Maximum size of the header text, of all reference names, and of one alignment. */
 const FIELD_BYTES_MAX = 8 * 2 ** 20;
 const CHUNK_CHARS_MAX = 500_000;
+/** Empty blocks give no text, so the limits on the output do not bound the work. The largest header fills 260 blocks. */
+const BLOCKS_MAX = 4096;
 const NUMBER_BYTES: Record<string, number> = { c: 1, s: 2, i: 4, f: 4 };
 
 /**
@@ -78,7 +80,7 @@ async function readAt<T>(file: RangedFile, offset: number, read: (reader: BgzfRe
   if (start >= file.size) throw new UnreadableBamError();
   const blocks = readBgzfBlocks(file.stream({ start, end: file.size }));
   try {
-    const reader = new BgzfReader(blocks);
+    const reader = new BgzfReader(blocks, BLOCKS_MAX);
     await reader.skip(offset % BGZF_BLOCK_BYTES);
     return await read(reader);
   } finally {

@@ -60,7 +60,10 @@ export class BgzfReader {
   private block: Block = { data: Buffer.alloc(0), start: 0, end: 0 };
   private at = 0;
 
-  constructor(private readonly blocks: AsyncIterator<Block, void>) {}
+  constructor(
+    private readonly blocks: AsyncIterator<Block, void>,
+    private blocksLeft = Number.POSITIVE_INFINITY,
+  ) {}
 
   /** The virtual file offset of the next byte. */
   get offset(): number {
@@ -72,6 +75,7 @@ export class BgzfReader {
     while (this.at === this.block.data.length) {
       const next = await this.blocks.next();
       if (next.done) return false;
+      if (this.blocksLeft-- <= 0) throw new UnreadableBamError();
       this.block = next.value;
       this.at = 0;
     }

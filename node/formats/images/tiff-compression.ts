@@ -12,7 +12,9 @@ const LZW_CLEAR = 256;
 const LZW_END = 257;
 const LZW_CODES_MAX = 4096;
 
-const inflateSegment: TiffDecompressor = (stored, size) => promisify(inflate)(stored, { maxOutputLength: size });
+/** Copies the result, because a short strip would otherwise keep the whole of zlib's output buffer in memory. */
+const inflateSegment: TiffDecompressor = async (stored, size) =>
+  Buffer.from(await promisify(inflate)(stored, { maxOutputLength: size }));
 
 /** The decompressors by the value of the tag `Compression`. */
 export const TIFF_DECOMPRESSORS: ReadonlyMap<number, TiffDecompressor> = new Map<number, TiffDecompressor>([
