@@ -70,6 +70,20 @@ export function indexToolsByShortId(versions: ReadonlyMap<string, LoadedTool[]>)
   return found;
 }
 
+/** Bundled since 0.5.0. An administrator's own tool with such an id has priority, because scripts already call it. */
+const LATER_BUNDLED_IDS = new Set([
+  'bed2gff1',
+  'bed_to_bigBed',
+  'createInterval',
+  'Extract_features1',
+  'gene2exon1',
+  'gff_filter_by_attribute',
+  'gff_filter_by_feature_count',
+  'gtf_filter_by_attribute_values_list',
+  'secure_hash_message_digest',
+  'wiggle2simple1',
+]);
+
 /**
  * Lists the tools that an id may refer to, best match first. A full Tool Shed id matches that repository, then the same
  * repository in another Tool Shed, then a local wrapper; never a bundled tool or another owner's tool. A short id
@@ -83,7 +97,11 @@ export function findToolsMatchingId(
   const lineage = stripToolIdVersion(id);
   const own = versions.get(id) ?? versions.get(lineage) ?? [];
   const [, owner, name, short] = /^[^/]+\/repos\/([^/]+)\/([^/]+)\/([^/]+)$/.exec(lineage) ?? [];
-  if (short === undefined) return [...own, ...(ofSheds.get(id) ?? [])];
+  if (short === undefined) {
+    const matches = [...own, ...(ofSheds.get(id) ?? [])];
+    if (!LATER_BUNDLED_IDS.has(id)) return matches;
+    return [...matches.filter(({ bundled }) => !bundled), ...matches.filter(({ bundled }) => bundled)];
+  }
   const mirrored = ofSheds.get(short)?.filter(({ repository: one }) => one?.owner === owner && one?.name === name);
   return [...own, ...(mirrored ?? []), ...(versions.get(short) ?? []).filter(({ bundled }) => !bundled)];
 }
