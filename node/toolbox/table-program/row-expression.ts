@@ -164,6 +164,8 @@ class RowCompiler extends PythonExpressionCompiler {
   private readonly read = new Set<string>();
   private readonly callees = new Set<PythonExpressionNode>();
   private readonly loopVariables = new Set<string>();
+  /** The enclosing comprehensions. Their variables apply everywhere but in their first source. */
+  private scopes: { names: string[]; source: PythonExpressionNode | undefined }[] = [];
   /** Whether a part may depend on a variable other than a column. */
   private hasLocalScopes = false;
   /** The first error of the current evaluation, if it was cached and so not thrown. */
@@ -181,9 +183,13 @@ class RowCompiler extends PythonExpressionCompiler {
     for (const operand of findOperandsRequiringNumbers(node, this.needs.get(node))) this.needs.set(operand, 'number');
     for (const [operand, type] of findEqualityOperands(node)) this.equals.set(operand, type);
     for (const [operand, type] of findSuggestedTypes(node)) this.suggested.set(operand, type);
+    const outerScopes = this.scopes;
+    const scopes = outerScopes.filter(({ source }) => source !== node);
     if (node.kind === 'name') {
-      // An attribute of a GFF file may be named like a function, as `type` is.
-      const column = this.callees.has(node) ? undefined : this.findColumn(node.name);
+      // An attribute of a GFF file may be named like a function, as `type` is. A loop variable is no attribute either.
+      const isLoopVariable =
+        scopes.some(({ names }) => names.includes(node.name)) && findNumberedColumn(node.name) === undefined;
+      const column = this.callees.has(node) || isLoopVariable ? undefined : this.findColumn(node.name);
       if (column !== undefined) return this.column(node.name, column, node);
       this.read.add(node.name);
     } else if (node.kind === 'call') {
@@ -193,11 +199,15 @@ class RowCompiler extends PythonExpressionCompiler {
       if (!isMethod || node.name.startsWith('_'))
         throw new UnlocatedTemplateError('unsupported', `the method "${node.name}"`);
     } else if (node.kind === 'comprehension') {
-      for (const { target } of node.clauses) if (target.kind === 'name') this.loopVariables.add(target.name);
+      const names = node.clauses.flatMap(({ target }) => (target.kind === 'name' ? target.name : []));
+      for (const name of names) this.loopVariables.add(name);
+      scopes.push({ names, source: node.clauses[0]?.source });
     }
     this.hasLocalScopes ||= node.kind === 'comprehension' || node.kind === 'lambda';
     const earlierUses = this.uses.length;
+    this.scopes = scopes;
     const run = super.compile(node);
+    this.scopes = outerScopes;
     const [use, ...others] = this.uses.slice(earlierUses);
     const isOperation = node.kind === 'compare' || node.kind === 'binary' || node.kind === 'call';
     return use && others.length === 0 && isOperation && !this.hasLocalScopes ? this.cachingErrors(run, use) : run;

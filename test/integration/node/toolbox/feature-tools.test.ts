@@ -110,6 +110,8 @@ describe('Filter GFF data by attribute', () => {
     ["gene_id=='g 3' or transcript_id in ['t2']", [3, 4]],
     ['FPKM==0 or FPKM __gt__ 9.5', [0, 1]],
     ['level==2', [0]],
+    ["any(gene_id=='3' for gene_id in gene_id.split()) or gene_id=='g2'", [3, 4]],
+    ["any(part in gene_id for part in ['2', '3'])", [3, 4]],
     ["type=='é' and type(FPKM)!=type(gene_id)", [2]],
     ['FPKM is None and Parent is None', [3, 4]],
   ])('evaluates %s', async (cond, kept) => {
