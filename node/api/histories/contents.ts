@@ -312,7 +312,9 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const facts = await collections.delete(caller.account, id, {
         purge,
         recursive: wanted.recursive ?? false,
-        stopsJob: wanted.stop_job,
+        // Scripts for earlier releases expect a job without any output to stop, whatever they send.
+        stopsJob: deps.options['api.strictGalaxy'] ? wanted.stop_job : true,
+        keepsElements: wanted.stop_job === false,
       });
       return serializeCollectionLazily(collections, caller.view, facts);
     });

@@ -376,12 +376,12 @@ export class DatasetCollectionService {
 
   /**
    * Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. If `stopsJob` is false,
-   * the jobs that produce it are not cancelled.
+   * the jobs that produce it are not cancelled. `keepsElements` spares only those that still have a hidden output.
    */
   async delete(
     account: string,
     id: string,
-    options: { recursive: boolean; purge: boolean; stopsJob?: boolean | undefined },
+    options: { recursive: boolean; purge: boolean; stopsJob?: boolean; keepsElements?: boolean },
   ): Promise<ComputedCollectionState> {
     const view = await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'deleting a collection',
@@ -396,7 +396,8 @@ export class DatasetCollectionService {
         }
       },
     });
-    if (options.stopsJob ?? true) this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
+    const { stopsJob = true, keepsElements } = options;
+    if (stopsJob) this.deps.unwanted.deleted(account, [{ kind: 'collection', id, keepsElements }]);
     return this.read(view, id);
   }
 }

@@ -3,6 +3,8 @@
 export interface DeletedHistoryItemRef {
   kind: 'dataset' | 'collection' | 'history' | 'account';
   id: string;
+  /** Whether a collection's hidden datasets are still wanted, unless they are deleted themselves. */
+  keepsElements?: boolean;
 }
 
 export interface HistoryItemDeletionListener {

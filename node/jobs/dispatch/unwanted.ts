@@ -67,7 +67,8 @@ export class DeletedOutputsJobCanceller implements LifecycleService {
         await slices.each(items, (item) => {
           for (const job of affectedJobs(view, item)) jobs.add(job);
         });
-        const abandoned = await findAbandonedElements(view, items, slices);
+        const abandoning = items.filter(({ keepsElements }) => !keepsElements);
+        const abandoned = await findAbandonedElements(view, abandoning, slices);
         for (const id of abandoned.jobs) jobs.add(id);
         for (const id of jobs) {
           if (slices.isDue()) await slices.pause();

@@ -41,7 +41,16 @@ async function openScene() {
     await vi.waitFor(() => expect(api.jobs.cancelled).toContain(marker.job), HANG_MS);
     return api.jobs.cancelled.splice(0).filter((job) => job !== marker.job);
   };
-  return { ana, contents: `/api/histories/${history}/contents`, start, collect, deleteSelected, getCancelled };
+  return {
+    api,
+    ana,
+    history,
+    contents: `/api/histories/${history}/contents`,
+    start,
+    collect,
+    deleteSelected,
+    getCancelled,
+  };
 }
 
 it('stops a job once all collections with its hidden outputs are deleted', async () => {
@@ -78,4 +87,14 @@ it('keeps a job whose hidden output remains after a dataset, not a collection, w
   const { ana, contents, start, getCancelled } = await openScene();
   await ana.delete(`${contents}/${(await start('reads', 'report')).outputs[0]}`);
   expect(await getCancelled()).toEqual([]);
+});
+
+it('stops a job whose only output is the deleted collection despite stop_job=false, as 0.4.0 did', async () => {
+  const { api, ana, history, contents, getCancelled } = await openScene();
+  const collections = [{ name: 'parts', label: 'parts', collectionType: 'list', hidden: false, discovered: true }];
+  const submission = { history, tool: 'cat1', toolVersion: '1', state: {}, inputs: {}, outputs: [], collections };
+  const job = (await api.jobs.submit(ana.account, [submission]))[0]?.job as string;
+  const { parts } = (await api.core.log.view(ana.account)).get('job', job)?.outputCollections ?? {};
+  await ana.delete(`${contents}/dataset_collections/${parts}?stop_job=false`);
+  expect(await getCancelled()).toEqual([job]);
 });
