@@ -49,4 +49,6 @@ export const NODE_DATABASE_NAMESPACES = {
   repairedRoles: 'repaired-roles',
   /** The names under which accounts use the file sources that are named after users. */
   sourceNames: 'source-names',
+  /** The accounts that keep their access although they have disappeared from the LDAP directory. */
+  ldap: 'ldap',
 } as const;

@@ -8,6 +8,7 @@ import type { ImportedServerState } from '../../node/import/state.js';
 import type { PeerConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
 import { assertWebClientComplete, hasWebClient } from '../../node/remote/assets/client-asset.js';
+import { LDAP_PROBLEM_REMEDY } from '../../node/status/health.js';
 import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import { getWebClientFolders } from '../../node/web/client-installer.js';
@@ -99,6 +100,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
+    LDAP: () => report?.ldapProblems && createDoctorWarning(report.ldapProblems.join(' '), LDAP_PROBLEM_REMEDY),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
       options['tools.userTools'] === 'nobody'

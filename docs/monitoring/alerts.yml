@@ -104,6 +104,19 @@ groups:
           action: >-
             Run "galaxy-node doctor" to list the datasets, and tell their owners.
 
+      - alert: GalaxyLdapNotFollowed
+        expr: galaxy_ldap_problems > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not fully follow its LDAP directory"
+          description: >-
+            Users who have left may keep their access, because many disappeared at once or cannot be checked. Or a
+            misspelt restriction has closed the sign-in.
+          action: >-
+            Run "galaxy-node status" for the cause. If the users have really left, run "galaxy-node user recheck --force".
+
       - alert: GalaxyBackupOld
         expr: time() - galaxy_backup_last_success_timestamp_seconds > 2 * 86400
         for: 1h

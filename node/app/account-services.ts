@@ -65,7 +65,12 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
   });
   const namesOf = async (account: string) =>
     (await log.view(account, { inPassing: true })).get('account', account) ?? neighbours.directory.byId(account);
-  const ldap = new LdapService({ accounts, namesOf, clock, log: logger }, options);
+  const ldap = new LdapService({ accounts, namesOf, store: core.store, clock, log: logger }, options);
+  core.monitor?.metrics?.gauge(
+    'galaxy_ldap_problems',
+    'Reasons why users who left the LDAP directory may keep their access, or why its sign-in is closed.',
+    () => ldap.problems.length,
+  );
   // The file is read before any service starts, so that its secrets are hidden from the first job.
   const useAuthConf = await ldap.prepare(options['accounts.authConf'], core.adminFiles);
   lifecycle.add('LDAP', { start: async () => useAuthConf(), stop: () => ldap.stop() });

@@ -30,6 +30,7 @@ export function createStatusReports(
     activity: domain.activity,
     deletion: domain.deletion,
     scrub: domain.scrub,
+    ldap: domain.ldap,
     volunteers,
     tasks: core.runtime.logger.tasks,
     replication: { status: () => replication.shownStatus(), durability: (...item) => replication.durability(...item) },

@@ -8,11 +8,13 @@ import { formatGalaxySize, pluralise } from '../../protocol/runtime/text/amounts
 import type { Accounts } from '../accounts/accounts.js';
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import { accountErrors } from '../accounts/errors.js';
+import { ldapErrors } from '../accounts/ldap/errors.js';
 import type { LdapService } from '../accounts/ldap/ldap.js';
-import { ANY_LDAP_SOURCE, type LdapCheckReport } from '../accounts/ldap/recheck.js';
+import type { LdapCheckReport } from '../accounts/ldap/recheck.js';
 import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
 import { listUserStorageSummaries, summarizeUserStorage, type UserStorageSummary } from '../accounts/user-summary.js';
+import { ANY_LDAP_SOURCE } from '../accounts/vouching/vouched-users.js';
 import { countAccountJobs } from '../data/datasets/job-queries.js';
 import type { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
 import { nodeCliCommandErrors, parseControlCommandArguments } from './users.js';
@@ -22,7 +24,7 @@ export interface UserAdminCommandDeps {
   /** The history service, available only while the node is running. */
   histories?: PurgeUserDeps['histories'];
   /** Available only while the node is running. */
-  ldap?: Pick<LdapService, 'check'> | undefined;
+  ldap?: Pick<LdapService, 'check' | 'confirmOwner'> | undefined;
   /** True for a stopped member, which cannot know whether its accounts have moved to other nodes. */
   mayHaveMoved?: boolean;
   /** Programs written against earlier releases omit it. */
@@ -82,6 +84,19 @@ export function createUserAdminHandlers({
     return find(parseControlCommandArguments(z.object({ login }), args).login);
   };
 
+  /** Offers the account to the entry with its address, unless it is still another entry's. */
+  const connect = async (account: string, email: string): Promise<void> => {
+    const user = accounts.vouched.get(account);
+    if (user?.source.startsWith(ANY_LDAP_SOURCE) && (user.state === 'active' || user.handle !== '')) {
+      if (ldap === undefined) throw ldapErrors('tie-unknown');
+      if (await ldap.confirmOwner(user, email)) {
+        await runAdminActionOnUser({ accounts }, account, { type: 'revoke-access', identities: true });
+        return;
+      }
+    }
+    await accounts.vouched.connect(account, email, ANY_LDAP_SOURCE);
+  };
+
   return {
     async 'user-list'(args) {
       const { search, all } = parseControlCommandArguments(listArgs, args);
@@ -123,7 +138,7 @@ export function createUserAdminHandlers({
       if (!(await accounts.vouched.isOwn(account))) throw accountErrors('other-institution');
       const user = await summary(account);
       if (request.off) await accounts.vouched.release(account);
-      else await accounts.vouched.connect(account, user.email, ANY_LDAP_SOURCE);
+      else await connect(account, user.email);
       return user;
     },
     async 'user-recheck'(args) {

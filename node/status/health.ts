@@ -51,6 +51,7 @@ export interface LocalNodeHealthCheckFacts {
   excludedSites?: string[] | undefined;
 }
 
+export const LDAP_PROBLEM_REMEDY = 'Check the directory and accounts.authConf, then run `galaxy-node user recheck`.';
 const CHECK_DISK = 'Check that the disk is mounted and can be written, and read the log.';
 const FAULTS: Partial<Record<ServerNotReadyReason, [what: string, mend: string]>> = {
   'disk-full': ['The disk is full, so new data is refused.', 'Free some space.'],
@@ -85,8 +86,7 @@ export function findNodeHealthIssues(
     note('notice', 'The job lock is on, so no jobs start.', "Turn off the job lock in Galaxy's admin pages.");
   if (inputs.isolationProblem)
     note('notice', formatIsolationWarning(inputs.isolationProblem), inputs.isolationProblem.remedy);
-  for (const what of inputs.ldapProblems ?? [])
-    note('problem', what, 'Check the directory and accounts.authConf, then run `galaxy-node user recheck`.');
+  for (const what of inputs.ldapProblems ?? []) note('problem', what, LDAP_PROBLEM_REMEDY);
   if (inputs.mailProblem)
     note(
       'notice',

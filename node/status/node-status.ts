@@ -49,6 +49,7 @@ export interface NodeStatusReporterDeps {
   activity?: LiveJobStates;
   deletion?: { status(): BlobGarbageCollectionStatus };
   volunteers?: VolunteerSource;
+  ldap?: { readonly problems: readonly string[] };
   scrub?: { status(): BlobScrubStatus };
   tasks?: Pick<TaskMonitor, 'listFailing'> | undefined;
   replication: {
@@ -156,6 +157,8 @@ export interface NodeStatusReport {
   waitingElsewhere: UserChangesWaitingOnOtherNode[];
   /** Changes to restricted accounts that cannot be fetched from their holders. Included only for administrators. */
   unfetched?: PeerNetworkStatusSnapshot['unfetched'];
+  /** What keeps the LDAP directory's rules from applying. Included only for administrators, and only if anything does. */
+  ldapProblems?: readonly string[];
   /** The background tasks that keep failing. Included only for administrators. */
   failingTasks?: FailingTask[];
   /** Included only for administrators, and only if a volunteer is enrolled. */
@@ -252,6 +255,7 @@ export class NodeStatusReporter {
       waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
       ...(admin && network?.unfetched?.length ? { unfetched: network.unfetched } : {}),
       ...(admin && { failingTasks: this.deps.tasks?.listFailing() ?? [] }),
+      ...(admin && this.deps.ldap?.problems.length ? { ldapProblems: this.deps.ldap.problems } : {}),
       ...(volunteers && { volunteers }),
     };
   }

@@ -8,6 +8,7 @@ import { formatFailingTask } from '../../protocol/runtime/logging/task-monitor.j
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
 import { describeOtherNode } from '../network/node-names.js';
+import { LDAP_PROBLEM_REMEDY } from './health.js';
 import type { NodeStatusReport } from './node-status.js';
 import { formatLocalOnlyData, formatUnfetchedChanges } from './restricted-text.js';
 import { formatStorageFolder } from './storage-text.js';
@@ -89,6 +90,7 @@ export function formatNodeStatus(
   if (report.scrub) lines.push(...scrubText(report.scrub));
   if (report.deletion !== null) lines.push(...formatDeletionStatus(report.deletion));
   if (drain !== null) lines.push(...drain.text);
+  if (report.ldapProblems) lines.push(`LDAP: ${report.ldapProblems.join(' ')} ${LDAP_PROBLEM_REMEDY}`);
   lines.push(...(report.failingTasks ?? []).map(formatFailingTask));
   for (const { file, message } of problems.slice(0, 20)) lines.push(`Tool not loaded: ${file}: ${message}`);
   return lines;

@@ -74,6 +74,8 @@ tests:
       - { series: 'galaxy_jobs{instance="crowded",state="waiting"}', values: 15x70 }
       - { series: 'galaxy_lost_files{instance="bereft"}', values: 2x70 }
       - { series: 'galaxy_lost_files{instance="steady"}', values: 0x70 }
+      - { series: 'galaxy_ldap_problems{instance="deserted"}', values: 1x70 }
+      - { series: 'galaxy_ldap_problems{instance="steady"}', values: 0x70 }
       - { series: 'galaxy_jobs_limit{instance="crowded"}', values: 100x70 }
       - { series: 'galaxy_disk_available_bytes{instance="filling"}', values: 1000-1x70 }
       - { series: 'galaxy_disk_size_bytes{instance="filling"}', values: 10000x70 }
@@ -87,6 +89,7 @@ tests:
           - { labels: '{alertname="GalaxyFilesDamaged",instance="rotten"}', value: 1 }
           - { labels: '{alertname="GalaxyStorageFolderDown",instance="unplugged"}', value: 1 }
           - { labels: '{alertname="GalaxyFilesLost",instance="bereft"}', value: 1 }
+          - { labels: '{alertname="GalaxyLdapNotFollowed",instance="deserted"}', value: 1 }
           - { labels: '{alertname="GalaxyRequestsFailing",instance="failing"}', value: 1 }
           - { labels: '{alertname="GalaxyJobsFailing",instance="broken"}', value: 1 }
           - { labels: '{alertname="GalaxyQueueNearlyFull",instance="crowded"}', value: 1 }

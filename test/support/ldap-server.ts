@@ -51,8 +51,9 @@ export function writeAuthConf(file: string, ...authenticators: string[]): string
   return file;
 }
 
-export async function startLdapServer(folder: string): Promise<LdapServer> {
-  const [config, authorityFile] = await writeServerFiles(folder);
+/** `directives` are further lines of slapd.conf for the database. */
+export async function startLdapServer(folder: string, directives: string[] = []): Promise<LdapServer> {
+  const [config, authorityFile] = await writeServerFiles(folder, directives);
   const [ldapUrl, ldapsUrl] = [`ldap://127.0.0.1:${takeOwnPort()}`, `ldaps://127.0.0.1:${takeOwnPort()}`];
   let child: ChildProcess | undefined;
   const manage = async (work: (client: Client) => Promise<unknown>) => {
@@ -131,7 +132,7 @@ export async function startLdapServer(folder: string): Promise<LdapServer> {
   return server;
 }
 
-async function writeServerFiles(folder: string): Promise<[config: string, authority: string]> {
+async function writeServerFiles(folder: string, directives: string[]): Promise<[config: string, authority: string]> {
   mkdirSync(join(folder, 'db'), { recursive: true });
   const [config, certificate, key] = [join(folder, 'slapd.conf'), join(folder, 'ca.pem'), join(folder, 'key.pem')];
   await promisify(execFile)('openssl', [
@@ -144,6 +145,7 @@ async function writeServerFiles(folder: string): Promise<[config: string, author
     `attributetype ( 1.2.840.113556.1.4.221 NAME 'sAMAccountName' EQUALITY caseIgnoreMatch SYNTAX ${syntax}.15 )`,
     `attributetype ( 1.2.840.113556.1.4.8 NAME 'userAccountControl' EQUALITY integerMatch SYNTAX ${syntax}.27 )`,
     `attributetype ( 1.2.840.113556.1.4.2 NAME 'objectGUID' EQUALITY octetStringMatch SYNTAX ${syntax}.40 )`,
+    `attributetype ( 2.16.840.1.113719.1.301.4.6.1 NAME 'krbPrincipalExpiration' SYNTAX ${syntax}.24 )`,
     'modulepath /usr/lib/ldap',
     'moduleload back_mdb',
     'moduleload memberof',
@@ -158,6 +160,7 @@ async function writeServerFiles(folder: string): Promise<[config: string, author
     `rootdn "${MANAGER.dn}"`,
     `rootpw "${MANAGER.password}"`,
     'access to attrs=userPassword by * auth',
+    ...directives,
     'access to * by users read by * auth',
     'overlay memberof',
   ];

@@ -27,6 +27,8 @@ export interface Authenticator {
   passesOn: boolean;
   allowsRegistration: boolean | 'challenge';
   allowsPasswordChange: boolean;
+  /** Set if a restriction of registration is misspelt. */
+  closesSignUp?: boolean;
   /** Undefined if the options of an `ldap` authenticator have an error. */
   directory?: LdapSettings | undefined;
 }
@@ -109,6 +111,9 @@ export function parseAuthConf(root: XmlElement, file: string): AuthConf {
     const authenticator = readAuthenticator(element, type, place, problems);
     return closeIfMisspelt(authenticator, element, (message) => misspellings.add('error', place, message));
   });
+  // The first authenticator that allows a registration decides, so all of them must refuse.
+  if (authenticators.some(({ closesSignUp }) => closesSignUp))
+    for (const authenticator of authenticators) authenticator.allowsRegistration = false;
   if (authenticators.length === 0)
     problems.add(
       'note',
@@ -142,7 +147,7 @@ function closeIfMisspelt(
   const closed = { ...authenticator };
   for (const { written, meant } of findMisspellings(element)) {
     const closesSignUp = meant === 'allow-register' || (meant === 'filter' && closed.kind === 'local');
-    if (closesSignUp) closed.allowsRegistration = false;
+    if (closesSignUp) closed.closesSignUp = true;
     else if (closed.directory) closed.directory = { ...closed.directory, isClosed: true };
     else continue;
     const effect = closesSignUp ? 'nobody can register' : 'this directory signs nobody in';
@@ -164,7 +169,8 @@ function readAuthenticator(
     problems.add(level, place, message);
   });
   // Without these two, the other options would be invalid, and the node would not start.
-  for (const { written, meant } of findMisspellings(element))
+  const hasSearch = childElement(childElement(element, 'options'), 'search-base') !== undefined;
+  for (const { written, meant } of hasSearch ? findMisspellings(element) : [])
     if (meant === 'search-filter' || meant === 'search-fields') options.setDefault(meant, elementText(written));
   const source = elementText(childElement(element, 'filter')).trim();
   // In Galaxy, an empty <filter> evaluates to None.

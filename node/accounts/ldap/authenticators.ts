@@ -52,6 +52,18 @@ export class LdapAuthenticators implements AuthenticatorChain {
     return false;
   }
 
+  async findNameOwners(field: keyof LoginNames, name: string) {
+    const all = this.listDirectories();
+    const searchable = all.filter(({ settings }) => settings.isCheckable);
+    const people: LdapPerson[] = [];
+    for (const { settings } of searchable)
+      people.push(...(await this.ask(settings, (one) => one.findNameOwners(field, name))));
+    return {
+      owners: people.map(({ identity }) => identity),
+      isComplete: all.length > 0 && searchable.length === all.length,
+    };
+  }
+
   async signIn(
     { login, password, from }: PasswordAttempt,
     owner: LoginOwner | undefined,
@@ -138,7 +150,8 @@ export class LdapAuthenticators implements AuthenticatorChain {
 
   private async admit({ identity, standing }: LdapPerson): Promise<SignInResult> {
     if (standing !== 'admitted') throw ldapErrors('not-admitted');
-    return this.deps.accounts.vouched.signIn(identity);
+    const boundSources = this.listDirectories().flatMap(({ settings }) => (settings.search ? [] : settings.source));
+    return this.deps.accounts.vouched.signIn({ ...identity, boundSources });
   }
 
   /**

@@ -5,20 +5,37 @@ import type { VouchedIdentity } from '../vouching/vouched-users.js';
 import { LdapConnection, type LdapEntry } from './connection.js';
 import type { LdapSettings } from './directory-settings.js';
 import { ldapErrors } from './errors.js';
-import { fillFilter, fillName, fillTemplate, listNameFields, type TemplateValues, widenFilter } from './templates.js';
+import {
+  escapeFilterValue,
+  fillFilter,
+  fillName,
+  fillTemplate,
+  listNameComparisons,
+  listNameFields,
+  matchTemplate,
+  type TemplateValues,
+  widenFilter,
+} from './templates.js';
 
 export interface LdapPerson {
+  dn: string;
   identity: VouchedIdentity;
   /** `disabled` is stated by the directory. `outside` may also mean that it has stopped showing the user's groups. */
   standing: 'admitted' | 'disabled' | 'outside';
 }
 
-/** Looks a person up by a handle of an earlier sign-in, or by names. */
-export type LdapFinder = (who: string | LoginNames) => Promise<LdapPerson | undefined>;
+type IdentityTest = (identity: VouchedIdentity) => boolean;
+
+/** Looks a person up by a handle of an earlier sign-in, or by names. `isUser` recognises one who has no handle. */
+export type LdapFinder = (who: string | LoginNames, isUser?: IdentityTest) => Promise<LdapPerson | undefined>;
 
 /** Attributes that a directory never gives to another person, most specific first. */
 const STABLE_IDS = ['objectGUID', 'ipaUniqueID', 'entryUUID', 'nsUniqueId', 'GUID'];
+/** When an entry expires in OpenLDAP, FreeIPA and eDirectory. */
+const END_TIMES = ['pwdEndTime', 'krbPrincipalExpiration', 'loginExpirationTime'];
 const STATE_ATTRIBUTES = [
+  ...END_TIMES,
+  'shadowExpire',
   'memberOf',
   'userAccountControl',
   'accountExpires',
@@ -26,6 +43,9 @@ const STATE_ATTRIBUTES = [
   'loginDisabled',
   'pwdAccountLockedTime',
 ];
+/** The name by which Active Directory reports a bound user, without its `u:`. */
+const PRINCIPAL_NAME = 'msDS-PrincipalName';
+const DAY_MS = 86_400_000;
 const ACCOUNT_DISABLED = 2;
 /** OpenLDAP's lock by an administrator. Other values follow wrong passwords, which anybody can send. */
 const LOCKED_FOR_EVER = '000001010000Z';
@@ -33,6 +53,7 @@ const LOCKED_FOR_EVER = '000001010000Z';
 const EPOCH_OFFSET_MS = 11_644_473_600_000;
 const HANDLE_CHARS_MAX = 2048;
 const EVERYTHING = '(objectClass=*)';
+const NO_NAMES: LoginNames = { email: '', username: '' };
 
 export class LdapDirectory {
   constructor(
@@ -64,7 +85,7 @@ export class LdapDirectory {
       const boundAs = await connection.whoAmI();
       if (boundAs === '') return 'rejected';
       entry ??= await this.readOwnEntry(connection, boundAs ?? name);
-      return this.describe(entry, names, handle);
+      return this.describe(entry, names, handle, boundAs ?? name);
     });
   }
 
@@ -84,15 +105,95 @@ export class LdapDirectory {
   lookUp<T>(signal: AbortSignal, work: (find: LdapFinder) => Promise<T>): Promise<T> {
     return LdapConnection.use({ ...this.deps, signal }, this.settings, async (connection) => {
       await this.bindForSearch(connection, {});
-      return work(async (who) => {
+      return work(async (who, isUser) => {
         if (typeof who === 'string') {
-          const entry = await this.findByHandle(connection, who);
-          return entry && this.describe(entry, { email: '', username: '' }, who);
+          // The filter of a closed directory may be a guess, which must revoke nobody.
+          const entry = await this.findByHandle(connection, who, this.settings.isClosed ? EVERYTHING : undefined);
+          return entry && this.describe(entry, NO_NAMES, who);
         }
+        if (isUser) return this.findByAnyName(connection, who, isUser);
         const entry = await this.findByNames(connection, who, false);
         return entry && this.describe(entry, who, await this.findHandle(connection, entry));
       });
     });
+  }
+
+  /**
+   * Finds the entry with a handle, even if the search filter no longer admits it.
+   * @throws `ldap/away`
+   */
+  async findEntry(handle: string): Promise<LdapPerson | undefined> {
+    return LdapConnection.use(this.deps, this.settings, async (connection) => {
+      await this.bindForSearch(connection, {});
+      const entry = await this.findByHandle(connection, handle, EVERYTHING);
+      return entry && this.describe(entry, NO_NAMES, handle);
+    });
+  }
+
+  /**
+   * Finds the people who sign in with this address or name, or whose new account would get it.
+   * @throws `ldap/away`
+   */
+  findNameOwners(field: keyof LoginNames, name: string): Promise<LdapPerson[]> {
+    return LdapConnection.use(this.deps, this.settings, async (connection) => {
+      await this.bindForSearch(connection, {});
+      return (await this.searchName(connection, field, name)).map((entry) => this.describe(entry, NO_NAMES, undefined));
+    });
+  }
+
+  /** Also finds entries that the search filter does not admit. */
+  private async searchName(connection: LdapConnection, field: keyof LoginNames, name: string): Promise<LdapEntry[]> {
+    const { base = '', filter = '' } = this.settings.search ?? {};
+    const { email, username, ...attributes } = matchTemplate(this.settings.registration[field], name) ?? {};
+    const comparisons = Object.entries(attributes).map(([key, value]) => `(${key}=${escapeFilterValue(value)})`);
+    const filters = listNameComparisons(filter, { email, username, [field]: name });
+    if (comparisons.length > 0) filters.push(`(&${comparisons.join('')})`);
+    if (filters.length === 0) return [];
+    const query = {
+      base: fillName(base, {}) ?? '',
+      filter: `(|${filters.join('')})`,
+      attributes: this.listAttributes(),
+    };
+    return connection.search({ ...query, scope: 'sub' });
+  }
+
+  /**
+   * Tries each of an account's names, because its user may have changed one. Returns a namesake if none is the user.
+   * @throws `ldap/ambiguous` if a search that the directory refused might have found the user
+   */
+  private async findByAnyName(
+    connection: LdapConnection,
+    names: LoginNames,
+    isUser: IdentityTest,
+  ): Promise<LdapPerson | undefined> {
+    const { email, username } = names;
+    const attempts = [
+      ['username', username],
+      ['username', email.replace(/@.*/, '')],
+      ['email', email],
+    ] as const;
+    let isRefused = false;
+    let namesake: LdapPerson | undefined;
+    for (const [field, name] of attempts) {
+      const entries = await this.searchName(connection, field, name).catch(ignoreMissingIndex);
+      isRefused ||= entries === undefined;
+      for (const entry of entries ?? []) {
+        const filter = widenFilter(this.settings.search?.filter ?? '');
+        const [admitted] = await connection.search({
+          base: entry.dn,
+          scope: 'base',
+          filter,
+          attributes: ['objectClass'],
+        });
+        const person: LdapPerson = admitted
+          ? this.describe(entry, names, await this.findHandle(connection, entry))
+          : { ...this.describe(entry, names, findStableId(entry)), standing: 'outside' };
+        if (isUser(person.identity)) return person;
+        namesake ??= person;
+      }
+    }
+    if (isRefused) throw ldapErrors('ambiguous');
+    return namesake;
   }
 
   private async bindForSearch(connection: LdapConnection, values: TemplateValues): Promise<void> {
@@ -119,10 +220,14 @@ export class LdapDirectory {
   }
 
   /** Finds the entry if it still passes the search filter, under whatever name. */
-  private async findByHandle(connection: LdapConnection, handle: string): Promise<LdapEntry | undefined> {
-    const { base = '', filter = '' } = this.settings.search ?? {};
+  private async findByHandle(
+    connection: LdapConnection,
+    handle: string,
+    filter = widenFilter(this.settings.search?.filter ?? ''),
+  ): Promise<LdapEntry | undefined> {
+    const { base = '' } = this.settings.search ?? {};
     const [, attribute = '', value = ''] = /^([^=]*)=(.*)$/s.exec(handle) ?? [];
-    const query = { base: fillName(base, {}) ?? '', filter: widenFilter(filter), id: { attribute, value } };
+    const query = { base: fillName(base, {}) ?? '', filter, id: { attribute, value } };
     return (await connection.search({ ...query, scope: 'sub', attributes: this.listAttributes() }))[0];
   }
 
@@ -131,8 +236,8 @@ export class LdapDirectory {
     if (!this.settings.isCheckable) return undefined;
     const byName = ['entryDN', 'distinguishedName'].map((attribute) => `${attribute}=${entry.dn}`);
     for (const handle of [findStableId(entry) ?? [], byName].flat()) {
-      if (handle.length <= HANDLE_CHARS_MAX && (await this.findByHandle(connection, handle))?.dn === entry.dn)
-        return handle;
+      if (handle.length > HANDLE_CHARS_MAX) continue;
+      if ((await this.findByHandle(connection, handle).catch(ignoreMissingIndex))?.dn === entry.dn) return handle;
     }
     return undefined;
   }
@@ -147,23 +252,37 @@ export class LdapDirectory {
 
   private listAttributes(): string[] {
     const { attributes, groups } = this.settings;
-    return [...new Set([...attributes, ...(groups ? [groups.attribute] : []), ...STABLE_IDS, ...STATE_ATTRIBUTES])];
+    return [
+      ...new Set([
+        ...attributes,
+        ...(groups ? [groups.attribute] : []),
+        ...STABLE_IDS,
+        ...STATE_ATTRIBUTES,
+        PRINCIPAL_NAME,
+      ]),
+    ];
   }
 
-  private describe(entry: LdapEntry, names: LoginNames, handle: string | undefined): LdapPerson {
+  private describe(entry: LdapEntry, names: LoginNames, handle: string | undefined, boundAs?: string): LdapPerson {
     const { source, registration, groups, requiredGroup } = this.settings;
     const values = toValues(names, entry);
     const email = fillTemplate(registration.email, values) ?? '';
+    const { dn } = entry;
+    const principals = entry.values.get(PRINCIPAL_NAME.toLowerCase())?.map((name) => `u:${name}`) ?? [];
     const identity: VouchedIdentity = {
-      ...{ source, handle, email, mayCreate: registration.isAutomatic },
+      source,
+      handle,
+      email,
+      mayCreate: registration.isAutomatic,
+      boundNames: [dn, boundAs?.replace(/^dn:/, '') ?? dn, ...principals].map((name) => name.toLowerCase()),
       subject: findStableId(entry) ?? entry.dn.toLowerCase(),
       username: fillTemplate(registration.username, values) ?? email.replace(/@.*/, ''),
       groups: groups && { names: entry.values.get(groups.attribute.toLowerCase()) ?? [], become: groups.become },
     };
-    if (isDisabled(entry, this.deps.clock.now())) return { identity, standing: 'disabled' };
+    if (isDisabled(entry, this.deps.clock.now())) return { dn, identity, standing: 'disabled' };
     const wanted = requiredGroup && fillTemplate(requiredGroup, values);
     const isMember = wanted !== undefined && entry.values.get('memberof')?.some((group) => group.includes(wanted));
-    return { identity, standing: requiredGroup === undefined || isMember ? 'admitted' : 'outside' };
+    return { dn, identity, standing: requiredGroup === undefined || isMember ? 'admitted' : 'outside' };
   }
 }
 
@@ -180,12 +299,28 @@ function findStableId({ values }: LdapEntry): string | undefined {
 function isDisabled({ values }: LdapEntry, now: number): boolean {
   const first = (name: string) => values.get(name)?.[0];
   const expiry = Number(first('accountexpires') ?? 0);
+  const expiryDay = Number(first('shadowexpire') ?? 0);
   return (
+    END_TIMES.some((name) => parseGeneralizedTime(first(name.toLowerCase())) <= now) ||
+    (expiryDay > 0 && expiryDay * DAY_MS <= now) ||
     (Number(first('useraccountcontrol') ?? 0) & ACCOUNT_DISABLED) !== 0 ||
     (expiry > 0 && expiry / 10_000 - EPOCH_OFFSET_MS < now) ||
     [first('nsaccountlock'), first('logindisabled')].some((flag) => flag?.toLowerCase() === 'true') ||
     first('pwdaccountlockedtime') === LOCKED_FOR_EVER
   );
+}
+
+/** Parses a time such as 20200101000000Z (RFC 4517, 3.3.13). Returns NaN for anything else. */
+function parseGeneralizedTime(text = ''): number {
+  const match = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)?(\d\d)?(?:[.,]\d+)?(?:Z|([+-]\d\d)(\d\d)?)$/.exec(text);
+  if (match === null) return Number.NaN;
+  const [, year, month, day, hour, minute = '00', second = '00', zoneHours = '+00', zoneMinutes = '00'] = match;
+  return Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}${zoneHours}:${zoneMinutes}`);
+}
+
+/** A large directory may refuse to search by an attribute that has no index. */
+function ignoreMissingIndex(error: unknown): undefined {
+  if (!(error instanceof Error && /AdminLimitExceeded|UnwillingToPerform/.test(error.message))) throw error;
 }
 
 /** A directory may hide users' own entries from them. Any other failure must not change how the user is identified. */

@@ -32,6 +32,16 @@ export const ldapErrors = defineErrors('ldap', {
     say: 'This Galaxy does not accept a registration with this name and address here.',
     mend: "Sign in with your institution's login at its own node, or ask the administrator.",
   },
+  'account-tied': {
+    kind: 'conflict',
+    say: 'This account belongs to the entry {dn}, which is still in the directory.',
+    mend: 'If another person now has its address, free it: give this account its current address under Admin → Users. To hand over the account with all its data, run `galaxy-node user vouch --off` first.',
+  },
+  'tie-unknown': {
+    kind: 'conflict',
+    say: 'This account belongs to an entry of the directory, and it cannot be checked whether that entry still exists.',
+    mend: 'Use a running node that can search the directory. To hand over the account with all its data anyway, run `galaxy-node user vouch --off` first.',
+  },
   'no-directory': {
     kind: 'conflict',
     say: 'This node has no LDAP directory.',

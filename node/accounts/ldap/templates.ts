@@ -52,6 +52,21 @@ export function widenFilter(template: string): string {
   );
 }
 
+/** Returns the comparisons of a filter that use the given names, without its other conditions. */
+export function listNameComparisons(template: string, values: TemplateValues): string[] {
+  const items = template.match(FILTER_ITEM)?.filter((item) => listTemplateFields(item).length > 0) ?? [];
+  return items.flatMap((item) => fillTemplate(item, values, escapeFilterValue) ?? []);
+}
+
+/** Returns the values with which the template gives this text, or undefined if it cannot give it. */
+export function matchTemplate(template: string, text: string): Record<string, string> | undefined {
+  const fields = listTemplateFields(template);
+  const marked = fillTemplate(template, Object.fromEntries(fields.map((field) => [field, '\0']))) ?? '';
+  const pattern = marked.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replaceAll('\0', '(.+?)');
+  const match = new RegExp(`^${pattern}$`, 'i').exec(text);
+  return match ? Object.fromEntries(fields.map((field, at) => [field, match[at + 1] ?? ''])) : undefined;
+}
+
 export function escapeFilterValue(value: string): string {
   return value.replace(/[*()\\\0]/g, toHexEscape);
 }

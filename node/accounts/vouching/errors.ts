@@ -42,6 +42,16 @@ export const vouchingErrors = defineErrors('vouching', {
     say: 'Your e-mail address belongs to an account that is not connected to this login.',
     mend: 'If it is yours and belongs to this institution, the administrator can connect it with `galaxy-node user vouch`. Otherwise its address must be changed.',
   },
+  'colleagues-name': {
+    kind: 'forbidden',
+    say: "In your institution's directory, this {what} belongs to an entry that is not connected to your account.",
+    mend: 'Choose another one. If it is yours, ask the administrator to set it.',
+  },
+  'unchecked-name': {
+    kind: 'forbidden',
+    say: "You sign in with your institution's login, and this node cannot check there whether this {what} is another person's.",
+    mend: "Ask your institution's administrator to change it.",
+  },
   'no-header': {
     kind: 'forbidden',
     say: "Your institution's login did not tell this node who you are.",

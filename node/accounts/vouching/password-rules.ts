@@ -5,10 +5,12 @@
 import type { BlobOwnerAccount } from '../../../protocol/calls/placement.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
+import { checkEmail, checkUsername } from '../account-rules.js';
 import type { Accounts, AccountsDeps, SignInResult } from '../accounts.js';
 import type { LoginVerifier } from '../auth/logins.js';
 import { accountErrors } from '../errors.js';
 import { vouchingErrors } from './errors.js';
+import { ANY_LDAP_SOURCE, isSamePerson, type VouchedIdentity } from './vouched-users.js';
 
 /** A node that signs users in for its institution. */
 export interface SignInSite {
@@ -46,6 +48,8 @@ export interface AuthenticatorChain {
   getLocalRights(names: LoginNames): 'none' | 'use' | 'change';
   /** Whether the login may be a directory user's. True if a directory cannot be asked. */
   isListed(login: string, owner: LoginOwner): Promise<boolean>;
+  /** Finds who has an address or name in the directories. `isComplete` is false unless all of them can be searched. */
+  findNameOwners(field: keyof LoginNames, name: string): Promise<{ owners: VouchedIdentity[]; isComplete: boolean }>;
   /** Returns undefined if the password is to be checked as a Galaxy password. */
   signIn(attempt: PasswordAttempt, owner: LoginOwner | undefined): Promise<SignInResult | undefined>;
   /** Returns undefined if the user is to get an ordinary account. */
@@ -61,6 +65,10 @@ export interface PasswordRulesDeps extends Pick<AccountsDeps, 'institutions' | '
 type OwnerSearch = () => Promise<BlobOwnerAccount | undefined>;
 
 const SITES_NAMED_MAX = 3;
+const NAME_CHECKS = [
+  ['email', 'address', checkEmail],
+  ['username', 'name', checkUsername],
+] as const;
 
 export class PasswordRules {
   /** Set while `accounts.authConf` is. */
@@ -135,6 +143,28 @@ export class PasswordRules {
     const rights = this.getRights(owner);
     if (rights === 'none' && use !== 'set') throw vouchingErrors('no-local-password');
     if (rights === 'use' && use === 'change') throw vouchingErrors('fixed-password');
+  }
+
+  /**
+   * Checks names that users give themselves. With a colleague's, they would lock that person out or get that person's folder.
+   * @throws `vouching/colleagues-name`, `vouching/unchecked-name`, `ldap/away`
+   */
+  async requireFreeNames(account: string, change: Partial<LoginNames>): Promise<void> {
+    if (!this.isInUse) return;
+    const { institutions, accountLog } = this.deps;
+    const { email = '', username = '' } = (await accountLog.view(account)).get('account', account) ?? {};
+    const owner = await this.describe({ account, email, username });
+    const user = institutions?.loaded(institutions.idOf(account))?.get('vouchedUser', account);
+    for (const [field, what, check] of NAME_CHECKS) {
+      const typed = change[field];
+      if (typed === undefined || typed.trim().toLowerCase() === owner[field].toLowerCase()) continue;
+      const found = await this.chain?.findNameOwners(field, check(typed));
+      if (found?.owners.some((identity) => user === undefined || !isSamePerson(user, identity)))
+        throw vouchingErrors('colleagues-name', { what });
+      // A proxy can never be asked, so its users would otherwise never choose a public name.
+      const needsCheck = owner.isVouched && (field === 'email' || user?.source.startsWith(ANY_LDAP_SOURCE));
+      if (needsCheck && !(owner.isOwn && found?.isComplete)) throw vouchingErrors('unchecked-name', { what });
+    }
   }
 
   /** Whether this node's copy of the institution's log says that the user has not been vouched for in time. */

@@ -25,6 +25,10 @@ export interface VouchedIdentity {
   source: string;
   /** An id that the source never gives to another person. */
   subject: string;
+  /** The subjects that the person had if the directory was only bound to, and not searched. */
+  boundNames?: readonly string[];
+  /** The sources of the directories that are still only bound to. Their users are other people. */
+  boundSources?: readonly string[];
   /** What the source needs to check later that the person still exists. Other institutions can read it. */
   handle?: string | undefined;
   email: string;
@@ -49,8 +53,14 @@ const BY_SUBJECT: RecordGrouping<'vouchedUser'> = {
   kind: 'vouchedUser',
   keyOf: ({ state, subject }) => (state === 'released' ? undefined : subject),
 };
+const BY_BIND_SOURCE: RecordGrouping<'vouchedUser'> = {
+  kind: 'vouchedUser',
+  keyOf: ({ state, source }) => (state !== 'released' && isBindSource(source) ? 'all' : undefined),
+};
 const NAMES_TRIED_MAX = 50;
 const ADDRESS_SOURCE = 'institution';
+/** The source of accounts that any directory may claim. The source of each directory begins with it. */
+export const ANY_LDAP_SOURCE = 'ldap';
 
 export class VouchedUsers {
   private readonly methods = new Set<string>();
@@ -101,6 +111,7 @@ export class VouchedUsers {
       await this.institutions().refresh();
       const user =
         (await this.find(hashSubject(identity))) ??
+        (await this.findByBoundName(identity)) ??
         (await this.findAwaiting(identity)) ??
         (await this.create(identity));
       await this.confirm(user.id, identity).catch((error: unknown) => {
@@ -147,7 +158,7 @@ export class VouchedUsers {
    * Ends the sessions, keys, linked identities and granted roles of a user whom the source no longer knows. The state is
    * written last, so that a failure is retried. With `identity`, that person can return to an unclaimed account.
    */
-  async suspend(account: string, identity?: Pick<VouchedIdentity, 'source' | 'subject'>): Promise<void> {
+  async suspend(account: string, identity?: Pick<VouchedIdentity, 'source' | 'subject' | 'handle'>): Promise<void> {
     try {
       await this.change(account, {}, NO_GROUPS);
     } finally {
@@ -155,7 +166,11 @@ export class VouchedUsers {
       if (await this.exists(account))
         await runAdminActionOnUser(this.deps, account, { type: 'revoke-access', identities: true });
     }
-    const person = identity && { source: identity.source, subject: hashSubject(identity) };
+    const person = identity && {
+      source: identity.source,
+      subject: hashSubject(identity),
+      handle: identity.handle ?? '',
+    };
     await this.change(account, { state: 'suspended', ...person });
   }
 
@@ -169,6 +184,22 @@ export class VouchedUsers {
     const view = this.institutions().loaded();
     for (const user of view ? listRecordGroup(view, BY_SUBJECT, subject) : []) {
       if (await this.exists(user.id)) return user;
+    }
+    return undefined;
+  }
+
+  /** Finds the account that the person got before a search was added to the directory's configuration. */
+  private async findByBoundName(identity: VouchedIdentity): Promise<VouchedUser | undefined> {
+    const view = this.institutions().loaded();
+    if (view === undefined || identity.boundNames === undefined) return undefined;
+    const formerSources = Array.from(listRecordGroup(view, BY_BIND_SOURCE, 'all'), ({ source }) => source);
+    for (const source of new Set([identity.source, ...formerSources])) {
+      if (source !== identity.source && identity.boundSources?.includes(source)) continue;
+      for (const subject of [identity.subject, ...identity.boundNames]) {
+        const user = await this.find(hashSubject({ source, subject }));
+        // Once a check has found the user gone, the name is probably a successor's.
+        if (user?.state === 'active' && isSamePerson(user, identity)) return user;
+      }
     }
     return undefined;
   }
@@ -284,6 +315,21 @@ export class VouchedUsers {
 /** Whether the record still waits for the person with this address. */
 export function isAwaitingAddress({ subject }: VouchedUser, email: string): boolean {
   return subject === hashAddress(email);
+}
+
+/** Whether a source is named after a `bind-user` such as `{username}@uni.example`. Adding a search renames it. */
+export function isBindSource(source: string): boolean {
+  return source.includes('{');
+}
+
+/** Whether the record belongs to this person, even if it dates from before the directory was searched. */
+export function isSamePerson(user: VouchedUser, identity: VouchedIdentity): boolean {
+  const { source } = user;
+  const subjects = [identity.subject, ...(identity.boundNames ?? [])];
+  if (source !== identity.source && (!isBindSource(source) || isBindSource(identity.source))) return false;
+  // A name without a domain may be another person's in another directory.
+  const usable = source === identity.source ? subjects : subjects.filter((subject) => /[=@\\]/.test(subject));
+  return usable.some((subject) => hashSubject({ source, subject }) === user.subject);
 }
 
 function hashSubject({ source, subject }: Pick<VouchedIdentity, 'source' | 'subject'>): string {

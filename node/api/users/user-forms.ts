@@ -75,13 +75,14 @@ export function userFormRoutes(
   app.put('/api/users/:id/information/inputs', async (request) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
     const { email, username, allow_volunteers: allowed } = parseRequestInput(informationBody, request.body);
+    const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
+    if (!request.caller.admin) await accounts.passwordRules.requireFreeNames(account, change);
     if (typeof allowed === 'boolean') {
       if (account === request.caller.account) await accounts.setPreferences(account, buildVolunteerChoice(allowed));
       else
         throw apiErrors('bad-parameter', { parameter: 'allow_volunteers', reason: 'applies only to your own account' });
     }
     const source = request.caller.admin ? 'admin' : 'user';
-    const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
     if (request.caller.admin && (await accounts.remote.has(account))) {
       await sendAdminActionToHome(accounts.remote, account, { type: 'rename', ...change });
     } else if (verification === undefined || !needsEmailVerification(options, source)) {

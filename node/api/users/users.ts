@@ -104,6 +104,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
       body.active === true &&
       accounts.admission.awaitsVerification((await accounts.administration.user(account)).record);
     if (activates) requireAdmin(request);
+    if (!request.caller.admin)
+      await accounts.passwordRules.requireFreeNames(account, { username: body.username ?? undefined });
     if (body.username != null)
       await runAdminActionOnUser(deps, account, { type: 'rename', username: body.username }, request.caller.account);
     if (activates) await runAdminActionOnUser(deps, account, { type: 'verify' });

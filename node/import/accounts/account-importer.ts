@@ -20,9 +20,9 @@ import { buildEmailUnprovenDraft, buildEmailUnverifiedDraft } from '../../accoun
 import type { PasswordHashingService } from '../../accounts/auth/passwords.js';
 import { getNextSessionCutoff } from '../../accounts/auth/revocations.js';
 import type { UserDirectory } from '../../accounts/directory.js';
-import { ANY_LDAP_SOURCE } from '../../accounts/ldap/recheck.js';
 import { type PurgeUserDeps, purgeUser } from '../../accounts/purge-user.js';
 import { getProxyLapseTime, PROXY_LAPSE_DAYS, PROXY_SOURCE } from '../../accounts/vouching/proxy-header.js';
+import { ANY_LDAP_SOURCE } from '../../accounts/vouching/vouched-users.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { reconcileDrafts } from '../reconcile.js';
 import { listNumbers, splitIntoPages } from '../records/row-values.js';

@@ -14,6 +14,7 @@ import { createSetupFixture } from '../../../fixtures/node/import/setup-fixture.
 import {
   getLdapGroupDn,
   LDAP_PEOPLE,
+  LDAP_SERVICE_ACCOUNT,
   type LdapServer,
   LOCAL_AUTHENTICATOR,
   startLdapServer,
@@ -34,7 +35,13 @@ async function openNode(options: Record<string, string | null> = {}, given?: Nod
   const core = given ?? (await openTestApi()).core;
   const { accounts } = core;
   const ldap = new LdapService(
-    { accounts, namesOf: (account) => accounts.record(account), clock: systemClock, log: silentLogger },
+    {
+      accounts,
+      namesOf: (account) => accounts.record(account),
+      store: core.store,
+      clock: systemClock,
+      log: silentLogger,
+    },
     { 'accounts.recheckSeconds': 3600 },
   );
   onTestFinished(() => ldap.stop());
@@ -55,6 +62,12 @@ async function openNode(options: Record<string, string | null> = {}, given?: Nod
     return async () => [await accounts.sessionOf(token), await accounts.keys.accountOf(key)].map(Boolean);
   };
   return { core, accounts, ldap, use, attempt, signIn, enter, commands: createUserAdminHandlers({ accounts, ldap }) };
+}
+
+async function replaceServer(directives: string[], names: string[]): Promise<void> {
+  await server.stop();
+  server = await startLdapServer(join(scratch.path, 'second'), directives);
+  for (const name of names) await server.addUser(name, PASSWORD);
 }
 
 describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 'true')('an LDAP directory', () => {
@@ -211,9 +224,17 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
       await use(server.authenticator({ [key]: 'cn=galaxy' }), LOCAL_AUTHENTICATOR);
       expect([key, await signIn('ada')]).toEqual([key, 'ldap/closed']);
     }
+    await use(
+      server.authenticator({ 'search-filter': null, search_filter: '(&(uid={username})(sn=other))' }),
+      LOCAL_AUTHENTICATOR,
+    );
+    expect(await signIn('ada')).toBe('ldap/closed');
     expect(await ldap.check()).toMatchObject({ checked: 1, revoked: [] });
     expect([await access(), await signIn('lo', 'local password')]).toEqual([[true, true], local.account]);
-    await use(server.authenticator({ allow_register: 'False' }), LOCAL_AUTHENTICATOR);
+    await use(
+      server.authenticator(),
+      LOCAL_AUTHENTICATOR.replace('<options>', '<options><allow_register>False</allow_register>'),
+    );
     const form = { email: 'new@example.org', username: 'new', password: PASSWORD, from: '192.0.2.2' };
     await expect(accounts.passwordRules.chain?.signUp(form)).rejects.toMatchObject({ code: 'ldap/no-sign-up' });
     expect(await signIn('ada')).toEqual(ID);
@@ -266,6 +287,110 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     await server.changeUser('bo', { userAccountControl: '512' });
     await server.setGroup('galaxy', ['bo']);
     expect(await signIn('bo')).toBe(bo);
+  });
+
+  it('spares only those who vanished together, also after a restart', async () => {
+    const students = ['s1', 's2', 's3'];
+    for (const name of [...students, 'bo']) await server.addUser(name, PASSWORD);
+    await server.setGroup('lab', ['ada']);
+    const first = await openNode(GROUPS);
+    const [ada = '', bo, ...spared] = await Promise.all(['ada', 'bo', ...students].map((name) => first.signIn(name)));
+    for (const name of students) await server.removeUser(name);
+    await first.ldap.check();
+    await first.ldap.stop();
+    await server.removeUser('bo');
+    await server.setGroup('lab', []);
+    const { accounts, ldap } = await openNode(GROUPS, first.core);
+    expect(await ldap.check()).toMatchObject({ revoked: [bo], spared: expect.arrayContaining(spared) });
+    expect(accounts.roles.namesOf(ada).roles).toEqual([]);
+    expect(ldap.problems).toEqual([expect.stringContaining('3 users disappeared')]);
+  });
+
+  it('revokes a user whose entry has expired', async () => {
+    const { ldap, enter } = await openNode();
+    const unexpired = { shadowExpire: '-1', krbPrincipalExpiration: '29990101000000Z' };
+    for (const change of [{ shadowExpire: '18000' }, { krbPrincipalExpiration: '202001010000+0100' }]) {
+      await server.changeUser('ada', unexpired);
+      const access = await enter('ada');
+      await server.changeUser('ada', { ...unexpired, ...change });
+      await ldap.check();
+      expect(await access()).toEqual([false, false]);
+    }
+  });
+
+  it("does not give a present user's account to a newcomer with her former address", async () => {
+    const { accounts, signIn, commands } = await openNode();
+    const ada = await signIn('ada');
+    const request = { login: 'ada@example.org', off: false };
+    await commands['user-vouch'](request);
+    expect(accounts.vouched.get(ada)?.state).toBe('active');
+    await server.addUser('newcomer', PASSWORD, { mail: 'ada@example.org' });
+    await expect(commands['user-vouch'](request)).rejects.toMatchObject({ code: 'ldap/account-tied' });
+    await server.changeUser('ada', { mail: 'married@example.org' });
+    await expect(commands['user-vouch'](request)).rejects.toThrow(`uid=ada,${LDAP_PEOPLE}`);
+    const stopped = createUserAdminHandlers({ accounts });
+    await expect(stopped['user-vouch'](request)).rejects.toMatchObject({ code: 'ldap/tie-unknown' });
+    expect([await signIn('newcomer'), await signIn('ada')]).toEqual(['vouching/address-taken', ada]);
+    await server.removeUser('ada');
+    await commands['user-vouch'](request);
+    expect(await signIn('newcomer')).toBe(ada);
+  });
+
+  it("lets nobody put a colleague's address or name into her profile", async () => {
+    const api = await openTestApi();
+    const [ada, local] = [await api.user('ada'), await api.user('local')];
+    await server.addUser('dean', PASSWORD, { mail: 'office@example.org' });
+    const { accounts, signIn } = await openNode({}, api.core);
+    await accounts.vouched.expect(ada.account, 'ada@example.org', 'ldap', 'optional');
+    expect(await signIn('ada')).toBe(ada.account);
+    const save = async (user: typeof ada, names: object) =>
+      (await user.put(`/api/users/${user.account}/information/inputs`, names)).status;
+    for (const user of [ada, local]) {
+      expect([await save(user, { username: 'dean' }), await save(user, { email: 'Office@example.org' })]).toEqual([
+        403, 403,
+      ]);
+      expect((await user.put(`/api/users/${user.account}`, { username: 'dean' })).status).toBe(403);
+    }
+    expect([await save(ada, { username: 'lovelace' }), await save(ada, { username: 'ada' })]).toEqual([200, 200]);
+  });
+
+  it('keeps the accounts when a search is added, and revokes those outside its filter', async () => {
+    await replaceServer(
+      [`access to * by dn.exact="${LDAP_SERVICE_ACCOUNT.dn}" read by * auth`],
+      ['ada', 'bo', 'cy', 'di'],
+    );
+    const { accounts, ldap, use, signIn, enter } = await openNode({
+      'search-fields': null,
+      'bind-user': `uid={username},${LDAP_PEOPLE}`,
+      'auto-register-username': '{username}',
+      'auto-register-email': '{username}@example.org',
+    });
+    const [ada, bo, cy] = [await signIn('ada'), await enter('bo'), await enter('cy')];
+    await accounts.rename(await signIn('bo'), { username: 'robert' });
+    await signIn('di');
+    await server.removeUser('di');
+    // With Active Directory's form of bind-user, the source has another name than it has with a search.
+    await accounts.vouched.confirm(ada, { source: 'ldap {username}@example.org', subject: `uid=ada,${LDAP_PEOPLE}` });
+    await use(server.authenticator({ 'search-filter': '(&(uid={username})(!(sn=cy)))' }));
+    expect(await signIn('ada')).toBe(ada);
+    expect(await ldap.check()).toMatchObject({ problems: [] });
+    expect([await bo(), await cy()]).toEqual([
+      [true, true],
+      [false, false],
+    ]);
+    await server.addUser('di', PASSWORD);
+    await use(server.authenticator());
+    expect([await signIn('cy'), await signIn('di')]).toEqual([ID, 'vouching/address-taken']);
+  });
+
+  it('works without an index on entryUUID, and does not take a successor for the user', async () => {
+    await replaceServer(['index objectClass,uid eq', 'sizelimit size.unchecked=2'], ['ada', 'bo', 'cy', 'di']);
+    const { ldap, signIn } = await openNode();
+    const ada = await signIn('ada');
+    expect(await ldap.check()).toMatchObject({ checked: 1, revoked: [], problems: [] });
+    await server.removeUser('ada');
+    await server.addUser('ada', PASSWORD);
+    expect([(await ldap.check()).revoked, await signIn('ada')]).toEqual([[ada], 'vouching/address-taken']);
   });
 
   it('signs users in and revokes them while a drain has frozen the roles', async () => {
