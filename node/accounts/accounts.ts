@@ -94,6 +94,8 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
   /** Lists one node of each institution in the network that signs its users in by a directory or proxy. */
   signInSites?: () => SignInSite[];
   isErased: (account: string) => boolean;
+  /** Whether the account can have changed elsewhere since this node lost its membership. */
+  isOutdated: (account: string) => boolean;
   /** Whether the node or its network has imported a Galaxy server. */
   hasImports?: () => boolean;
   /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
@@ -261,6 +263,7 @@ export class Accounts implements LifecycleService {
     const { account: found, handOff } = await this.logins.verify(login, password);
     const here = this.isHome(found.account);
     if (here) {
+      this.requireCurrent(found.account);
       this.admission.require({ action: 'use-password' }, found.account);
       await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
@@ -508,6 +511,7 @@ export class Accounts implements LifecycleService {
   /** Completes a sign-in that was authenticated without a password. This node must be the account's home. */
   async signedIn(account: string, via?: 'provider' | 'password-link' | 'institution'): Promise<SignInResult> {
     await this.mustBeHere(account);
+    this.requireCurrent(account);
     if (via !== undefined) await this.deps.audit?.record({ type: 'sign-in', actor: account, via });
     return { account, home: this.deps.signer.peerId, here: true, ...(await this.handOff(account)) };
   }
@@ -521,6 +525,14 @@ export class Accounts implements LifecycleService {
       if (isDomainError(error)) return {};
       throw error;
     }
+  }
+
+  /**
+   * Rejects an account whose keys, sessions and password may have been revoked without this node's knowledge.
+   * @throws `accounts/outdated-node`
+   */
+  requireCurrent(account: string): void {
+    if (this.deps.isOutdated?.(account)) throw accountErrors('outdated-node');
   }
 
   private readonly mustBeHere: WaitUntilAccountServedHere = async (account) => {

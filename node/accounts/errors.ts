@@ -176,6 +176,11 @@ export const accountErrors = defineErrors('accounts', {
     say: "The user's home node, {home}, runs a version that does not accept changes from other nodes; nothing was changed.",
     mend: 'Upgrade that node, or move the account to this node with `galaxy-coordinator rehome`.',
   },
+  'outdated-node': {
+    kind: 'unavailable',
+    say: 'This node is no longer a member of its network, so its copy of your account may be out of date.',
+    mend: "Use the network's address. This node's administrator finds the cause with `galaxy-node status`.",
+  },
   elsewhere: {
     kind: 'unavailable',
     say: 'This account is currently served by another node.',

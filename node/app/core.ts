@@ -450,6 +450,7 @@ function createAccounts(
         institutions,
         rights: new LogBackedRoleGroupQuotaStore({ self: key.peerId, store, institutions }),
         isErased: tombstones.has,
+        isOutdated: (account) => neighbours.now.isOutdated(account),
         hasImports: () => importedServers.isInUse,
       },
       live.follow(() => ({

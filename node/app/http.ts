@@ -115,7 +115,10 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
         const network = networkUrl();
         return network === undefined ? [] : [new URL(network).origin];
       },
-      whenHere: (account) => homes.whenHere(account),
+      whenHere: async (account) => {
+        await homes.whenHere(account);
+        core.accounts.requireCurrent(account);
+      },
       routes: [
         ticketSignInRoutes({ tickets, homes }),
         reachabilityRoutes({ signer }),

@@ -50,7 +50,7 @@ export function createJoinNetworkCommandHandler(deps: {
     );
     progress({ step: JOIN_STEPS - 1, steps: JOIN_STEPS, doing: 'starting network services' });
     const record = await readJoinedNetworkRecord(core.store);
-    if (neighbours.isAlone && record !== undefined) await takePart(record);
+    if (record !== undefined) await (neighbours.isAlone ? takePart(record) : neighbours.now.useRecord(record));
     progress({ step: JOIN_STEPS, steps: JOIN_STEPS, doing: 'registering; the coordinator is checking the public URL' });
     const { describeReachability, joinErrors } = await import('../peers/join.js');
     const urlCheck = await runWithTimeout(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>

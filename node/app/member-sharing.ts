@@ -58,11 +58,8 @@ export function createRemoteSharingServices(
     ...base,
     leases: core.guests,
     formerLeases: {
-      // An account cannot have moved if no other node may hold it.
-      isInDoubt: (account) =>
-        router.ownLeases.isInDoubt(account) &&
-        holders.list().some(({ kind, peer }) => kind === 'node' && placement.mayPlace(account, peer)),
-      verify: (account) => router.verifyLease(account),
+      isInDoubt: (account) => router.ownLeases.isInDoubt(account) || core.neighbours.now.isOutdated(account),
+      verify: async (account) => (await router.verifyLease(account)) && !core.neighbours.now.isOutdated(account),
     },
     placement,
     directory: owners,

@@ -7,6 +7,7 @@ import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import type { PublicUrlReachability } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
+import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
@@ -30,6 +31,7 @@ import type { UnreachableNodeItemDetector } from '../network/homes/waiting-ids.j
 import { DataLibraryAccountLogLocator } from '../network/institutions/library-links.js';
 import { selectSignInSites } from '../network/institutions/sign-in-sites.js';
 import type { HomeNodePreference, JoinedNetworkClient, NodeNetworkMetrics } from '../network/network-client.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
 import type { PeerNetworkStatusSnapshot } from '../network/network-snapshot.js';
 import { describeOtherNode } from '../network/node-names.js';
 import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
@@ -245,6 +247,17 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.homes.whenChecked();
   }
 
+  useRecord(record: JoinedNetworkRecord): Promise<void> {
+    return this.network.useRecord(record);
+  }
+
+  isOutdated(account: string): boolean {
+    const { guests, placement } = this.deps.core;
+    if (this.network.registration.exclusion === undefined) return false;
+    // An account with epoch 0 was never given to the network.
+    return (guests.current(account)?.epoch ?? 0) > 0 && !placement.isLocalOnly(account);
+  }
+
   async whenRegistered(signal: AbortSignal): Promise<PublicUrlReachability | undefined> {
     await this.network.registration.whenRegistered(signal);
     // The public URL check during the join ran before this node served the network, so wait for the final check.
@@ -254,6 +267,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   /** Returns a snapshot of the libp2p adapter's state, for the node's status page. */
   facts(): PeerNetworkStatusSnapshot {
     const { network } = this;
+    const { refusal } = network.registration;
     const { separate } = this.services.placement;
     const nameOf = (peer: string) => network.peers.nameOf(peer);
     const describe = (name: string) => describeOtherNode(name, network.peers.domain);
@@ -262,7 +276,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       url: network.networkUrl,
       registered: network.registration.registered,
       heardAt: network.registration.heardAt,
-      problem: network.registration.refusal?.message,
+      problem: refusal && describeError(refusal),
       coordinatorVersion: network.registration.coordinatorVersion,
       coordinatorSites: network.coordinators.roster?.seats.flatMap(({ institution }) => institution ?? []),
       reachable: network.reachable,

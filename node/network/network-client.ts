@@ -36,6 +36,7 @@ import type { NodeToNodeHttpProxyServices } from './failover/fallback-router.js'
 import { type AccountServedHereGate, SwitchableAccountServedHereGate } from './homes/home-gate.js';
 import type { UnreachableNodeItemDetector } from './homes/waiting-ids.js';
 import type { DataLibraryAccountLogLocator } from './institutions/library-links.js';
+import type { JoinedNetworkRecord } from './network-record.js';
 import type { PeerNetworkStatusSnapshot } from './network-snapshot.js';
 import type { OutsideInstitutionCopyEraser } from './placement/outside-copies.js';
 import type { ReplicationSendStats } from './replication/blob-replicator.js';
@@ -189,6 +190,10 @@ export interface NetworkStartupSignals {
   readonly tried: Promise<void>;
   /** Resolves when this node has verified which accounts it is still the home of. */
   whenChecked(): Promise<void>;
+  /** Continues with the record that a member's repeated `join` has stored. */
+  useRecord(record: JoinedNetworkRecord): Promise<void>;
+  /** Whether the account can have changed elsewhere since this node was revoked or its credential expired. */
+  isOutdated(account: string): boolean;
   /** Resolves when this node is registered, with the result of the coordinator's check of its public URL. */
   whenRegistered(signal: AbortSignal): Promise<PublicUrlReachability | undefined>;
 }
@@ -276,6 +281,8 @@ export const standaloneNetworkClient: NetworkClient = {
   fetched: { asked: 0, dht: 0 },
   tried: Promise.resolve(),
   whenChecked: async () => {},
+  useRecord: async () => {},
+  isOutdated: () => false,
   whenRegistered: async () => undefined,
   stop: async () => {},
 };

@@ -531,6 +531,12 @@ export class NodePeerNetwork implements LifecycleService {
     };
   }
 
+  /** Continues with the record that a repeated `join` has stored. */
+  useRecord(record: JoinedNetworkRecord): Promise<void> {
+    this.record = record;
+    return this.registration.useCredential(record.credential);
+  }
+
   /** This node's current credential. One that was renewed during a registration is stored only in the member list. */
   private get credential(): string {
     return this.members.get(this.host.peerId)?.token ?? this.record.credential;

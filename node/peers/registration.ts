@@ -32,11 +32,13 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
+import { formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { LoopProgress, NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
+import { MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
@@ -52,6 +54,11 @@ export const nodeRegistrationClientErrors = defineErrors('registration', {
     kind: 'untrusted',
     say: 'This node was revoked from the network: {reason}.',
     mend: "Contact the coordinator's operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init` in an empty folder.",
+  },
+  expired: {
+    kind: 'untrusted',
+    say: "This node's credential for the network expired on {expired}.",
+    mend: "If this machine's clock is right, ask the coordinator's operator for a new invitation under the same name, and run `galaxy-node join`.",
   },
   failed: {
     kind: 'internal',
@@ -123,6 +130,9 @@ const COPY_REFUSALS = new Set([
   'register/other-store',
 ]);
 
+/** The ways in which a coordinator rejects an expired credential. */
+const EXPIRY_REFUSALS = new Set(['host/refused', 'register/credential-expired']);
+
 /** Whether the coordinator rejected the registration because this data folder was restored or cloned. */
 function isCopiedFolderRejection(error: unknown): boolean {
   return isDomainError(error) && COPY_REFUSALS.has(error.code);
@@ -165,6 +175,8 @@ export class NodeRegistrationClient implements LifecycleService {
   /** Time of the last message from the coordinator, on the monotonic clock. */
   private lastMessageMonotonic = 0;
   private problem: DomainError | undefined;
+  /** The exclusion from before a readmission. It lasts until the registration has told this node what has changed. */
+  private formerExclusion: DomainError | undefined;
   private scheduleHeartbeat: (() => void) | undefined;
   private failures = 0;
   private refusals = 0;
@@ -211,7 +223,21 @@ export class NodeRegistrationClient implements LifecycleService {
 
   /** The error with which the coordinator currently rejects this node, if it does. */
   get refusal(): DomainError | undefined {
-    return this.problem;
+    return this.findExclusion() ?? this.problem;
+  }
+
+  /** Why this node is no longer a member, and so learns nothing of moves, revoked keys and erasures. */
+  get exclusion(): DomainError | undefined {
+    return this.findExclusion() ?? this.formerExclusion;
+  }
+
+  /** Takes the credential of a new invitation, forgets the rejections of the old one, and registers at once. */
+  async useCredential(credential: string): Promise<void> {
+    this.formerExclusion = this.exclusion;
+    await this.deps.members.merge([credential]);
+    this.problem = undefined;
+    this.refusals = 0;
+    this.retryNow();
   }
 
   /**
@@ -258,9 +284,10 @@ export class NodeRegistrationClient implements LifecycleService {
     } catch (error) {
       if (signal.aborted) return 'done';
       this.failures += 1;
-      if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
+      // A revocation must be known before the node falls back on its own leases.
       if (isDomainError(error, 'host/refused')) this.problem = await this.whyRefused(error, signal);
-      const reason = describeError(this.problem ?? error);
+      if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
+      const reason = describeError(this.refusal ?? error);
       this.lastFailure = reason;
       this.deps.log.warn({ reason, failures: this.failures }, 'not registered with the coordinator');
     } finally {
@@ -309,6 +336,7 @@ export class NodeRegistrationClient implements LifecycleService {
         throw nodeRegistrationClientErrors('lost', { reason: 'the coordinator did not confirm the registration' });
       await this.deps.checkTerm?.(first);
       this.checkVersion(first.version ?? FIRST_RELEASE_VERSION, oldest);
+      this.formerExclusion = this.exclusion;
       this.problem = undefined;
       this.isWelcome = true;
       if (first.hasImports) this.deps.onImports?.();
@@ -379,6 +407,7 @@ export class NodeRegistrationClient implements LifecycleService {
     }
     if (channel.closed) return;
     onRegistered();
+    this.formerExclusion = undefined;
     this.setRegistered(true);
     this.markTried();
   }
@@ -433,6 +462,22 @@ export class NodeRegistrationClient implements LifecycleService {
       this.isStandingKnown = (await this.deps.askStanding?.(signal)) ?? true;
     }
     return this.ownRevocation() ?? (this.refusals > 1 ? error : undefined);
+  }
+
+  private findExclusion(): DomainError | undefined {
+    return this.isRegistered ? undefined : (this.ownRevocation() ?? this.ownExpiry());
+  }
+
+  /** One wrong clock must not lock users out, so the expiry counts only if the coordinator has not contradicted it. */
+  private ownExpiry(): DomainError | undefined {
+    const { members, host, clock } = this.deps;
+    const expiresAt = members.get(host.peerId)?.credential.expiresAt ?? Number.POSITIVE_INFINITY;
+    const overdueMs = clock.now() - expiresAt;
+    const isExpired =
+      this.problem === undefined
+        ? this.lastMessageAt === 0 && overdueMs >= MEMBER_CREDENTIAL_GRACE_MS
+        : EXPIRY_REFUSALS.has(this.problem.code) && overdueMs >= 0;
+    return isExpired ? nodeRegistrationClientErrors('expired', { expired: formatUtcDateTime(expiresAt) }) : undefined;
   }
 
   private ownRevocation(): DomainError | undefined {

@@ -29,9 +29,10 @@ export function formatNodeStatus(
     lines.push('This node is standalone: its data is on this machine only. Join a network with `galaxy-node join`.');
   else {
     const connected = peers.filter((peer) => peer.connected).length;
-    const registration = network.registered
-      ? 'registered with the coordinator'
+    const unregistered = network.problem
+      ? 'not registered'
       : 'the coordinator is unreachable, but this node keeps serving';
+    const registration = network.registered ? 'registered with the coordinator' : unregistered;
     lines.push(
       `Network "${network.name}" (${network.url}): ${registration}; ${connected} of ${pluralise(peers.length, 'peer')} connected`,
     );

@@ -10,7 +10,7 @@ export const p2pHostErrors = defineErrors('host', {
   refused: {
     kind: 'forbidden',
     say: 'The peer {peer} rejected the connection from this node.',
-    mend: 'If this node has just joined, wait a few seconds until all peers know it. If it was revoked, it must join again.',
+    mend: 'If this node has just joined, wait a few seconds until all peers know it. Otherwise check the clocks of both machines, because a wrong one makes a credential look expired. If this node was revoked, it must join again.',
   },
   'not-admitted': {
     kind: 'forbidden',
