@@ -55,7 +55,7 @@ export interface CoordinatorHttpServerDeps {
   /** The libp2p hosts that accept WebSockets at this address. */
   hosts?: Record<'coordinator' | 'lobby', Pick<P2pHost, 'acceptWebSocket'>>;
   /** Adds the listener that checks the reverse proxy's secret, ahead of all others. */
-  screenRequests?: (server: FastifyInstance['server']) => void;
+  screenRequests: ((server: FastifyInstance['server']) => void) | undefined;
 }
 
 export interface CoordinatorHttpServerOptions {

@@ -85,7 +85,7 @@ export interface AccountsDeps extends Pick<SignUpAndSignInGuardDeps, 'audit' | '
   random: Random;
   signer: Signer;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
-  secrets?: AnonymousUsersDeps['secrets'];
+  secrets: AnonymousUsersDeps['secrets'];
   /** Returns the peers that may sign session tokens. Defaults to this node only. */
   trust?: () => TrustedSessionTokenIssuers;
   /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */

@@ -45,7 +45,7 @@ type Row = z.output<typeof row>;
 export interface AnonymousUsersDeps {
   store: KeyValueStore;
   accountLog: AccountLog;
-  secrets?: Pick<UrlSecrets, 'buildTransferDrafts'> | undefined;
+  secrets: Pick<UrlSecrets, 'buildTransferDrafts'> | undefined;
   leases: AccountLogWriteLeaseSource;
   ids: { next(): string };
   clock: Clock;

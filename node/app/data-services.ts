@@ -175,7 +175,7 @@ export function createInstitutionLibraryMirror(
 }
 
 interface HistoryServicesDeps {
-  refresher?: MetadataRefresher;
+  refresher: MetadataRefresher | undefined;
   sharing: ReturnType<typeof createShareableItemDeps>;
   datatypes: ToolServices['datatypes'];
   activity: UnloggedJobStateChangeTracker;

@@ -31,7 +31,7 @@ export async function createJobManager(
   fetchBlob: NetworkDataReplicationClient['bringBlob'] = (...request) => core.neighbours.now.bringBlob(...request),
   refresher?: MetadataRefresher,
   /** What only a node's job manager has, or what a volunteer's has in its place. */
-  replacements: Partial<JobManagerDeps> = {},
+  replacements: Partial<JobManagerDeps> & Pick<JobManagerDeps, 'confinement'> = { confinement: undefined },
 ): Promise<JobManager> {
   const { options, live, lifecycle, folder, key, store, ids, log, blobs, accounts, membership, neighbours } = core;
   const { clock, logger } = core.runtime;

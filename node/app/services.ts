@@ -68,7 +68,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
   const exportTransfers = createExportTransfers(core);
-  const jobs = await createJobManager(core, tools, fetchBlob, refresher, { exportTransfers });
+  const jobs = await createJobManager(core, tools, fetchBlob, refresher, { exportTransfers, confinement: undefined });
   const notices = (): JobEmailNotifier => accountServices.notices;
   const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
     jobs,

@@ -80,7 +80,7 @@ export interface JobManagerDeps
   capabilities: ToolAndDataRequirementChecker | undefined;
   isolation: JobIsolation | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
-  secrets?: UrlSecrets | undefined;
+  secrets: UrlSecrets | undefined;
   dataManagers: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;

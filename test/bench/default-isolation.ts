@@ -11,7 +11,14 @@ export function createDefaultIsolation(path: string, executor: JobIsolationDeps[
   const sources = { environment: {}, environmentPrefix: 'GALAXY_NODE_', flags: { 'jobs.isolation': 'required' } };
   const folder = { path, file: (name: string) => join(path, name) };
   return new JobIsolation(
-    { executor, coordinator: () => undefined, clock: systemClock, log: silentLogger },
+    {
+      executor,
+      coordinator: () => undefined,
+      storageFolders: () => [],
+      secretFiles: () => [],
+      clock: systemClock,
+      log: silentLogger,
+    },
     getJobIsolationOptions({ options: loadConfig(NODE_OPTIONS, sources), folder, runtime: { sources } }),
   );
 }

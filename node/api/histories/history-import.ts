@@ -35,7 +35,8 @@ export type HistoryImportDepKeys =
   | 'clock'
   | 'random'
   | 'identity'
-  | 'jobs';
+  | 'jobs'
+  | 'fileSourceCatalog';
 
 const SOURCE_CHARS_MAX = 16 * 1024 ** 2;
 const source = z.string().max(SOURCE_CHARS_MAX).nullish();

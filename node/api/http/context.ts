@@ -76,7 +76,7 @@ export interface ApiDeps {
   /** Translates the ids of imported Galaxy servers. Without it, only this network's ids are accepted. */
   importedIds?: ImportedIdResolver | undefined;
   accounts: Accounts;
-  audit?: AuditLog | undefined;
+  audit: AuditLog | undefined;
   passwords: PasswordResetLinks;
   verification?: EmailVerification | undefined;
   impersonations: Impersonations;
@@ -99,7 +99,7 @@ export interface ApiDeps {
   uploads: Uploads;
   userSources?: UserSources | undefined;
   /** Read it through uploads/allowed-sources.ts, because programs written against earlier releases omit it. */
-  fileSourceCatalog?: FileSourceCatalog | undefined;
+  fileSourceCatalog: FileSourceCatalog | undefined;
   datatypes: Datatypes;
   genomeBuilds: CustomGenomeBuilds;
   toolbox: Toolbox;

@@ -38,7 +38,7 @@ const THEMES = {
 const ENCODED_NUMBER = /^0{8}/;
 const SOURCE_URL = 'https://galaxyproject.org/';
 
-type ConfigurationUses = 'options' | 'identity' | 'accounts';
+type ConfigurationUses = 'options' | 'identity' | 'accounts' | 'fileSourceCatalog';
 type WithNetwork = { server?: Pick<ApiServerOptions, 'networkUrl'> };
 
 export function configurationRoutes(

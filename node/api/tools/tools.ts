@@ -71,7 +71,8 @@ type Uses =
   | 'blobs'
   | 'tables'
   | 'mail'
-  | 'notices';
+  | 'notices'
+  | 'fileSourceCatalog';
 
 const listQuery = z.object({
   in_panel: booleanParam.optional(),

@@ -38,7 +38,8 @@ export type UploadDepKeys =
   | 'histories'
   | 'datasets'
   | 'datatypes'
-  | 'jobs';
+  | 'jobs'
+  | 'fileSourceCatalog';
 
 const destination = z.object({ history_id: entityId.optional() });
 

@@ -69,7 +69,7 @@ export function getBulkAccountLogWriter(deps: {
 export interface BulkAccountLogWriteServiceDeps {
   log: Pick<AccountLog, 'append'>;
   store: Pick<KeyValueStore, 'iterate' | 'get' | 'commit'>;
-  secrets?: StoredRowSealer | undefined;
+  secrets: StoredRowSealer | undefined;
   leases: AccountLogWriteLeaseSource;
   /**
    * Resolves once this node is known to be the account's home node.

@@ -58,7 +58,7 @@ export interface DatasetsDeps extends DatasetReaderDeps {
   activity: LiveJobStates;
   unwanted: HistoryItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
-  refresher?: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected'> | undefined;
+  refresher: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected'> | undefined;
 }
 
 export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;

@@ -62,6 +62,7 @@ const OPEN_ACCESS: UserDataAccessSettings = {
   isReadById: () => false,
   isLocalOnly: () => false,
   isForeign: () => false,
+  onRead: undefined,
   findUnsharedPageIds: () => [],
 };
 

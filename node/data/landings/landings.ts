@@ -76,7 +76,7 @@ const SWEEP_MS = 3_600_000;
 export interface LandingRequestsDeps {
   store: Pick<KeyValueStore, 'get' | 'commit' | 'iterate'>;
   log: Pick<AccountLog, 'append'>;
-  secrets?: StoredRowSealer | undefined;
+  secrets: StoredRowSealer | undefined;
   ids: Pick<EntityIdGenerator, 'nodeNumber'>;
   random: Random;
   clock: Clock;

@@ -66,7 +66,7 @@ export interface UserDataAccessSettings {
   isForeign(account: string): boolean;
   findUnsharedPageIds: UnsharedPageIdFinder;
   /** Audits a read of another user's record. Called by the services, never by the access checks in this file. */
-  onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
+  onRead: ((read: { actor: string | undefined; owner: string; kind: string; id: string }) => void) | undefined;
 }
 
 /** Returns the account id of a signed-in reader. Undefined for an anonymous user, even one with a temporary account. */

@@ -75,7 +75,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   programs: ToolProgramResolver | undefined;
   capabilities: ToolAndDataRequirementChecker | undefined;
   isolation: JobIsolation | undefined;
-  confinement?: JobConfinement | undefined;
+  confinement: JobConfinement | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
   dataManagers: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;

@@ -26,7 +26,7 @@ export interface InputFetcherDeps {
   blobs: Pick<BlobStore, 'has'>;
   /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
-  refresher?: Pick<MetadataRefresher, 'isOutdated'> | undefined;
+  refresher: Pick<MetadataRefresher, 'isOutdated'> | undefined;
   clock: Clock;
   logger: Logger;
   background: BackgroundTasks;

@@ -100,7 +100,7 @@ export async function prepareJobRun(
     tables: ToolParameterDataLookupDeps['tables'];
     programs?: ToolProgramResolver | undefined;
     isolation: (Pick<JobIsolation, 'of' | 'isWanted'> & Partial<Pick<JobIsolation, 'ofBatchJob'>>) | undefined;
-    confinement?: JobConfinement | undefined;
+    confinement: JobConfinement | undefined;
     toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
     dataManagers: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;

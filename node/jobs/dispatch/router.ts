@@ -40,9 +40,9 @@ export interface JobRouterDeps {
   /** The names of an account's roles and groups at this node. Programs written against 0.2.0 omit this. */
   belongsTo: (account: string, use?: 'routing') => { roles: string[]; groups: string[]; isAdmin?: boolean };
   /** Programs written against earlier releases omit it, and pass the sources in the limits. */
-  fileSourceCatalog?: Pick<FileSourceCatalog, 'sourcesFor'>;
+  fileSourceCatalog: Pick<FileSourceCatalog, 'sourcesFor'> | undefined;
   /** Whether a PeerId is that of this node, or of another node of its institution. */
-  isInstitutionNode?: (peer: string) => boolean;
+  isInstitutionNode: ((peer: string) => boolean) | undefined;
   executor: { slots(): number };
 }
 

@@ -36,7 +36,7 @@ export interface JobTrackerDeps extends JobDispatcherDeps {
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   bringBlob: InputFetcherDeps['bringBlob'];
   exportTransfers?: ExportJobsDeps['exportTransfers'];
-  refresher?: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
+  refresher: Pick<MetadataRefresher, 'isOutdated' | 'refreshForJob'> | undefined;
   /** Called when this node is done with a job that ran in a lent slot, with or without an outcome. */
   onLoanEnded?: (account: string) => void;
   /** Called when this node abandons a job of an account whose home is another node. */

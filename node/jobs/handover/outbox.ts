@@ -69,7 +69,7 @@ export interface JobOutcomeOutboxDeps {
   log: AccountLog;
   leases: AccountLogWriteLeaseSource;
   store: KeyValueStore;
-  secrets?: StoredRowSealer | undefined;
+  secrets: StoredRowSealer | undefined;
   blobs: Pick<BlobStore, 'read'>;
   clock: Clock;
   logger: Logger;

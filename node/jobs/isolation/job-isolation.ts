@@ -55,9 +55,9 @@ export interface JobIsolationDeps {
   /** The peer id of this network's coordinator. */
   coordinator(): string | undefined;
   /** The added storage folders, which change while the node runs. */
-  storageFolders?(): readonly string[];
+  storageFolders(): readonly string[];
   /** The administrator's files, to which a reload can add. */
-  secretFiles?(): readonly string[];
+  secretFiles(): readonly string[];
   clock: Clock;
   log: Pick<Logger, 'warn'>;
 }
@@ -161,10 +161,10 @@ export class JobIsolation implements LifecycleService {
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
       rulesFor('hidden', defaults.hidden, [...this.foundFolders], readBackupTargetPaths(dataFolder)),
-      rulesFor('hidden', this.deps.secretFiles?.() ?? []),
+      rulesFor('hidden', this.deps.secretFiles()),
       rulesFor('read', added.read),
       rulesFor('write', added.write),
-      rulesFor('hidden', added.hidden, [dataFolder], this.deps.storageFolders?.() ?? []),
+      rulesFor('hidden', added.hidden, [dataFolder], this.deps.storageFolders()),
     ].flat();
     const isProtected = (folder: string) =>
       rules.some(({ path, access }) => access !== 'write' && `${folder}/`.startsWith(`${path}/`));

@@ -199,7 +199,10 @@ export function renderForComparison(
 ): Promise<PreparedJobRun> {
   const links = { path: () => Promise.reject(new Error('an input is a linked file')) };
   const request = { job, view, fetch: undefined, sharedHome: '/home', run: { ...run, attempt: 1, folder: '/job' } };
-  return prepareJobRun({ dataManagers: undefined, ...deps, isolation: undefined, links }, request);
+  return prepareJobRun(
+    { dataManagers: undefined, confinement: undefined, ...deps, isolation: undefined, links },
+    request,
+  );
 }
 
 /**

@@ -89,7 +89,7 @@ export class JobQueue<T extends FairShareQueueEntry = FairShareQueueEntry> exten
   private lastOrder = 0;
 
   constructor(
-    private readonly deps: { store: KeyValueStore; secrets?: StoredRowSealer | undefined },
+    private readonly deps: { store: KeyValueStore; secrets: StoredRowSealer | undefined },
     private readonly options: { queueMax: number },
   ) {
     super();

@@ -80,7 +80,7 @@ export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<Reference
   dataManagers: Pick<DataManagers, 'admit'> | undefined;
   /** Stores pasted text until its upload runs. */
   spool: PastedTextSpool;
-  secrets?: UploadOriginSealer | undefined;
+  secrets: UploadOriginSealer | undefined;
   /** Throws if the account has no storage quota left for new outputs. */
   requireRoom: (account: string) => Promise<void>;
   clock: Pick<Clock, 'now'>;

@@ -167,6 +167,7 @@ describe('connections to the network address', () => {
       clock: systemClock,
       status: () => ({ network: 'testnet' }),
       pages: () => {},
+      screenRequests: undefined,
     };
     const httpServer = new CoordinatorHttpServer(deps, {
       listen,

@@ -46,6 +46,7 @@ describe('an unauthenticated client that names accounts', () => {
     app = buildCoordinatorHttpApp(
       {
         gateway: new CoordinatorHttpGateway(deps, options),
+        screenRequests: undefined,
         sessions: deps.sessions,
         registry: deps.registry,
         random: systemRandom,

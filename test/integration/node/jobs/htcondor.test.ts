@@ -73,7 +73,14 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
     const none = { read: [], write: [], hidden: [] };
     fixture.toolbox.tool = (id) => ({ id, version: '1', file: '' }) as Tool;
     fixture.deps.isolation = new JobIsolation(
-      { executor: {}, coordinator: () => undefined, clock: systemClock, log: silentLogger },
+      {
+        executor: {},
+        coordinator: () => undefined,
+        storageFolders: () => [],
+        secretFiles: () => [],
+        clock: systemClock,
+        log: silentLogger,
+      },
       {
         ...{
           mode,

@@ -171,6 +171,7 @@ it('requests expire, and one address cannot use all of the storage', async () =>
     random: systemRandom,
     ids: { nodeNumber: 5 },
     elsewhere: () => standaloneNetworkClient.accountCalls,
+    secrets: undefined,
   };
   const landings = new LandingRequests(deps, { roomBytes: 16 * 1024 });
   await landings.start();
@@ -199,6 +200,7 @@ it('the UUID identifies the node that stores the request', async () => {
   const remote = { landing: async (node: number) => void queriedNodes.push(node) };
   const deps = { store: new MemoryStore(), log: { append: () => Promise.reject() }, random: systemRandom };
   const landings = new LandingRequests({
+    secrets: undefined,
     ...deps,
     clock: new ManualClock(),
     ids: { nodeNumber: 5 },

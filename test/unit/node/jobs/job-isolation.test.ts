@@ -37,7 +37,15 @@ async function isolateJob(sources: string[], reference: string, more = {}, needs
   const folder = { path: at('node'), file: (name: string) => at(`node/${name}`) };
   const executor = { isolationSupport: () => ({}) as BubblewrapInfo };
   return new JobIsolation(
-    { executor, coordinator: () => undefined, clock: new ManualClock(), log: silentLogger, ...deps },
+    {
+      executor,
+      coordinator: () => undefined,
+      storageFolders: () => [],
+      secretFiles: () => [],
+      clock: new ManualClock(),
+      log: silentLogger,
+      ...deps,
+    },
     getJobIsolationOptions({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
   ).of({
     tool: { file: at('tools/tool.xml'), dataManager: {} },

@@ -28,7 +28,7 @@ async function startOutbox(store = new MemoryStore(), clock = new ManualClock())
   const home = { deliver: async (_account: string, { id }: JobOutcome) => void delivered.push(id) };
   const leases = new FakeLeases('node-b');
   const outbox = new JobOutcomeOutbox(
-    { log, leases, store, blobs, clock, logger: silentLogger, home },
+    { log, leases, store, blobs, clock, logger: silentLogger, home, secrets: undefined },
     { retryMs: 1000, retryMaxMs: 1000 },
   );
   outboxes.push(outbox);

@@ -6,7 +6,7 @@ import type { KeyValueStore } from '../../../../protocol/runtime/store/store.js'
 const noStore = {} as KeyValueStore;
 
 function createQueue(items: readonly FairShareQueueEntry[]): JobQueue {
-  const queue = new JobQueue({ store: noStore }, { queueMax: 1000 });
+  const queue = new JobQueue({ store: noStore, secrets: undefined }, { queueMax: 1000 });
   for (const item of items) queue.push(item);
   return queue;
 }
@@ -94,7 +94,7 @@ describe('the job queue', () => {
   });
 
   it('rejects jobs beyond its capacity, and accepts more once some have finished', () => {
-    const queue = new JobQueue({ store: noStore }, { queueMax: 3 });
+    const queue = new JobQueue({ store: noStore, secrets: undefined }, { queueMax: 3 });
     const release = queue.reserve(3);
     expect(() => queue.reserve(1)).toThrow('(unfinished jobs: 3, limit: 3), so it cannot accept 1 more');
     release(1);

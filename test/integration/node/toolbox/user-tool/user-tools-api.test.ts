@@ -131,6 +131,7 @@ describe('a user-defined tool', () => {
       return prepareJobRun(
         {
           isolation: undefined,
+          confinement: undefined,
           dataManagers: undefined,
           toolbox,
           blobs: core.blobs,

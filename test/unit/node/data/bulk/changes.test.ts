@@ -67,6 +67,7 @@ function createChanges(
     return test.log.append(...given);
   };
   const changes = new BulkAccountLogWriteService({
+    secrets: undefined,
     ...{ log: { append }, store: test.store, leases: test.leases, whenHere: async () => {} },
     ...{ ids, clock: systemClock, logger: silentLogger, ...more },
   });

@@ -30,6 +30,7 @@ afterEach(async () => {
 async function startAnonymousUsers(node: TestNode, home: () => string | undefined): Promise<AnonymousUsers> {
   const { log: accountLog, leases, host, lanes } = node;
   const visitors = new AnonymousUsers({
+    secrets: undefined,
     ...{
       store: new MemoryStore(),
       accountLog,

@@ -99,6 +99,7 @@ async function createFixture() {
   };
   const holders = new FakeHolders();
   const changes = new BulkAccountLogWriteService({
+    secrets: undefined,
     ...{ log: mine.log, store: mine.store, leases, clock, logger: silentLogger },
     ...{ whenHere: async () => {}, ids: { next: () => toHexEntityId(0x9000) } },
   });
