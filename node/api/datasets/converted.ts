@@ -200,6 +200,7 @@ export async function startVisibleConversion(
     history: history.id,
     tool,
     inputs,
+    convertedFrom: facts.id,
     usesJobCache: false,
     isMailWanted: () => false,
     replacedJob: () => undefined,

@@ -49,9 +49,9 @@ export class ArchiveOmissions {
   }
 
   /** Notes an item that the user chose to leave out. */
-  addUnwanted(item: ComputedHistoryItemState): void {
+  addUnwanted(item: ComputedHistoryItemState, isRepeatable: boolean): void {
     // A conversion can be repeated, and the user has given up a deleted dataset.
-    const hasContent = item.kind === 'dataset' && item.size > 0 && item.record.derivedFrom === undefined;
+    const hasContent = item.kind === 'dataset' && item.size > 0 && !isRepeatable;
     if (!item.deleted && (hasContent || UNFINISHED_STATES.has(item.state))) this.isLossy = true;
   }
 

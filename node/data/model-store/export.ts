@@ -41,7 +41,7 @@ export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
 
 export interface ArchiveOmissionListener {
   add(requested: ComputedHistoryItemState): void;
-  addUnwanted(item: ComputedHistoryItemState): void;
+  addUnwanted(item: ComputedHistoryItemState, isRepeatable: boolean): void;
   addWithheld(): void;
   listNotes(): ExportArchiveFile[];
 }
@@ -112,10 +112,14 @@ export function* buildHistoryArchiveMembers(
   for (const record of collections) yield* jobs.addCollection(record);
   for (const { id } of run?.jobs ?? []) jobs.addJob(id);
   const files: ExportArchiveFile[] = [];
+  // A conversion that was hidden from the start is the node's own. One that the user hid may have outlived its source.
+  const isRepeatable = ({ id, record: { derivedFrom } }: ComputedDatasetState) =>
+    derivedFrom !== undefined &&
+    (wanted.has(derivedFrom) || view.stampOf?.('dataset', id, 'visible') === view.stampOf?.('dataset', id));
   const serialize = (one: ComputedDatasetState): JsonObject => {
     const members = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...members);
-    if (!wanted.has(one.id)) omissions?.addUnwanted(one);
+    if (!wanted.has(one.id)) omissions?.addUnwanted(one, isRepeatable(one));
     else if (includeFiles && (members.length === 0 || one.isLost)) omissions?.add(one);
     return {
       ...serializeDataset(wanted.has(one.id) ? one : withoutContent(one), members),

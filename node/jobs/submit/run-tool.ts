@@ -40,6 +40,8 @@ export interface ToolRunRequest extends Pick<JobSubmitOptions, 'credentials'> {
   tags?: string[] | undefined;
   /** The name of the collections that a run over a collection creates, instead of the outputs' labels. */
   collectionName?: string | undefined;
+  /** The dataset of which the outputs are a conversion. They then gain the roles that it gains. */
+  convertedFrom?: string;
   usesJobCache: boolean;
   isMailWanted(): boolean;
   /** Reads the id of the failed job to replace. Called after planning, so that parameter errors are reported first. */
@@ -68,6 +70,12 @@ export async function submitToolRun(
   const tagged = request.tags?.length ? addOutputTags(planned, tool, request.tags) : planned;
   const implicit = tagged.implicit.map((one) => ({ ...one, label: request.collectionName ?? one.label }));
   const plan = { ...tagged, implicit };
+  const { convertedFrom: derivedFrom } = request;
+  if (derivedFrom !== undefined)
+    plan.submissions = plan.submissions.map((one) => ({
+      ...one,
+      outputs: one.outputs.map((output) => ({ ...output, derivedFrom })),
+    }));
   const unpopulated = findUnpopulatedInput(caller.view, tool, read, plan.submissions);
   if (unpopulated) {
     const { id, name } = unpopulated;

@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { accountErrors } from '../../../../node/accounts/errors.js';
+import { ArchiveOmissions } from '../../../../node/data/exports/omissions.js';
+import { buildHistoryArchiveMembers } from '../../../../node/data/model-store/export.js';
+import type { HistoryRecord } from '../../../../protocol/account/records.js';
 import { closeTestApis, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
 
@@ -95,6 +98,53 @@ it("converts a dataset on its edit page like any job, for the dataset's owner", 
     { extension: 'csv' },
     { extension: 'tabular', visible: true },
   ]);
+});
+
+it("gives the pencil's finished conversion the roles that its source gains", async () => {
+  writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
+  const { user, jobs } = await openToolApi(folder);
+  const [ana, bob] = [await user('ana'), await user('bob')];
+  const history = (await ana.post('/api/histories', {})).body.id;
+  const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
+  await ana.put(`/api/histories/${history}/publish`);
+  await ana.put('/dataset/set_edit', { dataset_id: id, operation: 'conversion', target_type: 'tabular' });
+  const converted = `/api/datasets/${(await ana.get(`/api/histories/${history}/contents`)).body[1].id}`;
+  await jobs.finish(ana.account, (await ana.get(converted)).body.creating_job, { output1: 'a\tb\n' });
+  expect((await bob.get(`${converted}/display`)).status).toBe(200);
+  await ana.put(`/api/datasets/${id}/permissions`, { action: 'make_private' });
+  expect((await bob.get(`${converted}/display`)).status).toBe(403);
+});
+
+it.each([
+  ['the node', false],
+  ['the user', true],
+])('a conversion of a deleted dataset that %s has hidden is a loss for an archive: %s', async (_, isByUser) => {
+  writeFileSync(join(folder, 'csv_to_tabular.xml'), CONVERTER);
+  const { user, jobs, core, datasets } = await openToolApi(folder);
+  const ana = await user('ana');
+  const history = (await ana.post('/api/histories', {})).body.id;
+  const contents = `/api/histories/${history}/contents`;
+  const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
+  if (isByUser) await ana.put('/dataset/set_edit', { dataset_id: id, operation: 'conversion', target_type: 'tabular' });
+  else await ana.get(`/api/datasets/${id}/converted/tabular`);
+  const converted = (await ana.get(contents)).body[1].id;
+  await jobs.finish(ana.account, (await ana.get(`${contents}/${converted}`)).body.creating_job, { output1: 'a\tb\n' });
+  if (isByUser) await ana.put(`${contents}/${converted}`, { visible: false });
+  await ana.delete(`${contents}/${id}`);
+  const view = await core.log.view(ana.account);
+  const facts = (one: string) => datasets.get(view, one);
+  const omissions = new ArchiveOmissions({ ignoresErrors: false });
+  const options = { includeFiles: true, includeDeleted: false, includeHidden: false, omissions };
+  Array.from(
+    buildHistoryArchiveMembers(
+      view,
+      view.get('history', history) as HistoryRecord,
+      [id, converted].map(facts),
+      facts,
+      options,
+    ),
+  );
+  expect(omissions.isLossy).toBe(isByUser);
 });
 
 it('converts a dataset to another datatype once, and again after an edit', async () => {
