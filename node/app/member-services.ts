@@ -6,6 +6,7 @@
 import type { AccountErasureSyncDigest, CoordinatorAccountCommand } from '../../protocol/calls/register.js';
 import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLease } from '../../protocol/trust/lease.js';
+import { MovedRunFollower } from '../jobs/handover/moved-runs.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { TemporaryNodeShutdown } from '../network/away/absence.js';
 import { ActiveUserTracker } from '../network/away/active-users.js';
@@ -172,7 +173,24 @@ function createRemoteServices(
     clock,
     logger,
   });
-  return { waitingIds, detour, homeOf, sharedReads, jobCalls, administration, accountCalls, courseCalls, remoteJobs };
+  const movedRuns = new MovedRunFollower({
+    listAccounts: () => (core.gate.frozen ? [] : jobs.across.listMovedAccounts()),
+    refresh: (account) => sharedReads.otherHomes.refresh(account),
+    clock,
+    logger,
+  });
+  return {
+    waitingIds,
+    detour,
+    homeOf,
+    sharedReads,
+    jobCalls,
+    administration,
+    accountCalls,
+    courseCalls,
+    remoteJobs,
+    movedRuns,
+  };
 }
 
 function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) {
@@ -276,6 +294,7 @@ function listInStartOrder(
     ['network', services.network],
     ['detours', detour.guide],
     ['remote jobs', services.remoteJobs],
+    ['moved runs', services.movedRuns],
     ...services.lending,
     ...services.bundles.parts,
     ['holder monitor', services.holders],

@@ -501,7 +501,8 @@ export class JobManager implements JobService, LifecycleService {
     const epoch = 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
-    const when = item?.lender === undefined ? 'before it started' : `while it was running at ${item.lender}`;
+    const place = item?.lender ?? (item?.note.elsewhereRun && 'another node');
+    const when = place === undefined ? 'before it started' : `while it was running at ${place}`;
     return buildOutcomeWithoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }
 

@@ -87,6 +87,13 @@ export class MovedAccountJobHandover {
     for (const item of keeper.of(account)) keeper.consider(item, after);
   }
 
+  /** Returns the accounts that have another home now, but still a run on this node. Lent slots do not count. */
+  listMovedAccounts(): Set<string> {
+    const { keeper } = this.deps;
+    const runs = keeper.dispatcher.running().filter((item) => !keeper.isHome(item.account) && !keeper.loans.has(item));
+    return new Set(runs.map(({ account }) => account));
+  }
+
   /** Returns the local accounts' jobs whose run or uploaded files are on another node. */
   elsewhere(): RemoteJob[] {
     return this.deps.keeper.jobsElsewhere();

@@ -12,8 +12,9 @@ import {
   OFFLOADING_NODE_OPTIONS,
   runWithDifferingNodes,
 } from '../../sim/differing-nodes.js';
-import type { SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
+import { createSimApiClient } from '../../support/placement-scene.js';
 
 const BARE = { tools: [] };
 const SCRIPTED_STEP = { step: { tool_id: 'scripted', in: { input1: 'pause' } } };
@@ -186,3 +187,25 @@ it('the rerun form names a missing tool or version, and the nodes that have it',
       });
     },
   ));
+
+it('a job that is cancelled at its new home stops at the draining node', () =>
+  runSimScenario({
+    nodes: 4,
+    setups: { Uppsala: { tools: [{ id: 'caller' }] } },
+    hasWeb: true,
+    async play(scene) {
+      const home = scene.node('Uppsala');
+      const anna = await scene.user('anna', home);
+      const request = await createSimApiClient(scene, anna);
+      const input = await scene.dataset(anna);
+      home.runMs = 3_600_000;
+      const { job } = await scene.run(anna, 'caller', input);
+      await scene.world.pass(5000);
+      // The scenario gives the drain a quarter of the job's time.
+      await scene.drain(home, async () => {
+        await scene.world.pass(60_000);
+        expect(home.parts.jobs.running()).toMatchObject([{ job }]);
+        expect((await request('DELETE', `/api/jobs/${job}`, scene.homeOf(anna))).status).toBe(200);
+      });
+    },
+  }));
