@@ -47,6 +47,7 @@ import { getClientDisconnectSignal } from './disconnect-signal.js';
 import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
 import { BROWSER_TO_NODE_PING_PATH, type BrowserLatencyProbePlanner, HEALTH_PATH } from './first-visit.js';
 import { AccountMoveRateLimiter } from './move-rate-limiter.js';
+import { rankNodesForReader } from './reader-routing.js';
 import { enforceEntranceRestrictions, getRelayedClientAddress, requireApprovedProxy } from './relayed.js';
 import {
   classifyGatewayRequest,
@@ -284,7 +285,7 @@ export class CoordinatorHttpGateway {
     }
     const { url, reported } = splitLatencyReportFromUrl(visit.facts.url);
     if (reported !== undefined) reply.header('set-cookie', formatLatencyCookie(visit.timings, this.isSecure()));
-    const node = affinity ?? this.nearest(visit);
+    const [node] = this.listVisitorNodes(visit, affinity, to);
     if (node === undefined) throw gatewayErrors('no-node');
     if (node.url.verified) {
       this.deps.homes.visitorSent(node.record.peerId);
@@ -342,9 +343,7 @@ export class CoordinatorHttpGateway {
   private async proxyRequest(request: FastifyRequest, reply: FastifyReply, visit: RequestContext): Promise<void> {
     if (visit.account === undefined) {
       const affinity = this.affinity(request);
-      const { ranked } = this.deps.homes.nearest(visit.location, [], visit.timings);
-      const others = ranked.map(({ peerId }) => this.deps.registry.get(peerId)).filter((peer) => peer !== undefined);
-      const nodes = affinity ? [affinity, ...others.filter((peer) => peer !== affinity)] : others;
+      const nodes = this.listVisitorNodes(visit, affinity, visit.facts.url);
       if (nodes[0] === undefined) throw gatewayErrors('no-node');
       if (affinity === undefined) this.deps.homes.visitorSent(nodes[0].record.peerId);
       return this.attempt(request, reply, visit, nodes, true);
@@ -422,9 +421,12 @@ export class CoordinatorHttpGateway {
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
   }
 
-  private nearest(visit: RequestContext): CoordinatorPeerView | undefined {
-    const { node } = this.deps.homes.nearest(visit.location, [], visit.timings);
-    return node === undefined ? undefined : this.deps.registry.get(node);
+  /** Lists the nodes for a request without an account, the best first. */
+  private listVisitorNodes(visit: RequestContext, affinity: CoordinatorPeerView | undefined, url: string) {
+    const { ranked } = this.deps.homes.nearest(visit.location, [], visit.timings);
+    const others = ranked.map(({ peerId }) => this.deps.registry.get(peerId)).filter((peer) => peer !== undefined);
+    const nodes = affinity ? [affinity, ...others.filter((peer) => peer !== affinity)] : others;
+    return rankNodesForReader({ ...visit.facts, url }, nodes);
   }
 
   /** Returns the node that this client was last proxied to, if it is still serving. */

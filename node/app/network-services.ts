@@ -7,6 +7,7 @@ import { serveHttpTunnelStream } from '../../protocol/wire/http-tunnel.js';
 import { listAnonymousAccounts } from '../accounts/anonymous-users.js';
 import { hasUnsharedKey } from '../accounts/url-secrets/url-secrets.js';
 import type { ApiServer } from '../api/server.js';
+import { getReaderRefusal } from '../api/site/visitor-pages.js';
 import type { JobManager } from '../jobs/manager.js';
 import { NodeDrainService } from '../network/drain/drain.js';
 import type { DrainIncomingDataGate } from '../network/drain/gate.js';
@@ -170,6 +171,7 @@ function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }:
     volunteers: helping.connected > 0 ? helping : undefined,
     publicUrl: options.publicUrl,
     signInUrl: getSignInUrl(core),
+    refusesReaders: getReaderRefusal(options),
   };
 }
 

@@ -64,6 +64,12 @@ export function admitsVisitorsToPages(options: Pick<ApiDeps['options'], 'require
   return options['sharing.visitors'] && options.requireLogin !== true;
 }
 
+/** Returns what the node's options close to readers without an account, for the coordinator's routing. */
+export function getReaderRefusal(options: ApiDeps['options']): 'pages' | 'all' | undefined {
+  if (admitsVisitorsToPages(options)) return undefined;
+  return options['sharing.visitors'] ? 'pages' : 'all';
+}
+
 /**
  * Whether a visitor's page, on a node that opens such pages, asks for something that scripts get only with an account.
  * Any caller can look like a page, so the item's own access check must follow.
@@ -117,18 +123,24 @@ function findPageItem(path: string, query: Record<string, unknown>): { kind: Ite
 }
 
 /**
- * Answers a link to an item whose permissions cannot be confirmed at present, with a page that tries again.
+ * Answers a link to an item whose permissions cannot be confirmed at present, with a page that tries again. If
+ * the owner's rules keep the item from this node, the page says that instead.
  * @throws `error`, if it has another cause or the request is not a browser's
  */
 export function sendUnavailableItemPage(request: FastifyRequest, reply: FastifyReply, error: unknown): FastifyReply {
   const { status, body } = toGalaxyErrorResponse(error);
-  if (status !== 503 || !request.headers.accept?.includes('text/html')) throw error;
+  if (![403, 503].includes(status) || !request.headers.accept?.includes('text/html')) throw error;
+  reply.code(status).header('cache-control', 'no-store').type('text/html; charset=utf-8');
+  if (status === 403) {
+    const text = [body.err_msg, "Ask the owner for a link with the address of their institution's own node."];
+    const link = { url: '/', text: 'Go to the start page' };
+    return reply.send(renderInterstitialPage({ title: 'This shared item is not available at this node', text, link }));
+  }
   const page = renderInterstitialPage({
     title: 'This shared item is not available at the moment',
     text: [body.err_msg, 'This page tries again by itself.'],
     link: { url: request.url, text: 'Try again' },
     retrySeconds: RETRY_SECONDS,
   });
-  reply.code(status).headers({ 'retry-after': RETRY_SECONDS, 'cache-control': 'no-store' });
-  return reply.type('text/html; charset=utf-8').send(page);
+  return reply.header('retry-after', RETRY_SECONDS).send(page);
 }

@@ -216,3 +216,22 @@ it("a home that restarts cut off serves an item's owner, and others once it reac
     expect((await visit()).status).toBe(200);
     await scene.restart(world.coordinator);
   }));
+
+it("the network's address takes a reader without an account to a node that shows shared items", () =>
+  runSimScenario({
+    nodes: 2,
+    hasWeb: true,
+    async play(scene) {
+      const { world } = scene;
+      const owner = await clientAt(scene, scene.node('Uppsala'));
+      const [history] = owner.user.memory.histories.keys();
+      await owner.ok('PUT', `histories/${history}/publish`);
+      for (const open of world.nodes) {
+        for (const node of world.nodes)
+          await world.until(node.command('option', { name: 'sharing.visitors', value: node === open }));
+        await world.pass(10_000);
+        const reading = (scene.web as SimHttpServers).call('GET', `/api/histories/${history}`, { key: '' });
+        expect((await world.until(reading)).status, open.name).toBe(200);
+      }
+    },
+  }));

@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { rankNodesForReader } from '../../../coordinator/http/reader-routing.js';
+import type { CoordinatorPeerView } from '../../../coordinator/members/peer.js';
+
+const NODES = [
+  { record: { name: 'closed', version: '0.5.0' }, load: { refusesReaders: 'all' } },
+  { record: { name: 'sign-in page', version: '0.5.0' }, load: { refusesReaders: 'pages' } },
+  { record: { name: 'older', version: '0.4.0' }, load: {} },
+  { record: { name: 'open', version: '0.5.0' }, load: {} },
+] as CoordinatorPeerView[];
+
+it.each([
+  ['/u/ada/h/results', 'open'],
+  ['/published/page?id=0123456789abcdef', 'open'],
+  ['/api/datasets/0123456789abcdef/display', 'sign-in page'],
+  ['/api/histories?key=secret', 'closed'],
+  ['/histories/list', 'closed'],
+  ['/user', 'closed'],
+])('sends %s to the node "%s" first, and keeps the others', (url, name) => {
+  const ranked = rankNodesForReader({ method: 'GET', url, headers: {} }, NODES);
+  expect([ranked[0]?.record.name, ranked.length]).toEqual([name, NODES.length]);
+});
