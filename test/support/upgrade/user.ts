@@ -102,9 +102,12 @@ export class UpgradeTestUser {
         }
         const details = await script.api<Resource>(`/api/datasets/${item.id}`);
         const bytes = details.purged || details.state === 'deferred' ? {} : await script.download(item.id);
-        // Since 0.5.0, the number of lines is followed by that of the columns.
-        const summary = String(details.misc_blurb).replace(/ \d+ columns$/, '');
-        found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), summary, ...bytes };
+        // Since 0.5.0, the number of lines is followed by that of the columns, and a stored "1 lines" is shown as
+        // "1 line". A snapshot has the oldest wording, like the one that is stored with the data folder of 0.1.0.
+        const summary = String(details.misc_blurb)
+          .replace(/ \d+ columns$/, '')
+          .replace(/^1 line$/, '1 lines');
+        found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), misc_blurb: summary, ...bytes };
       }
     }
     for (const job of await script.api<Resource[]>('/api/jobs')) found[`job ${job.id}`] = fieldsOf(job, 'job');
