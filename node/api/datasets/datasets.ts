@@ -14,12 +14,15 @@ import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { findDatasetsInUse } from '../../data/datasets/in-use.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { DatasetRowReader } from '../../data/datasets/row-reader.js';
+import { isBamDatatype } from '../../formats/datatypes/preview-kind.js';
+import { readBamPreview } from '../../formats/datatypes/text-preview.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas } from '../http/queries.js';
+import { getCallerFairShare } from '../http/request-share.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -219,8 +222,15 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
 
   app.get('/api/datasets/:id/get_content_as_text', async (request) => {
     const { view, facts: found } = await facts(request);
+    const url = `/datasets/${found.id}/display`;
+    // Pages and reports embed this text.
+    if (isWebClient(request) && isBamDatatype(found.extension)) {
+      await getCallerFairShare(request).turn();
+      const { text, cut } = await readBamPreview(await datasets.open(view, found.id));
+      return { item_data: text, truncated: cut !== undefined, item_url: url };
+    }
     const { text, truncated } = await datasets.text(view, found.id, TEXT_BYTES_MAX);
-    return { item_data: text, truncated, item_url: `/datasets/${found.id}/display` };
+    return { item_data: text, truncated, item_url: url };
   });
 
   app.get('/api/datasets/:id/extra_files', async (request) =>

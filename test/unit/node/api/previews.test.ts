@@ -156,3 +156,13 @@ it('names the fixed columns of a format in its peek', () => {
   expect(peek('vcf_bgzip')).toContain('<th>2.Pos</th>');
   expect(peek('tabular')).toContain('<th>1</th>');
 });
+
+it('gives a page that embeds a BAM file its SAM text', async () => {
+  const url = `/api/datasets/${await store('bam', read('one-read.bam'))}/get_content_as_text`;
+  const cookies = { galaxysession: api.core.accounts.sessions.issue(ana.account).token };
+  const response = await api.server.app.inject({ url, cookies, headers: { 'sec-fetch-site': 'same-origin' } });
+  expect(response.json()).toMatchObject({
+    item_data: expect.stringContaining('r1\t0\tc\t1\t60\t4M'),
+    truncated: false,
+  });
+});
