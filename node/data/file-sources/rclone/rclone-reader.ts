@@ -110,17 +110,23 @@ export async function* readRemoteFile(
   const args = ['cat', '--no-traverse', formatRemotePath(source, path)];
   const command = { args, kind: 'transfer', signal, queueMs: READ_QUEUE_MS, idleMs: deps.idleMs ?? IDLE_MS } as const;
   let bytes = 0;
-  for await (const chunk of runRclone(deps, location, command)) {
-    bytes += chunk.length;
-    if (bytes > (size ?? bytes)) throw fileSourceErrors('changed', { uri });
-    if (bytes > bytesMax) throw downloadTooLargeError(bytesMax);
-    onProgress?.(bytes, size);
-    yield chunk;
+  const hasChanged = async () => !isDeepStrictEqual(await statRemotePath(deps, location, signal), found);
+  try {
+    for await (const chunk of runRclone(deps, location, command)) {
+      bytes += chunk.length;
+      if (bytes > (size ?? bytes)) throw fileSourceErrors('changed', { uri });
+      if (bytes > bytesMax) throw downloadTooLargeError(bytesMax);
+      onProgress?.(bytes, size);
+      yield chunk;
+    }
+  } catch (cause) {
+    // A file that shrinks looks like a broken connection, after which the caller would import what is left of it.
+    const isBroken = isDomainError(cause, 'file-sources/down') || isDomainError(cause, 'file-sources/failed');
+    throw isBroken && bytes > 0 && (await hasChanged()) ? fileSourceErrors('changed', { uri }, { cause }) : cause;
   }
   await awaitQuietPeriod(deps.clock, Date.parse(found.modified), signal);
   // rclone notices no change, even when it resumes after a broken connection.
-  if (!isDeepStrictEqual(await statRemotePath(deps, location, signal), found))
-    throw fileSourceErrors('changed', { uri });
+  if (await hasChanged()) throw fileSourceErrors('changed', { uri });
   if (bytes < (size ?? 0)) throw fileSourceErrors('down', { uri, reason: `it sent only ${bytes} of ${size} bytes` });
 }
 

@@ -1,7 +1,7 @@
 /** What every driver of file sources must do with files that are still arriving, against real servers. */
 import { appendFileSync, chmodSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
 import { listFileSourceFolder } from '../../../../../node/api/uploads/server-files.js';
 import { QUIET_PERIOD_MS } from '../../../../../node/data/file-sources/arriving-files.js';
 import type { FileSource } from '../../../../../node/data/file-sources/file-sources.js';
@@ -24,7 +24,8 @@ import { itWithPrograms } from '../../../../support/programs.js';
 import { startS3 } from '../../../../support/s3-server.js';
 
 const it = itWithPrograms('rclone', 'ssh-keygen', 'weed');
-const CONTENT = Buffer.alloc(2 ** 20, 'A');
+/** More than the buffers on the way hold, so that the server is still reading when the file changes. */
+const CONTENT = Buffer.alloc(32 * 2 ** 20, 'A');
 const LONG_AGO = new Date('2020-01-01');
 
 async function serve(starting: Promise<FileServer>): Promise<FileSource> {
@@ -61,7 +62,9 @@ describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
       const file = join(folder, name);
       writeFileSync(file, CONTENT);
       utimesSync(file, LONG_AGO, LONG_AGO);
-      return client.read(name, { onProgress: () => change(file) });
+      return client
+        .read(name, { onProgress: vi.fn().mockImplementationOnce(() => change(file)) })
+        .then((bytes) => bytes.equals(CONTENT));
     };
     await expectFailure(
       readDuring('grown', (file) => appendFileSync(file, 'B')),
@@ -75,7 +78,7 @@ describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
       readDuring('rewritten', (file) => writeFileSync(file, 'B', { flag: 'r+' })),
       'changed',
     );
-    expect((await readDuring('shared', (file) => chmodSync(file, 0o664))).equals(CONTENT)).toBe(true);
+    expect(await readDuring('shared', (file) => chmodSync(file, 0o664))).toBe(true);
   });
 
   it('fails the read of a small file that a slow upload continues a moment later', async () => {
