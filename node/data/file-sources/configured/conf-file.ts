@@ -5,7 +5,6 @@
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { isNode, isSeq } from 'yaml';
-import { getErrorMessage } from '../../../../protocol/runtime/errors.js';
 import { isInside } from '../../../../protocol/runtime/paths.js';
 import { AdminFiles, parseAdminYaml } from '../../../formats/admin-files.js';
 import { type ConfigFilePlace, ConfigProblemCollector } from '../../../formats/config-problems.js';
@@ -184,8 +183,10 @@ function createUserFolderError({ message }: ConfEntryError) {
 }
 
 function readConfFile(file: string, adminFiles: AdminFiles): Promise<string> {
-  return adminFiles.readText(file).catch((cause: unknown) => {
-    throw fileSourceErrors('bad-conf', { file, reason: getErrorMessage(cause) }, { cause });
+  return adminFiles.readText(file).catch((cause: Error) => {
+    const isMissing = (cause.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
+    const reason = isMissing ? 'the file does not exist' : cause.message;
+    throw fileSourceErrors('bad-conf', { file, reason }, { cause });
   });
 }
 
