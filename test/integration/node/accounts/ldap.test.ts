@@ -135,10 +135,19 @@ describe.skipIf(programPath('ldapsearch') === undefined && process.env.CI !== 't
     await expectCause(/did not answer within 0.1 s/);
     // One attempt waits for the silent server. Others give up their place, and a Galaxy password does not ask it.
     const ended: string[] = [];
-    await Promise.all(['first', 'second'].map((login) => signIn(login).then((code) => ended.push(`${login} ${code}`))));
-    expect(ended).toEqual(['second ldap/away', 'first ldap/away']);
+    const tryAs = (login: string) => signIn(login).then((code) => ended.push(`${login} ${code}`));
+    const { authenticate } = LdapDirectory.prototype;
     const asked = vi.spyOn(LdapDirectory.prototype, 'authenticate');
     onTestFinished(() => asked.mockRestore());
+    // The second attempt starts once the first has its place, because their lookups could overtake each other.
+    asked.mockImplementationOnce(async function (this: LdapDirectory, ...request) {
+      await tryAs('second');
+      return authenticate.apply(this, request);
+    });
+    await tryAs('first');
+    expect(ended).toEqual(['second ldap/away', 'first ldap/away']);
+    expect(asked).toHaveBeenCalledOnce();
+    asked.mockClear();
     expect([await signIn('lo', 'local password'), asked.mock.calls]).toEqual([local.account, []]);
     await use(server.authenticator({ 'search-base': 'dc=other,dc=org' }));
     expect((await ldap.check()).problems).toEqual([expect.stringContaining('1 user cannot be checked')]);
