@@ -34,17 +34,17 @@ export class AdminFiles {
     this.recorded.add(resolve(file));
   }
 
-  async readBytes(file: string): Promise<Buffer> {
+  async readBytes(file: string, bytesMax = ADMIN_FILE_BYTES_MAX): Promise<Buffer> {
     const stats = await stat(file).catch(rejectUnreadable);
     // Reading a pipe could block forever.
     if (!stats.isFile()) throw new Error('it is not a regular file');
     this.record(file);
-    if (stats.size > ADMIN_FILE_BYTES_MAX) throw new Error('it is larger than 16 MiB');
+    if (stats.size > bytesMax) throw new Error(`it is larger than ${bytesMax / 2 ** 20} MiB`);
     return readFile(file).catch(rejectUnreadable);
   }
 
-  async readText(file: string): Promise<string> {
-    const decoded = detectEncodingAndDecode(await this.readBytes(file));
+  async readText(file: string, bytesMax = ADMIN_FILE_BYTES_MAX): Promise<string> {
+    const decoded = detectEncodingAndDecode(await this.readBytes(file, bytesMax));
     if (decoded === undefined) throw new Error('it is not text in UTF-8, UTF-16 or Windows-1252');
     return decoded.text;
   }

@@ -1,3 +1,9 @@
+/**
+ * This folder signs users in through LDAP and Active Directory, as Galaxy's auth_conf.xml describes.
+ *
+ * This file reads that file. An authenticator that cannot be followed signs nobody in, and still keeps out the users
+ * whom it might have kept out.
+ */
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { AdminFiles } from '../../formats/admin-files.js';
 import {
@@ -18,6 +24,8 @@ import type { LoginNames } from '../vouching/password-rules.js';
 import { type AuthFilter, parseAuthFilter } from './auth-filter.js';
 import { type LdapSettings, readLdapSettings } from './directory-settings.js';
 import { ldapErrors } from './errors.js';
+
+const AUTH_CONF_BYTES_MAX = 2 ** 20;
 
 export interface Authenticator {
   /** `rejects` stands for every type or filter that this node cannot follow. */
@@ -85,7 +93,7 @@ const RESTRICTING_OPTIONS = ['search-memberof-filter', 'search-filter', 'search-
 /** @throws `ldap/bad-conf` */
 export async function readAuthConf(file: string, adminFiles = new AdminFiles()): Promise<AuthConf> {
   try {
-    const root = parseXml(await adminFiles.readBytes(file), file);
+    const root = parseXml(await adminFiles.readBytes(file, AUTH_CONF_BYTES_MAX), file);
     if (root.name !== 'auth') throw new Error('its root element is not <auth>');
     for (const keyFile of childElements(root).flatMap(listKeyFiles)) adminFiles.record(keyFile);
     return parseAuthConf(root, file);

@@ -1,3 +1,4 @@
+/** Turns one entry of file_sources_conf.yml into a source that can be built for each user. */
 import { resolve, sep } from 'node:path';
 import { getErrorMessage, isDomainError } from '../../../../protocol/runtime/errors.js';
 import type { AdminFiles } from '../../../formats/admin-files.js';

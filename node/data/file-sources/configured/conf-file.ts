@@ -22,6 +22,8 @@ import {
 } from './conf-entry.js';
 import { ConfEntryError, type ConfTextPart, listUserFields, parseConfText } from './conf-text.js';
 
+const CONF_BYTES_MAX = 4 * 2 ** 20;
+
 export interface FileSourceConfOptions {
   file: string | null;
   /** The value of `uploads.userFolder`. */
@@ -183,7 +185,7 @@ function createUserFolderError({ message }: ConfEntryError) {
 }
 
 function readConfFile(file: string, adminFiles: AdminFiles): Promise<string> {
-  return adminFiles.readText(file).catch((cause: Error) => {
+  return adminFiles.readText(file, CONF_BYTES_MAX).catch((cause: Error) => {
     const isMissing = (cause.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
     const reason = isMissing ? 'the file does not exist' : cause.message;
     throw fileSourceErrors('bad-conf', { file, reason }, { cause });

@@ -19,6 +19,8 @@ import {
   templateDefinitionSchema,
 } from './template.js';
 
+const TEMPLATE_BYTES_MAX = 2 ** 20;
+
 const FILES_MAX = 500;
 const TEMPLATES_MAX = 1000;
 
@@ -97,7 +99,7 @@ export async function expandTemplateIncludes(
 
 async function readEntries(file: string, adminFiles: AdminFiles): Promise<unknown[]> {
   try {
-    const text = await adminFiles.readText(file);
+    const text = await adminFiles.readText(file, TEMPLATE_BYTES_MAX);
     const document = parseAdminYaml(text, 'json', (reason) => new Error(reason)).data ?? [];
     if (typeof document !== 'object') throw new Error('it must contain a list of templates');
     return [document].flat();
