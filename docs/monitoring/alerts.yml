@@ -69,16 +69,30 @@ groups:
             Enlarge the disk, set quotas, or lower capacityBytes to accept fewer copies from other nodes.
 
       - alert: GalaxyStorageFolderDown
-        expr: galaxy_storage_folder_state{state=~"missing|unresponsive|read-only"} == 1
+        expr: galaxy_storage_folder_state{state=~"missing|unresponsive|read-only|refusing"} == 1
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: "The storage folder {{ $labels.path }} of {{ $labels.instance }} is {{ $labels.state }}"
           description: >-
-            An added disk takes no new files. Unless it is read-only, its files are available only from other holders.
+            A disk takes no new files. If it is missing or unresponsive, its files are available only from other holders.
           action: >-
-            Mount or repair the disk. If it is permanently lost, use `galaxy-node storage remove --abandon`.
+            `galaxy-node storage list` gives the cause. Mount or repair the disk. If it is permanently lost, use
+            `galaxy-node storage remove --abandon`.
+
+      - alert: GalaxyDeletionBlocked
+        expr: galaxy_files_deletion_blocked > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot delete {{ $value }} purged files"
+          description: >-
+            A member has not reported its latest changes, which may refer to these files. They stay on every holder.
+          action: >-
+            The status command names the member. Start it, or revoke it if it will not return. The alert ends with the
+            next cleanup, within a day.
 
       - alert: GalaxyFilesDamaged
         expr: galaxy_scrub_damaged_files + galaxy_scrub_unreadable_files > 0
@@ -426,7 +440,8 @@ groups:
         annotations:
           summary: "The repository is not accepting copies"
           description: >-
-            The repository is full or its bucket is unavailable. Nodes must place all their copies on other nodes.
+            The repository is full or its bucket is unavailable, so nodes must place all their copies on other nodes. Or
+            the bucket belongs to another data folder, and new files fill the local disk.
           action: >-
             Run "galaxy-coordinator status" for the reason. Add space, raise repository.capacityBytes, or check the
             bucket.

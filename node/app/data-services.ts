@@ -74,6 +74,8 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
         clock,
         log: logger,
         heal: async (blob, signal) => {
+          // A member has no network yet during its start.
+          if (neighbours.isAlone && core.membership.record !== undefined) return;
           if (blobs.folders?.isAway(blob) && !blobs.folders.hasRoomToRefetch(blob)) return;
           await neighbours.now.bringBlob(blob, signal);
         },

@@ -1,11 +1,13 @@
 /** Builds a member node's drain from the services whose work the drain hands over. */
 
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { summarizeLinkedInPlaceFiles } from '../network/drain/linked-files.js';
 import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import { listHoldersWithinInstitution } from '../network/replication/holders.js';
+import type { HolderBlobInventoryAuditor } from '../network/replication/inventories.js';
 import type { Replicators } from '../network/replication/replicators.js';
 import type { DrainAndAccountMoveClient } from '../peers/handover-client.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -25,6 +27,7 @@ interface DrainedServices {
   fit: ToolReportingServices;
   placement: NodeDataPlacementServices;
   replicators: Replicators;
+  inventories: HolderBlobInventoryAuditor;
 }
 
 const LAST_KEYS_WARNING =
@@ -72,12 +75,8 @@ export function createNodeDrainProcedure(
       },
       unserved: parts.fit.unserved,
       blobRules,
-      listWarnings: () => {
-        const siblings = listHoldersWithinInstitution(record.name, parts.holders.list());
-        return deps.domain.institutionKeys?.isInUse && !siblings.some(({ serving }) => serving)
-          ? [LAST_KEYS_WARNING]
-          : [];
-      },
+      listDoubtedHolders: (signal) => parts.inventories.listDoubtedHolders(signal),
+      listWarnings: () => listDrainWarnings(deps, parts),
       staying: (signal) => summarizeLinkedInPlaceFiles(log, core.key.peerId, signal),
       clock,
       logger,
@@ -91,4 +90,17 @@ export function createNodeDrainProcedure(
       deadlineMs: options['drain.deadlineMinutes'] * 60_000,
     })),
   );
+}
+
+function listDrainWarnings(
+  { record, domain }: JoinedNodeServicesDeps,
+  { holders, network }: DrainedServices,
+): string[] {
+  const warnings: string[] = [];
+  const siblings = listHoldersWithinInstitution(record.name, holders.list());
+  if (domain.institutionKeys?.isInUse && !siblings.some(({ serving }) => serving)) warnings.push(LAST_KEYS_WARNING);
+  const older = network.peers.listOlderThan(packageVersion()).find(({ version }) => version !== undefined);
+  if (older !== undefined)
+    warnings.push(`accounts may move to a node with an older version, such as ${older.name} (${older.version})`);
+  return warnings;
 }

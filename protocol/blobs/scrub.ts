@@ -13,6 +13,7 @@ import { describeError, isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
+import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import type { LoopProgress, NextPass } from '../runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobRefWithLastKeptTime, BlobStore } from './blob.js';
@@ -56,6 +57,8 @@ const BUSY_MS = 10_000;
 const SAVED_MS = 60_000;
 const RETRY_MS = 60_000;
 const HEAL_MS = 10 * 60_000;
+/** Damage that is known at startup is retried soon, because the first attempts precede the connections to the holders. */
+const STARTUP_HEAL_DELAYS = { firstMs: 5000, mostMs: HEAL_MS };
 /** With this many unreadable files, the whole disk is assumed to be faulty and the scrub pauses. */
 const UNREADABLE_MAX = 1000;
 const IDLE_MS = 3_600_000;
@@ -96,6 +99,8 @@ export class BlobScrubber implements LifecycleService {
   private round: Round;
   private savedAt = 0;
   private healed = 0;
+  /** The number of attempts since startup, until one has left no damage. */
+  private startupHeals: number | undefined = 0;
   private unreadable = new Set<BlobId>();
   /** Quarantined blobs whose damage was confirmed by another read. */
   private readonly confirmedCorrupt = new Set<BlobId>();
@@ -264,6 +269,7 @@ export class BlobScrubber implements LifecycleService {
       }
     }
     if (left > 0) log.warn({ files: left, reason }, 'failed to replace damaged blobs; will retry');
-    return HEAL_MS;
+    if (blobs.damaged().length === 0) this.startupHeals = undefined;
+    return this.startupHeals === undefined ? HEAL_MS : getExponentialDelayMs(this.startupHeals++, STARTUP_HEAL_DELAYS);
   }
 }

@@ -118,7 +118,7 @@ export class BlobGarbageCollector implements LifecycleService {
     const before = { ...this.deleted };
     try {
       await judges.prepare?.(signal);
-      for await (const batch of inBatches(blobs.list())) {
+      for await (const batch of batchBlobs(blobs.list())) {
         signal.throwIfAborted();
         const decisions = await judges.judge(batch, signal);
         for (const [index, blob] of batch.entries()) {
@@ -176,7 +176,7 @@ function getCounter(by: Map<string, BlobCountAndTotalBytes>, name: string): Blob
   return known;
 }
 
-async function* inBatches(
+export async function* batchBlobs(
   blobs: AsyncIterable<BlobRefWithLastKeptTime>,
 ): AsyncGenerator<BlobRefWithLastKeptTime[], void, undefined> {
   let part: BlobRefWithLastKeptTime[] = [];

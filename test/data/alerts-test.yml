@@ -72,6 +72,8 @@ tests:
       - { series: 'galaxy_jobs_ended_total{instance="quiet",outcome="error"}', values: 0+0.1x70 }
       - { series: 'galaxy_jobs{instance="crowded",state="queued"}', values: 80x70 }
       - { series: 'galaxy_jobs{instance="crowded",state="waiting"}', values: 15x70 }
+      - { series: 'galaxy_files_deletion_blocked{instance="waiting"}', values: 3x70 }
+      - { series: 'galaxy_files_deletion_blocked{instance="steady"}', values: 3x5 0x65 }
       - { series: 'galaxy_lost_files{instance="bereft"}', values: 2x70 }
       - { series: 'galaxy_lost_files{instance="steady"}', values: 0x70 }
       - { series: 'galaxy_ldap_problems{instance="deserted"}', values: 1x70 }
@@ -88,6 +90,7 @@ tests:
           - { labels: '{alertname="GalaxyCopiesAtRisk",instance="risky"}', value: 1 }
           - { labels: '{alertname="GalaxyFilesDamaged",instance="rotten"}', value: 1 }
           - { labels: '{alertname="GalaxyStorageFolderDown",instance="unplugged"}', value: 1 }
+          - { labels: '{alertname="GalaxyDeletionBlocked",instance="waiting"}', value: 1 }
           - { labels: '{alertname="GalaxyFilesLost",instance="bereft"}', value: 1 }
           - { labels: '{alertname="GalaxyLdapNotFollowed",instance="deserted"}', value: 1 }
           - { labels: '{alertname="GalaxyRequestsFailing",instance="failing"}', value: 1 }

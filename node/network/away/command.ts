@@ -9,6 +9,7 @@ import { UPLOAD_KEEP_DAYS } from '../../data/uploads/uploads.js';
 import type { DrainState } from '../drain/drain.js';
 import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainDryRunReport } from '../drain/plan.js';
+import { describeDoubtedHolders } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
 import {
   countUnreplicatedWork,
@@ -102,10 +103,11 @@ export interface SafeToStopReport extends Record<string, unknown> {
 export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHandler {
   return async (_args, _progress, signal): Promise<SafeToStopReport> => {
     const { queued, running } = deps.jobs.counts();
-    const leaving = deps.leaving();
+    // The plan comes first, because it waits for the checks of holders that have lost files.
+    const plan = await deps.leaving()?.plan(undefined, signal);
     const onlyHere = countUnreplicatedWork(deps);
     const jobs = { queued, running };
-    if (leaving === undefined) {
+    if (plan === undefined) {
       const text = [
         'Yes: this node is not in a network, and it resumes its work at the next start.',
         'No other node has a copy of its data: if the disk is lost, all data is lost.',
@@ -114,8 +116,7 @@ export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHa
     }
     const drain = deps.drainState();
     const state = drain === 'serving' && deps.absence()?.isGoing ? 'away' : drain;
-    const plan = await leaving.plan(undefined, signal);
-    const may = describeUnreplicatedWork(onlyHere) === '';
+    const may = describeUnreplicatedWork(onlyHere) === '' && plan.doubted === undefined;
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return { ...report, ...rest, text: [...canStopText(report, plan), ...(await describeUploadOwners(deps))] };
@@ -160,11 +161,10 @@ function canStopText(
   }: Pick<SafeToStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
   plan: DrainDryRunReport,
 ): string[] {
-  const lines = [
-    may
-      ? 'Yes: all data that users created on this node has a copy elsewhere in the network.'
-      : `Not yet. Only this node has ${describeUnreplicatedWork(onlyHere)}. ${UNREPLICATED_WORK_HINT}`,
-  ];
+  const left = describeUnreplicatedWork(onlyHere);
+  const lines = may ? ['Yes: all data that users created on this node has a copy elsewhere in the network.'] : [];
+  if (left !== '') lines.push(`Not yet. Only this node has ${left}. ${UNREPLICATED_WORK_HINT}`);
+  if (plan.doubted) lines.push(`Not yet: ${describeDoubtedHolders(plan.doubted)}. Try again shortly.`);
   if (plan.unknown.blobs > 0) {
     lines.push(
       `This node holds ${pluralise(plan.unknown.blobs, 'copy', 'copies')} of other nodes' files (${formatBytes(plan.unknown.bytes)}), and does not know whether other copies exist. A drain checks this.`,

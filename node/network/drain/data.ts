@@ -19,7 +19,6 @@ import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import {
   type BlobTransferChannel,
-  createInstitutionFailureDomainLookup,
   createServingFailureDomainLookup,
   findHolder,
   isHolderReachable,
@@ -31,7 +30,9 @@ import {
 import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
+import { createCopyDemandLookup } from './copy-demand.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
+import { QUERY_BATCH_SIZE, queryHolders } from './holder-query.js';
 import { explainTooFewAllowedHolders, explainUnreachableHolders } from './restrictions.js';
 import type { NodeDrainStep, NodeDrainStepContext, NodeDrainStepResult } from './step.js';
 
@@ -65,8 +66,6 @@ export interface ReplicateAllDataDrainStepOptions {
   limits: ReplicationBandwidthLimits;
 }
 
-const QUERY_BATCH_SIZE = 4096;
-const QUERY_TIMEOUT_MS = 60_000;
 const OFFER_TIMEOUT_MS = 60_000;
 /** Interval between queries about under-replicated blobs, which their home nodes may have replicated meanwhile. */
 const REQUERY_MS = 60_000;
@@ -77,13 +76,6 @@ const LARGE_BACKLOG = 10_000;
 const LOGGED_IDS_MAX = 100;
 const FORKED_REASON =
   'other holders have another version of this log (log/chain-broken), so some entries here cannot be copied; keep the data folder';
-
-interface HolderResponse {
-  peer: string;
-  storeId: string;
-  asked: readonly BlobId[];
-  held: readonly BlobId[];
-}
 
 export class ReplicateAllDataDrainStep implements NodeDrainStep {
   readonly name = 'data';
@@ -216,14 +208,17 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     for (;;) {
       const gone = blobs.damaged().filter(({ id }) => named.has(id));
       if (gone.length === 0) return undefined;
-      const domainOf = createServingFailureDomainLookup(this.deps.holders);
+      const demandOf = createCopyDemandLookup(holders, this.wanted);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));
       const asked = gone.map(({ id }) => id);
-      for (const { peer, held } of await this.queryHolders(asked, signal)) {
-        const domain = domainOf(peer);
-        if (domain !== undefined) for (const blob of held) found.get(blob)?.add(domain);
+      const rules = await this.deps.blobRules?.of(asked);
+      for (const { peer, held } of await queryHolders(this.deps, asked, signal)) {
+        for (const blob of held) {
+          const domain = demandOf(rules?.get(blob)).domainOf(peer);
+          if (domain !== undefined) found.get(blob)?.add(domain);
+        }
       }
-      const lacking = gone.filter(({ id }) => (found.get(id)?.size ?? 0) < this.wanted);
+      const lacking = gone.filter(({ id }) => (found.get(id)?.size ?? 0) < demandOf(rules?.get(id)).required);
       if (lacking.length === 0) return undefined;
       const lost = lacking.filter(({ id }) => found.get(id)?.size === 0).length;
       const isAway = lacking.some(({ id }) => blobs.folders?.isAway(id));
@@ -285,7 +280,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   private async trackBatch(some: readonly BlobRef[], signal: AbortSignal): Promise<void> {
     const { ledger, copies: replicator } = this.deps;
     const unsure = await this.lacking(some.map(({ blob }) => blob));
-    const responses = await this.queryHolders([...unsure], signal);
+    const responses = await queryHolders(this.deps, [...unsure], signal);
     // Pause replication until the existing copies are recorded, or every newly tracked blob would be sent again.
     replicator.setPaused(true);
     try {
@@ -296,34 +291,12 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     }
   }
 
-  /** Asks each reachable holder which of the blobs it has. Holders that do not respond are skipped. */
-  private async queryHolders(ids: readonly BlobId[], signal: AbortSignal): Promise<HolderResponse[]> {
-    const { clock, lane } = this.deps;
-    const responses: HolderResponse[] = [];
-    if (ids.length === 0) return responses;
-    for (const { peer } of listReachableHolders(this.deps.holders)) {
-      try {
-        for (let first = 0; first < ids.length; first += QUERY_BATCH_SIZE) {
-          const asked = ids.slice(first, first + QUERY_BATCH_SIZE);
-          const { storeId, held } = await runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
-            lane.have(peer, asked, limit),
-          );
-          responses.push({ peer, storeId, asked, held });
-        }
-      } catch (error) {
-        signal.throwIfAborted();
-        this.deps.logger.info({ peer, reason: describeError(error) }, 'failed to query a holder for its blobs');
-      }
-    }
-    return responses;
-  }
-
   /**
    * Queries the holders and confirms the copies that they report. With `isSuspect`, also drops confirmations of missing
    * copies.
    */
   private async refreshConfirmations(ids: Iterable<BlobId>, signal: AbortSignal, isSuspect = false): Promise<void> {
-    for (const { peer, storeId, asked, held } of await this.queryHolders([...ids], signal)) {
+    for (const { peer, storeId, asked, held } of await queryHolders(this.deps, [...ids], signal)) {
       await this.deps.ledger.confirmBlobs(peer, storeId, held);
       if (!isSuspect) continue;
       const has = new Set(held);
@@ -402,14 +375,11 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     const tracked = await this.deps.ledger.find(blobs);
     const { holders, blobRules } = this.deps;
     const rules = await blobRules?.of(blobs);
-    const domainOf = createServingFailureDomainLookup(holders);
+    const demandOf = createCopyDemandLookup(holders, this.wanted);
     const lacking = blobs.filter((blob) => {
       const one = tracked.get(blob);
-      const localTo = rules?.get(blob)?.localTo;
-      if (one === undefined) return true;
-      if (localTo !== undefined)
-        return getConfirmedFailureDomains(one, createInstitutionFailureDomainLookup(holders, localTo)).size === 0;
-      return getConfirmedFailureDomains(one, domainOf).size < this.wanted;
+      const { required, domainOf } = demandOf(rules?.get(blob));
+      return one === undefined || getConfirmedFailureDomains(one, domainOf).size < required;
     });
     if (rules?.size && lacking.length > 0)
       this.restriction = lacking

@@ -4,11 +4,12 @@
 
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DRAIN_INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
+import { batchBlobs } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import {
-  createServingFailureDomainLookup,
+  canAskHolder,
   excludeHolders,
   isHolderReachable,
   listServingHolders,
@@ -16,6 +17,7 @@ import {
 } from '../replication/holders.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import { formatUnreplicatedBundles, type UnreplicatedToolOrDataBundle } from './bundles.js';
+import { createCopyDemandLookup } from './copy-demand.js';
 import {
   describeReplicationLimits,
   type EffectiveReplicationLimits,
@@ -58,6 +60,8 @@ export interface DrainDryRunReport {
   estimateMs: number | null;
   /** The details behind `bytesPerSecond` and `estimateMs`. */
   estimate?: ReplicationTimeEstimate;
+  /** The holders whose copies the figures still count, although some may be lost. */
+  doubted?: string[];
   /** The bundles that no serving member has. */
   bundles?: UnreplicatedToolOrDataBundle[];
 }
@@ -66,12 +70,14 @@ export interface DrainDryRunDeps {
   log: Pick<AccountLog, 'accounts'>;
   leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'list'>;
-  ledger: Pick<ReplicationLedger, 'blob'>;
+  ledger: Pick<ReplicationLedger, 'find'>;
   holders: ReplicaHolderList;
   /** Programs written against 0.2.0 may omit it. */
   blobRules: BlobPlacementRules;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<LinkedInPlaceFilesSummary>;
+  /** Names the holders that have lost files, and have not been checked since. */
+  listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
   /** Lists what the operator should know, although it does not prevent a drain. */
   listWarnings?: (() => string[]) | undefined;
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
@@ -95,7 +101,9 @@ export async function buildDrainDryRunReport(
   const terms = await deps.terms();
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
-  const domainOf = createServingFailureDomainLookup(deps.holders);
+  // Programs written against 0.4.0 omit it.
+  const doubted = (await deps.listDoubtedHolders?.(signal)) ?? [];
+  const demandOf = createCopyDemandLookup(deps.holders, copies);
   // The coordinator counts the holders that it can reach, but this node has to send them the data.
   const reachable = excludeHolders(deps.holders, (holder) => !isHolderReachable(holder));
   const serving = listServingHolders(reachable);
@@ -107,18 +115,18 @@ export async function buildDrainDryRunReport(
   }
   const [total, unique, lacking, unknown] = [emptyTotals(), emptyTotals(), emptyTotals(), emptyTotals()];
   let toSend = 0;
-  for await (const { blob, size } of deps.blobs.list()) {
+  for await (const { size, tracked, rule } of listTrackedBlobs(deps)) {
     signal?.throwIfAborted();
     add(total, size);
-    const tracked = await deps.ledger.blob(blob);
     if (tracked === undefined) {
       add(unknown, size);
       continue;
     }
+    const { required, domainOf } = demandOf(rule);
     const found = getConfirmedFailureDomains(tracked, domainOf).size;
     if (found === 0) add(unique, size);
-    if (found < copies) add(lacking, size);
-    toSend += size * Math.max(0, copies - found);
+    if (found < required) add(lacking, size);
+    toSend += size * Math.max(0, required - found);
   }
   const time = estimateReplicationTime(
     { first: unique.bytes, further: toSend - unique.bytes },
@@ -150,7 +158,8 @@ export async function buildDrainDryRunReport(
     copies,
   );
   reasons.push(...obstacles, ...(deps.listWarnings?.() ?? []));
-  const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
+  if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
+  const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
   const isTooMuch = accounts.home + accounts.held + total.blobs > DRAIN_INVENTORY_ITEMS_MAX;
   if (isTooMuch) {
@@ -176,7 +185,20 @@ export async function buildDrainDryRunReport(
     bytesPerSecond: time.bytesPerSecond,
     estimateMs: time.ms,
     estimate: time,
+    ...(doubted.length > 0 && { doubted }),
   };
+}
+
+async function* listTrackedBlobs({ blobs, ledger, blobRules }: DrainDryRunDeps) {
+  for await (const batch of batchBlobs(blobs.list())) {
+    const tracked = await ledger.find(batch.map(({ blob }) => blob));
+    const rules = await blobRules?.of([...tracked.keys()]);
+    for (const { blob, size } of batch) yield { size, tracked: tracked.get(blob), rule: rules?.get(blob) };
+  }
+}
+
+export function describeDoubtedHolders(names: readonly string[]): string {
+  return `the copies at ${names.join(', ')} are still being checked, because files were lost there`;
 }
 
 export function formatDrainDryRunReport(plan: DrainDryRunReport): string[] {

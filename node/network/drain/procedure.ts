@@ -57,6 +57,8 @@ export interface DrainProcedureDeps {
   holders: ReplicaHolderList;
   /** Programs written against 0.2.0 may omit it. */
   blobRules: BlobPlacementRules;
+  /** Names the holders that have lost files, and have not been checked since. */
+  listDoubtedHolders: (signal?: AbortSignal) => Promise<string[]>;
   /** Lists what else is lost with this node's data folder. */
   listWarnings?: () => string[];
   /** Lists this node's linked files, which are never copied to other nodes. */
@@ -152,6 +154,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
           holders,
           jobs,
           staying: deps.staying,
+          listDoubtedHolders: deps.listDoubtedHolders,
           listWarnings: deps.listWarnings,
           blobRules: deps.blobRules,
           terms: () =>

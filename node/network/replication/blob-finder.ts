@@ -18,6 +18,7 @@ import {
   type BlobTransferChannel,
   isHolderReachable,
   listReachableHolders,
+  listReachableSiblings,
   type ReplicaHolder,
   type ReplicaHolderList,
 } from './holders.js';
@@ -271,7 +272,8 @@ export async function isBlobHeldByAnyPeer(
   blob: BlobId,
   signal: AbortSignal,
 ): Promise<boolean> {
-  for (const { peer } of chooseHoldersToQuery(blob, listReachableHolders(holders))) {
+  const asked = [...chooseHoldersToQuery(blob, listReachableHolders(holders)), ...listReachableSiblings(holders)];
+  for (const { peer } of asked) {
     const response = await runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
       lane.have(peer, [blob], limit),
     ).catch(() => undefined);

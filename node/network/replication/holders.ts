@@ -116,6 +116,16 @@ export function listReachableHolders(holders: Pick<ReplicaHolderList, 'domain' |
     .sort((a, b) => Number(b.kind === 'repository') - Number(a.kind === 'repository') || (a.peer < b.peer ? -1 : 1));
 }
 
+/** Returns the other nodes of this institution that serve and are reachable. They hold its local-only data. */
+export function listReachableSiblings(holders: Pick<ReplicaHolderList, 'domain' | 'list'>): ReplicaHolder[] {
+  return holders.list().filter((one) => one.kind === 'node' && one.domain === holders.domain && canAskHolder(one));
+}
+
+/** Whether a holder can be asked for its copies, whichever institution it belongs to. */
+export function canAskHolder(holder: ReplicaHolder): boolean {
+  return explainUncountedHolderCopies(holder, undefined) === undefined && isHolderReachable(holder);
+}
+
 export function findHolder(holders: Pick<ReplicaHolderList, 'list' | 'get'>, peer: string): ReplicaHolder | undefined {
   return holders.get ? holders.get(peer) : holders.list().find((holder) => holder.peer === peer);
 }

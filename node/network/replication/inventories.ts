@@ -3,7 +3,7 @@
  * blobs lose their confirmation in the ledger, and the replicator repairs them. Unresponsive holders are left to
  * holder-watch.ts.
  * A holder whose boot number goes back is audited at once: a copy of its folder may have answered in its place. So is
- * one that announces the loss of a disk.
+ * one that announces lost files. These audits are urgent: they interrupt the others, and hardly pause.
  * Each holder has its own time of day, and one is audited at a time. Progress is saved after each query, so the audit
  * also completes on a node that restarts often.
  * A positive response renews the blob's grace period at the holder. That does not block deletion, because only blobs in
@@ -18,13 +18,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import {
-  type BlobTransferChannel,
-  explainUncountedHolderCopies,
-  findHolder,
-  isHolderReachable,
-  type ReplicaHolderList,
-} from './holders.js';
+import { type BlobTransferChannel, canAskHolder, findHolder, type ReplicaHolderList } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 
 const NS = 'ledger.compared';
@@ -35,6 +29,10 @@ const QUERY_TIMEOUT_MS = 20_000;
 const PAUSE_MS = { least: 10, most: 1000 };
 /** Interval for discovering new holders and retrying those that did not respond. */
 const POLL_MS = 600_000;
+
+const URGENT_RETRY_MS = 10_000;
+const DOUBT_WAIT_MS = 10_000;
+const DOUBT_POLL_MS = 200;
 
 const progressShape = z.object({
   /** The time from which the next audit of this holder's copies is scheduled. */
@@ -48,6 +46,10 @@ const progressShape = z.object({
   lostAt: z.number().optional(),
 });
 type Progress = z.output<typeof progressShape>;
+
+function isUrgent({ since }: Progress): boolean {
+  return since < 0;
+}
 
 export interface HolderBlobInventoryAuditorDeps {
   store: KeyValueStore;
@@ -111,6 +113,22 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
     return last === 0 ? null : Math.max(0, this.deps.clock.now() - last);
   }
 
+  /** Waits briefly for the urgent audits, and names the holders whose confirmed copies are still in doubt. */
+  async listDoubtedHolders(signal?: AbortSignal): Promise<string[]> {
+    const { clock, holders } = this.deps;
+    for (let waitedMs = 0; ; waitedMs += DOUBT_POLL_MS) {
+      const doubted = this.listUrgentPeers()
+        .flatMap((peer) => findHolder(holders, peer) ?? [])
+        .filter(canAskHolder);
+      if (doubted.length === 0 || waitedMs >= DOUBT_WAIT_MS) return [...new Set(doubted.map(({ domain }) => domain))];
+      await sleep(clock, DOUBT_POLL_MS, signal);
+    }
+  }
+
+  private listUrgentPeers(): string[] {
+    return [...this.progress].filter(([peer, known]) => isUrgent(this.noteLoss(peer, known))).map(([peer]) => peer);
+  }
+
   /** Audits the holders that are due, and returns the delay in ms until the next audit. */
   private async compareDue(signal: AbortSignal): Promise<number> {
     const { clock, logger } = this.deps;
@@ -125,13 +143,18 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
         await this.compare(peer, progress, signal).catch((error: unknown) => {
           signal.throwIfAborted();
           errors.push(error);
-          this.retryAt.set(peer, clock.monotonic() + this.pollMs);
+          this.retryAt.set(
+            peer,
+            clock.monotonic() + Math.min(this.pollMs, isUrgent(progress) ? URGENT_RETRY_MS : Infinity),
+          );
           logger.info({ peer, reason: describeError(error) }, 'failed to query a holder for its blobs');
         });
       }
     }
     throwIfUnexpected(errors);
-    return nextAt - clock.now();
+    const urgent = this.listUrgentPeers();
+    if (urgent.some((peer) => this.canQuery(peer))) return 0;
+    return Math.min(nextAt - clock.now(), urgent.length > 0 ? URGENT_RETRY_MS : Infinity);
   }
 
   /**
@@ -164,7 +187,7 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
   /** Returns the progress as overdue if the holder has announced a further loss of a disk. */
   private noteLoss(peer: string, known: Progress): Progress {
     const lostAt = findHolder(this.deps.holders, peer)?.lostAt;
-    if (lostAt === undefined || lostAt === known.lostAt || !this.canQuery(peer)) return known;
+    if (lostAt === undefined || lostAt === known.lostAt) return known;
     return { since: -this.options.intervalMs, endedAt: known.endedAt, boot: known.boot, lostAt };
   }
 
@@ -172,23 +195,20 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
     const { holders, clock } = this.deps;
     if ((this.retryAt.get(peer) ?? 0) > clock.monotonic()) return false;
     const holder = findHolder(holders, peer);
-    return (
-      holder !== undefined &&
-      explainUncountedHolderCopies(holder, holders.domain) === undefined &&
-      isHolderReachable(holder)
-    );
+    return holder !== undefined && canAskHolder(holder);
   }
 
   private async compare(peer: string, progress: Progress, signal: AbortSignal): Promise<void> {
     const { ledger, lane, clock, logger } = this.deps;
     for await (const slice of ledger.confirmedBy(peer, QUERY_BATCH_SIZE, progress.after)) {
+      if (!isUrgent(progress) && this.listUrgentPeers().some((other) => this.canQuery(other))) return;
       const blobs = slice.map(({ blob }) => blob);
       const ask = () => runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, blobs, limit));
       const lapsed = await ledger.compare(peer, blobs, ask);
       if (lapsed > 0)
         logger.warn({ peer, lapsed }, 'a holder has lost blobs that it had confirmed; replicating them again');
       await this.save(new Map([[peer, { ...progress, after: slice.at(-1)?.key }]]));
-      await sleep(clock, this.pauseMs, signal);
+      await sleep(clock, isUrgent(progress) ? PAUSE_MS.least : this.pauseMs, signal);
     }
     const now = clock.now();
     await this.save(new Map([[peer, { since: now, endedAt: now, boot: progress.boot, lostAt: progress.lostAt }]]));

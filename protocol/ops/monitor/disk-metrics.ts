@@ -55,6 +55,11 @@ export function registerDiskMetrics(
     const { waiting, lookedAt } = deletion.status();
     return lookedAt === null ? undefined : waiting.bytes;
   });
+  metrics.gauge(
+    'galaxy_files_deletion_blocked',
+    'Files past their grace period that cannot be deleted until an absent member has reported.',
+    () => deletion.status().heldUp.objects,
+  );
 
   const scrubbed = metrics.once(() => scrub.status());
   metrics.gauge(
