@@ -20,12 +20,13 @@ import { COORDINATOR_CONFIG_SPEC, readCoordinatorOptions } from './source.js';
 import { addStandbyCommands } from './standby.js';
 import { addCoordinatorInitAndStartCommands } from './start.js';
 import { addCoordinatorStatusCommands } from './status.js';
+import { addCoordinatorStorageCommands } from './storage.js';
 
 const HELP_GROUPS: CommandGroups = {
   'Run a coordinator': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
   'Manage members': ['invite', 'invitations', 'withdraw', 'revoke', 'rehome', 'receipt'],
   'Watch the network': ['peers', 'dashboard', 'report', 'query'],
-  'Prepare for failures': ['backup', 'restore', 'standby', 'promote', 'entrance'],
+  'Prepare for failures': ['backup', 'restore', 'storage', 'standby', 'promote', 'entrance'],
   Upgrade: ['version', 'upgrade'],
 };
 
@@ -64,6 +65,7 @@ Example:
   addVersionCommand(program, 'coordinator', readCoordinatorOptions);
   addDrainReceiptCommands(program);
   addCoordinatorBackupCommands(program);
+  addCoordinatorStorageCommands(program);
   addUsageCommands(program, 'coordinator', readCoordinatorOptions);
   addCoordinatorConfigCommands(program);
   addServiceInstallCommands(program, 'coordinator', COORDINATOR_CONFIG_SPEC, readStandbyEnrolmentFile);

@@ -8,11 +8,12 @@ interface Usage {
   bytes: number;
   freeBytes: number;
   problem?: string | null;
+  ownerProblem?: string;
 }
 
-export function formatCoordinatorStorageUsage({ blobs, bytes, freeBytes, problem }: Usage): string {
+export function formatCoordinatorStorageUsage({ blobs, bytes, freeBytes, problem, ownerProblem }: Usage): string {
   const capacity = problem ? `not accepting new data: ${problem}` : `${formatBytes(freeBytes)} free`;
-  return `Repository: ${pluralise(blobs, 'file')}, ${formatBytes(bytes)}; ${capacity}`;
+  return `Repository: ${pluralise(blobs, 'file')}, ${formatBytes(bytes)}; ${capacity}${ownerProblem ? `. ${ownerProblem}` : ''}`;
 }
 
 /** Returns lines about damage that the scrub found in the repository, or no lines if there is none. */

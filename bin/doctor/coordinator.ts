@@ -38,7 +38,7 @@ export async function createCoordinatorDoctorChecks(
   const status = await probe.ask<CoordinatorStatus>('status');
   const listing = status?.standby?.role === 'standby' ? undefined : await probe.ask<PeerListing>('peers');
   const members = listing?.peers.filter(({ presence }) => presence !== 'left');
-  const problem = status?.repository.problem;
+  const problem = status?.repository.problem ?? status?.repository.ownerProblem;
   const listens = {
     listen: options.listen,
     'lobby.listen': options['lobby.listen'],

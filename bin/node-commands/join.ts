@@ -76,6 +76,8 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
         const data = DataFolder.open(folder, 'node').lock(new Date().toISOString());
         try {
           const { peerId, storeId } = data.beginAnew(randomHex(systemRandom, 16), systemClock.now());
+          const { inheritBlobFolders } = await import('../../protocol/blobs/shared-folder.js');
+          await inheritBlobFolders({ clock: systemClock, random: systemRandom }, data.path);
           printResult(flags, { folder, peerId, storeId }, () => [
             `${folder} will resume as ${peerId} at its next start. Never start another copy of this folder.`,
             `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,

@@ -52,8 +52,18 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
     .action((folder: string, flags: CommonCliFlags & { now?: boolean }) =>
       run(flags, async (ask) => {
         const result = await ask('storage-add', { folder: resolve(folder), now: flags.now ?? false });
-        const isWaiting = result.folders.some(({ path, state }) => path === result.folder && state === 'waiting');
-        print(flags, result, `The node ${isWaiting ? 'will store' : 'stores'} files in ${result.folder}.`);
+        const state = result.folders.find(({ path }) => path === result.folder)?.state;
+        if (state === 'read-only') return print(flags, result, `The node only reads the files in ${result.folder}.`);
+        print(flags, result, `The node ${state === 'waiting' ? 'will store' : 'stores'} files in ${result.folder}.`);
+      }),
+    );
+  define('take-over', 'Let this data folder write to and delete from the storage of the one that it replaces.')
+    .argument('[folder]', 'a folder from `storage list` (default: all that belong to another data folder)')
+    .action((folder: string | undefined, flags: CommonCliFlags) =>
+      run(flags, async (ask) => {
+        const result = await ask('storage-take-over', { folder: folder && resolve(folder) });
+        const taken = result.taken?.join(', ');
+        print(flags, result, taken ? `This data folder now owns ${taken}.` : 'There is nothing to take over.');
       }),
     );
   define('empty', "Move a folder's files to the other folders, while the node serves.", ' /mnt/disk2/galaxy')
@@ -64,7 +74,15 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
         const progress = createEmptyingProgress();
         const args = { folder: resolve(folder), wait: flags.wait };
         const result = await ask('storage-empty', args, progress.update).finally(progress.end);
-        const { state, isFirst } = result.folders.find(({ path }) => path === result.folder) ?? {};
+        const { state, isFirst, otherOwner } = result.folders.find(({ path }) => path === result.folder) ?? {};
+        if (otherOwner !== undefined) {
+          const done = state === 'emptied' ? 'have been' : 'are being';
+          return print(
+            flags,
+            result,
+            `The files in ${result.folder} ${done} copied. They stay there for ${otherOwner}.`,
+          );
+        }
         const next = isFirst
           ? 'Uploads and jobs still use its disk.'
           : 'Its disk may be unplugged. Next: `galaxy-node storage remove`.';

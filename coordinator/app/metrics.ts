@@ -33,8 +33,8 @@ export function declareCoordinatorMetrics(metrics: Metrics, core: Sources): Life
     'galaxy_repository_accepting',
     '1 if the repository has free space and its bucket, if any, is working.',
     () => {
-      const { freeBytes, problem } = repository.usage();
-      return Number(freeBytes > 0 && problem === null);
+      const { freeBytes, problem, ownerProblem } = repository.usage();
+      return Number(freeBytes > 0 && problem === null && ownerProblem === undefined);
     },
   );
   const rebuilding = metrics.once(() => rebuild.status());

@@ -164,6 +164,7 @@ function getDashboardSnapshot(
     ...(core.log.tasks?.listFailing() ?? []).map(formatFailingTask),
     ...(standby === null ? [] : getStandbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository is not accepting new data: ${repository.problem}`,
+    repository.ownerProblem,
     rebuild &&
       `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${formatBytes(repository.bytes)}.`,
   ];

@@ -15,7 +15,7 @@ export interface PublicPeersPageData {
   network: string;
   now: number;
   /** The repository's usage. `problem` is the reason why it is not accepting new data. */
-  repository: { blobs: number; bytes: number; freeBytes: number; problem?: string | null };
+  repository: { blobs: number; bytes: number; freeBytes: number; problem?: string | null; ownerProblem?: string };
   /** Progress of recovering lost repository data, or null if no rebuild is running. */
   rebuild?: CoordinatorStorageRebuildStatus | null;
   /** How much unreferenced data is still in the repository, and which nodes are blocking its deletion. */

@@ -151,9 +151,10 @@ export class CoordinatorDataRepository implements LifecycleService {
   }
 
   /** Returns the storage usage. `problem` is the reason why new data is not accepted, or null. */
-  usage(): { blobs: number; bytes: number; freeBytes: number; problem: string | null } {
+  usage(): { blobs: number; bytes: number; freeBytes: number; problem: string | null; ownerProblem?: string } {
     const usage = this.opened?.blobs.usage() ?? { blobs: 0, bytes: 0, freeBytes: 0 };
-    return { ...usage, problem: this.opened?.blobs.problem?.() ?? null };
+    const ownerProblem = this.opened?.blobs.ownerProblem?.();
+    return { ...usage, problem: this.opened?.blobs.problem?.() ?? null, ...(ownerProblem && { ownerProblem }) };
   }
 
   /** Returns the newest coordinator-issued lease in the repository's copy of the account log. */

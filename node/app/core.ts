@@ -119,6 +119,8 @@ const DEFAULT_RUNTIME = {
 } satisfies Partial<NodeSystemInterfaces>;
 
 export interface NodeCore {
+  /** `storage.sharedFolder`, or null if the node's part of it belongs to another data folder. */
+  sharedFolder: string | null;
   /** The current option values. Live options are updated in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
@@ -228,7 +230,7 @@ export async function openNodeCore(
     const storage = await openStorage(base);
     await lifecycle.start();
 
-    const { store, lineage, info } = storage;
+    const { store, lineage, info, sharedFolder } = storage;
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
     const data = await openData(base, storage, { ...ownership, unclaimed });
     const isOwn = (account: string) =>
@@ -245,6 +247,7 @@ export async function openNodeCore(
       store,
       lineage,
       info,
+      sharedFolder,
       ...ownership,
       ...data,
       ...accounts,
@@ -270,9 +273,9 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
   // Checks that can reject the start run before the folder is changed.
   stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
   const sealer = await loadSecretCipher(folder.file('sealing.key'), { random });
-  const sharedFolder = options['storage.sharedFolder'];
-  const places = { dataFolder: folder.path, sharedFolder, peerId: key.peerId };
-  const blobFolder = await prepareBlobFolder({ log: logger, random }, places);
+  const places = { dataFolder: folder.path, sharedFolder: options['storage.sharedFolder'], peerId: key.peerId };
+  const blobFolder = await prepareBlobFolder({ log: logger, random, clock }, places);
+  const sharedFolder = blobFolder === folder.file('blobs') ? null : places.sharedFolder;
   const opened = await stores.open(storeFolder);
   lifecycle.add('store', { stop: () => opened.close() });
   monitor?.watchStore(opened, storeFolder);

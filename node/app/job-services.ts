@@ -12,6 +12,7 @@ import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_MANAGER_DEFAULT_OPTIONS, JobManager, type JobManagerDeps } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
+import { forgetForeignRuns } from '../jobs/run-folder/foreign-runs.js';
 import { getSharedJobsFolder } from '../jobs/run-folder/shared-run.js';
 import type { NetworkDataReplicationClient } from '../network/network-client.js';
 import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
@@ -57,6 +58,7 @@ export async function createJobManager(
         executor: pool,
         coordinator: () => membership.record?.coordinator,
         storageFolders: () => blobs.folders?.hiddenPaths ?? [],
+        foreignFolders: () => blobs.folders?.foreignRoots ?? [],
         secretFiles: () => core.adminFiles.paths,
         clock,
         log: logger,
@@ -66,7 +68,8 @@ export async function createJobManager(
   );
   const rules = await loadJobRules(options, { clock, dataFolder: folder.path, adminFiles: core.adminFiles });
   logJobRoutingProblems(logger, rules);
-  const sharedFolder = options['storage.sharedFolder'];
+  const { sharedFolder } = core;
+  await forgetForeignRuns(folder.file('jobs'), blobs.folders?.foreignRoots ?? []);
   return lifecycle.add(
     'jobs',
     new JobManager(

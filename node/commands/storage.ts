@@ -22,9 +22,14 @@ export interface StorageCommandResult extends StorageStatus {
   /** The folder that the command changed, and what the administrator should know. */
   folder?: string;
   notes?: string[];
+  /** The folders that `take-over` took. */
+  taken?: string[];
 }
 
-export type StorageCommands = Record<`storage-${'list' | 'add' | 'empty' | 'remove'}`, ControlCommandHandler>;
+export type StorageCommands = Record<
+  `storage-${'list' | 'add' | 'empty' | 'remove' | 'take-over'}`,
+  ControlCommandHandler
+>;
 
 export function createStorageCommands(deps: StorageCommandDeps): StorageCommands {
   const { folders } = deps;
@@ -52,10 +57,15 @@ export function createStorageCommands(deps: StorageCommandDeps): StorageCommands
         deps.hasCluster() && "The cluster's machines need it at the same path, because jobs read their inputs there.",
       ]);
     },
+    'storage-take-over': async (args): Promise<StorageCommandResult> => {
+      const taken = await folders.takeOver(folderArgs.partial().parse(args).folder);
+      return { ...(await folders.measure()), taken };
+    },
     'storage-empty': async (args, progress, signal) => {
       const { folder: given, wait } = folderArgs.parse(args);
       const folder = await folders.beginEmptying(given);
       if (wait) await folders.untilEmptied(folder, (left) => progress({ ...left }), signal);
+      if (stateOf(folder)?.otherOwner !== undefined) return report(folder);
       return report(folder, [
         wait && folders.isReadOnly(folder) && 'It is read-only, so its old copies could not be deleted. Wipe the disk.',
       ]);

@@ -18,12 +18,21 @@ export function findStorageIssues({ folders, unavailable }: StorageStatus): Stor
     unavailable.files === 0
       ? ''
       : ` Not available on this node: ${pluralise(unavailable.files, 'file')}, ${formatBytes(unavailable.bytes)}.`;
-  return folders.flatMap(({ path, state, problem, isFirst }): StorageIssue[] => {
+  return folders.flatMap(({ path, state, problem, isFirst, otherOwner }): StorageIssue[] => {
     const subject = `The storage folder ${path}`;
     if (state === 'missing' || state === 'unresponsive') {
       const mend =
         'Mount or repair the disk; the node notices it by itself. If it is permanently lost, use `galaxy-node storage remove --abandon`.';
       return [{ level: 'problem', what: `${subject} is not available: ${problem}.${absent}`, mend }];
+    }
+    if (state === 'read-only' && otherOwner !== undefined) {
+      const mend =
+        'If this data folder replaces that one, run `galaxy-node storage take-over`. A rehearsal needs no change.';
+      return [{ level: 'problem', what: `${subject} is only read, because it belongs to ${otherOwner}.`, mend }];
+    }
+    if (state === 'refusing') {
+      const mend = "Check the disk's inodes (`df -i`), quotas and health. The node tries it again by itself.";
+      return [{ level: 'problem', what: `${subject} is avoided: ${problem}.`, mend }];
     }
     if (state === 'read-only') {
       const mend =

@@ -135,13 +135,18 @@ export class BlobCommitter {
 
   /** Commits a blob. If it already exists, renews its retention, leaves the source file in place and returns false. */
   async place(placement: BlobFileToCommit | InMemoryBlobToCommit): Promise<boolean> {
-    const { index, keeping } = this.deps;
-    const folders = this.deps.folders?.hasSeveral ? this.deps.folders : undefined;
+    const { folders } = this.deps;
     const checking = this.checkExisting?.(placement.blob);
     if (checking !== undefined) await checking;
-    const folder =
-      folders &&
-      ('file' in placement ? (placement.into ?? folders.containing(placement.file)) : await folders.choose(placement));
+    if (!folders?.hasSeveral) return this.placeIn(undefined, placement);
+    const placeIn = (folder: StorageFolder) => folder.refusal.watch(this.placeIn(folder, placement));
+    if ('bytes' in placement) return folders.writeAnywhere(placement, placeIn);
+    // A file from outside the store may be unmovable for reasons that say nothing about the disk.
+    return placement.into ? this.placeIn(placement.into, placement) : placeIn(folders.containing(placement.file));
+  }
+
+  private async placeIn(folder: StorageFolder | undefined, placement: BlobFileToCommit | InMemoryBlobToCommit) {
+    const { index, keeping, folders } = this.deps;
     while (true) {
       const other = this.placing.get(placement.blob);
       if (other !== undefined) await other.catch(() => {});

@@ -10,7 +10,7 @@
  */
 
 import { open, rename, rm } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -48,7 +48,7 @@ import { StorageFolderSet } from './folder-set.js';
 import { ForeignFileWriter } from './foreign-files.js';
 import { FileAndStreamBlobWriter } from './intake.js';
 import { BlobIntegrityChecker } from './integrity.js';
-import { readBlobLocations } from './location-file.js';
+import type { StorageFolderOwner } from './location-file.js';
 import { parseManifest, verifyManifest } from './manifest.js';
 import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
 import { PendingDeletions } from './pending-deletions.js';
@@ -58,7 +58,7 @@ import { SmallFileIo } from './small-files.js';
 import { InMemoryPartialBlob } from './small-partial.js';
 import type { DiskSpaceOptions, DiskSpaceReservation } from './space.js';
 import type { StorageFolder } from './storage-folder.js';
-import { type StorageFolderOwner, StorageFolders } from './storage-folders.js';
+import { StorageFolders } from './storage-folders.js';
 
 const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
@@ -101,7 +101,10 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   const path = (id: BlobId): string => shelf.path(id);
   const offsite =
     bucket &&
-    new BucketBlobStorage({ bucket, index, path, clock, log }, { cacheBytes: options.cacheBytes ?? CACHE_BYTES });
+    new BucketBlobStorage(
+      { bucket, index, path, clock, random, log },
+      { cacheBytes: options.cacheBytes ?? CACHE_BYTES, dataFolder: dirname(folder) },
+    );
   const backlog: SmallBlobFsyncQueue = new SmallBlobFsyncQueue({
     index,
     keeping,
@@ -114,16 +117,12 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   // Fsync cannot be deferred if other nodes hard-link the file, or if it is uploaded to a bucket before it is recorded.
   const create = bucket === undefined && options.shared === undefined ? disk.create?.bind(disk) : undefined;
   const small = create && { backlog, create };
-  const folders = new StorageFolderSet({ index, clock, random, disk }, options, folder);
+  const folders = new StorageFolderSet({ index, clock, random, disk, log }, options, folder);
   const shelf = new BlobCommitter({ index, keeping, disk, clock, random, log, offsite, small, folders }, folder);
   await shelf.createFolders();
   const deletions = new PendingDeletions(deps);
-  const monitor = new StorageFolderMonitor({ folders, deletions, index, shelf, keeping, disk, clock, log });
-  if (options.owner !== undefined) {
-    const { added = [], isFirstEmptying } = readBlobLocations(options.owner.dataFolder);
-    for (const record of added) await monitor.attach(record, options.owner.peerId);
-    if (isFirstEmptying) folders.first.use = 'emptying';
-  }
+  const monitor = new StorageFolderMonitor({ folders, deletions, index, shelf, keeping, disk, clock, random, log });
+  if (options.owner !== undefined) await monitor.attachRecorded(options.owner);
   const findElsewhere = (missing: Set<BlobId>) => monitor.recover(missing);
   const bucketOnly = await recoverBlobStore({ index, shelf, backlog, clock, log, offsite, findElsewhere }, folder);
   if (offsite !== undefined) {
@@ -144,7 +143,8 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
     },
   );
   await blobs.siblings?.start();
-  if (folders.hasSeveral) monitor.watch();
+  monitor.noteKnownDamage();
+  if (folders.all.some(({ ownership }) => ownership)) monitor.watch();
   return blobs;
 }
 
@@ -157,6 +157,7 @@ class FileBlobStore implements BlobStore {
   private readonly foreign: ForeignFileWriter;
   readonly open?: (id: BlobId) => Promise<BlobReadHandle>;
   readonly problem?: () => string | null;
+  readonly ownerProblem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
   readonly verify?: BlobIntegrityChecker['verify'];
   readonly wasDamaged?: BlobIntegrityChecker['wasDamaged'];
@@ -193,6 +194,7 @@ class FileBlobStore implements BlobStore {
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
+      this.ownerProblem = () => offsite.ownerProblem;
       this.comparison = () => offsite.comparison;
     } else {
       const integrity = new BlobIntegrityChecker(this, deps.clock);
@@ -416,8 +418,9 @@ class FileBlobStore implements BlobStore {
       const isDirect =
         isCold && manifest.size >= DIRECT_BYTES_MIN && (folder.isFirst || supportsDirectWrites(folder.root));
       const direct = isDirect ? this.direct : undefined;
+      const watchWrite = (write: Promise<void>) => folders.watchWrite(paths.data, write);
       const partial = new PartialBlobFile(
-        { disk, shelf, writes: this.writes, direct, closed: () => this.partials.delete(id) },
+        { disk, shelf, writes: this.writes, direct, watchWrite, closed: () => this.partials.delete(id) },
         id,
         manifest,
         Uint8Array.from(manifestBytes),
@@ -507,6 +510,8 @@ class FileBlobStore implements BlobStore {
     const { folders, deletions } = this.deps;
     folders.release(id);
     await deletions.delete(folders.added, id, (folder) => [folder.fileOf(id)]);
+    // A shared folder can be taken over while its node hangs.
+    if (folders.first.ownership && !(await folders.first.ownership.check())) return;
     await this.siblings?.removed(id);
     await this.deps.offsite
       ?.remove(id, size)

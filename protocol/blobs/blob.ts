@@ -108,6 +108,8 @@ export interface BlobStore extends LifecycleService {
   open?(id: BlobId): Promise<BlobReadHandle>;
   /** Returns why the bucket cannot accept new blobs, or null if it can. Only available with a bucket. */
   problem?(): string | null;
+  /** Returns why the bucket is only read, or null if it is this data folder's. Only available with a bucket. */
+  ownerProblem?(): string | null;
   /**
    * Returns whether the index is being reconciled with the bucket, and the number of blobs found missing since startup.
    * Only available with a bucket.

@@ -5,17 +5,22 @@
  * verified and recorded, and blobs in neither are marked as damaged. Nothing is evicted until then. An object found
  * missing or truncated by a read also counts as damage, and triggers another reconciliation.
  * After a bucket failure, new blobs are rejected for a back-off period, and senders retry.
+ * A bucket that belongs to another data folder is only read. New blobs then stay in the folder, and none is evicted.
  */
 import { open, rm } from 'node:fs/promises';
 import type { Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
+import type { Random } from '../runtime/random.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { BlobId, BlobReadHandle, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { blobErrors } from './errors.js';
 import { computeBlobId } from './manifest.js';
+import { createBucketClaimSite } from './ownership/claim-sites.js';
+import { STORAGE_CLAIM_FILE } from './ownership/storage-claim.js';
+import { StorageOwnership } from './ownership/storage-ownership.js';
 import { hashBlobContent } from './recover.js';
 
 /** An object storage client. Every method rejects if the response is missing or unexpected. */
@@ -34,6 +39,7 @@ export interface ObjectStorageClient {
 export interface BucketBlobStorageOptions {
   /** Maximum size of the local cache in bytes. */
   cacheBytes: number;
+  dataFolder: string;
 }
 
 export interface BucketBlobStorageDeps {
@@ -41,18 +47,23 @@ export interface BucketBlobStorageDeps {
   index: BlobIndex;
   path: (id: BlobId) => string;
   clock: Clock;
+  random: Random;
   log: Logger;
 }
 
 const UPLOAD_CONCURRENCY = 16;
 const MISSING = 'it is missing from the bucket';
 const BACKOFF_MS = 10_000;
+/** For how long a look at the bucket's owner counts. */
+const OWNER_VALID_MS = 3000;
 const COMPARE_AGAIN_MS = 30_000;
 /** Bytes read from the bucket per request. This acts as read-ahead, since chunks are requested in order. */
 const BLOCK_BYTES = 4 * 2 ** 20;
 
 export class BucketBlobStorage {
   private readonly background: BackgroundTasks;
+  private readonly ownership: StorageOwnership;
+  private ownerCheck: { isOwn: Promise<boolean>; atMs: number } | undefined;
   private readonly uploads = new Semaphore(UPLOAD_CONCURRENCY);
   /** Locally cached blobs, least recently used first. */
   private readonly cached = new Set<BlobId>();
@@ -66,6 +77,8 @@ export class BucketBlobStorage {
     private readonly options: BucketBlobStorageOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
+    const site = createBucketClaimSite(deps.bucket, options.dataFolder, this.background.signal);
+    this.ownership = new StorageOwnership(deps, site, options.dataFolder);
   }
 
   /** Starts reconciling the index with the bucket. `cachedIds` are the recorded blobs that have local files. */
@@ -81,6 +94,13 @@ export class BucketBlobStorage {
   /** The reason why the bucket is currently unavailable, or null. */
   get problem(): string | null {
     return this.failed?.reason ?? null;
+  }
+
+  /** Why the bucket is only read, and the remedy. */
+  get ownerProblem(): string | null {
+    const { otherOwner } = this.ownership;
+    if (otherOwner === undefined) return null;
+    return `The bucket is only read, because it belongs to ${otherOwner}. New files stay in this data folder. If it replaces that one, run \`galaxy-coordinator storage take-over\` and restart.`;
   }
 
   get comparison(): { isUnderWay: boolean; missing: number } {
@@ -104,7 +124,7 @@ export class BucketBlobStorage {
   put({ blob, size }: BlobRef, file: string): Promise<void> {
     return this.uploads.run(async () => {
       this.assertThere();
-      await this.callBucket((signal) => this.deps.bucket.put(blob, file, size, signal));
+      if (await this.isOwn()) await this.callBucket((signal) => this.deps.bucket.put(blob, file, size, signal));
     });
   }
 
@@ -129,7 +149,7 @@ export class BucketBlobStorage {
   /** Deletes a blob from the bucket, after it was removed from the index. */
   async remove(id: BlobId, size: number): Promise<void> {
     if (this.cached.delete(id)) this.cachedBytes -= size;
-    await this.callBucket((signal) => this.deps.bucket.remove(id, signal));
+    if (await this.isOwn()) await this.callBucket((signal) => this.deps.bucket.remove(id, signal));
   }
 
   open(id: BlobId, size: number): BlobReadHandle {
@@ -203,9 +223,23 @@ export class BucketBlobStorage {
 
   private async evict(): Promise<void> {
     for (const id of this.cached) {
-      if (!this.isCompared || this.cachedBytes <= this.options.cacheBytes) return;
+      if (!this.isCompared || this.ownerProblem !== null || this.cachedBytes <= this.options.cacheBytes) return;
       await this.drop(id);
     }
+  }
+
+  private isOwn(): Promise<boolean> {
+    if (this.ownerProblem !== null) return Promise.resolve(false);
+    const atMs = this.deps.clock.monotonic();
+    if (this.ownerCheck === undefined || atMs - this.ownerCheck.atMs >= OWNER_VALID_MS || this.failed !== undefined) {
+      const check = async () => {
+        const isOwn = await this.ownership.check();
+        if (!isOwn) this.deps.log.warn({ reason: this.ownerProblem }, 'the bucket has another owner');
+        return isOwn;
+      };
+      this.ownerCheck = { isOwn: this.callBucket(check), atMs };
+    }
+    return this.ownerCheck.isOwn;
   }
 
   private async callBucket<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -230,6 +264,7 @@ export class BucketBlobStorage {
       retryMs: () => COMPARE_AGAIN_MS,
       failureMessage: 'failed to reconcile the bucket with the blob index',
       attempt: async (signal) => {
+        await this.isOwn();
         if (!this.isCompared) await this.compare(signal);
         this.isCompared = true;
         await this.evict();
@@ -249,7 +284,7 @@ export class BucketBlobStorage {
       if (record?.blob === name) {
         if (record.size !== size) await this.restoreObject(record, signal);
         record = await next();
-      } else if (!index.has(name)) await this.indexObject(name, size);
+      } else if (!index.has(name) && name !== STORAGE_CLAIM_FILE) await this.indexObject(name, size);
     }
     for (; record !== undefined; record = await next()) await this.restoreObject(record, signal);
   }

@@ -12,6 +12,7 @@ import { type Random, randomHex } from '../runtime/random.js';
 import { BlobCommitter } from './blob-committer.js';
 import { type DiskMeasurement, type DiskOperations, getErrnoCode, measureDisk } from './disk.js';
 import { getStorageRoot, STORAGE_SUBFOLDER_PREFIX, storageFolderIdSchema } from './location-file.js';
+import { STORAGE_CLAIM_FILE } from './ownership/storage-claim.js';
 import { storageErrors } from './storage-errors.js';
 
 const MARKER_FILE = 'storage-folder.json';
@@ -27,11 +28,15 @@ export type FolderProbe =
   | { health: 'ok' | 'read-only'; disk: DiskMeasurement }
   | { health: 'missing' | 'unresponsive'; reason: string; mountPoint?: string | undefined };
 
-/** Checks the marker and measures the disk. Returns undefined if that was impossible for a reason other than the disk. */
+/**
+ * Checks the marker and the owner, and measures the disk. Returns undefined if that was impossible for a reason other
+ * than the disk. A node's part of a shared folder has no marker.
+ */
 export async function probeStorageRoot(
   disk: Pick<DiskOperations, 'measure'>,
   root: string,
-  { id, peerId }: FolderMarker,
+  expected: FolderMarker | undefined,
+  isOwn: () => Promise<boolean>,
 ): Promise<FolderProbe | undefined> {
   try {
     const measured = await (disk.measure ?? measureDisk)(root);
@@ -39,11 +44,11 @@ export async function probeStorageRoot(
       () => true,
       () => false,
     );
-    // The marker is read last, so that an unmount during the probe is not mistaken for a read-only disk.
-    const marker = await readMarker(root);
-    if (marker?.id !== id || marker.peerId !== peerId)
+    // The marker is read afterwards, so that an unmount during the probe is not mistaken for a read-only disk.
+    const marker = expected && (await readMarker(root));
+    if (marker?.id !== expected?.id || marker?.peerId !== expected?.peerId)
       return { health: 'missing', reason: `its marker file ${MARKER_FILE} is damaged or belongs to another node` };
-    return { health: isWritable ? 'ok' : 'read-only', disk: measured };
+    return { health: (await isOwn()) && isWritable ? 'ok' : 'read-only', disk: measured };
   } catch (error) {
     const code = getErrnoCode(error) ?? describeError(error);
     if (PROCESS_ERROR_CODES.includes(code)) return undefined;
@@ -85,12 +90,17 @@ export function rejectFolderOverlap(folder: string, others: readonly string[]): 
  * Returns the id of the node's subfolder in `folder`, which is created unless it exists.
  * @throws `storage/not-dedicated`, `storage/unwritable`
  */
-export async function prepareStorageRoot(random: Random, folder: string, peerId: string): Promise<string> {
+export async function prepareStorageRoot(
+  random: Random,
+  folder: string,
+  peerId: string,
+): Promise<{ id: string; isNew: boolean }> {
   try {
     const names = (await readdir(folder)).filter((name) => name !== 'lost+found' && !name.startsWith('.')).sort();
     for (const name of names.filter((one) => one.startsWith(STORAGE_SUBFOLDER_PREFIX))) {
       const marker = await readMarker(join(folder, name)).catch(() => undefined);
-      if (marker?.peerId === peerId && name === `${STORAGE_SUBFOLDER_PREFIX}${marker.id}`) return marker.id;
+      if (marker?.peerId === peerId && name === `${STORAGE_SUBFOLDER_PREFIX}${marker.id}`)
+        return { id: marker.id, isNew: false };
     }
     const example = names.find((name) => !name.startsWith(STORAGE_SUBFOLDER_PREFIX));
     if (example !== undefined) throw storageErrors('not-dedicated', { folder, example });
@@ -105,7 +115,7 @@ export async function prepareStorageRoot(random: Random, folder: string, peerId:
       .finally(() => file.close());
     await fsyncPath(root);
     await fsyncPath(folder);
-    return id;
+    return { id, isNew: true };
   } catch (cause) {
     if (isDomainError(cause)) throw cause;
     throw storageErrors('unwritable', { folder, reason: describeError(cause) }, { cause });
@@ -137,7 +147,7 @@ export async function removeStorageRoot(root: string): Promise<void> {
   await removeStagingFolders(root);
   for (const name of ['tmp', 'partial']) await rm(join(root, name), { recursive: true, force: true });
   for (const name of ['quarantine', ...BlobCommitter.fans()]) await rmdir(join(root, name));
-  await rm(join(root, MARKER_FILE));
+  for (const name of [STORAGE_CLAIM_FILE, MARKER_FILE]) await rm(join(root, name), { force: true });
   await rmdir(root);
 }
 

@@ -9,6 +9,8 @@ import { describeError } from '../runtime/errors.js';
 import { fsyncPath } from '../runtime/folders.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
+import type { Random } from '../runtime/random.js';
+import { waitAtMost } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobRef } from './blob.js';
@@ -18,11 +20,13 @@ import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode, measureDisk } from './disk.js';
 import { createBlobSubfolders, probeStorageRoot } from './folder-marker.js';
 import { FOLDER_AWAY_REASON, type StorageFolderSet } from './folder-set.js';
-import { type AddedFolderRecord, getStorageRoot } from './location-file.js';
+import { type AddedFolderRecord, getStorageRoot, readBlobLocations, type StorageFolderOwner } from './location-file.js';
 import { computeBlobId, isBlobId } from './manifest.js';
+import { createFolderClaimSite } from './ownership/claim-sites.js';
+import { StorageOwnership } from './ownership/storage-ownership.js';
 import type { PendingDeletions } from './pending-deletions.js';
 import { cleanWorkFolders, hashFile, MISSING_FILE_REASON } from './recover.js';
-import type { FolderHealth, StorageFolder } from './storage-folder.js';
+import { FOREIGN_SHARE_ID, type FolderHealth, type StorageFolder } from './storage-folder.js';
 
 export const FOLDER_CHECK_INTERVAL_MS = 3000;
 
@@ -34,6 +38,7 @@ export interface StorageFolderMonitorDeps {
   keeping: Pick<BlobDeletionLock, 'isRemoving'>;
   disk: Pick<DiskOperations, 'measure'>;
   clock: Clock;
+  random: Random;
   log: Logger;
 }
 
@@ -52,21 +57,47 @@ export class StorageFolderMonitor {
     this.wakeup = new WakeupSignal(deps.clock);
   }
 
+  /** Adds the folders that the data folder lists. */
+  async attachRecorded(owner: StorageFolderOwner): Promise<void> {
+    const { first } = this.deps.folders;
+    const { folders: shared, added = [], isFirstEmptying } = readBlobLocations(owner.dataFolder);
+    for (const record of added) await this.attach(record, owner);
+    for (const path of shared) {
+      if (path === first.root) first.ownership = this.createOwnership(path, owner);
+      else await this.attach({ id: FOREIGN_SHARE_ID, path, use: 'open' }, owner);
+    }
+    if (isFirstEmptying) first.use = 'emptying';
+    await first.ownership?.renew();
+  }
+
   /** Adds a folder to the set. It counts as missing until it is checked. */
-  async attach(record: AddedFolderRecord, peerId: string): Promise<StorageFolder> {
+  async attach(record: AddedFolderRecord, owner: StorageFolderOwner): Promise<StorageFolder> {
     const { folders, disk } = this.deps;
-    const root = getStorageRoot(record);
+    const isShare = record.id === FOREIGN_SHARE_ID;
+    const root = isShare ? record.path : getStorageRoot(record);
+    const marker = isShare ? undefined : { id: record.id, peerId: owner.peerId };
+    const ownership = this.createOwnership(root, owner);
     await this.measureFirst();
     const folder = folders.create(
       { ...record, root },
       {
-        probe: () => probeStorageRoot(disk, root, { id: record.id, peerId }),
+        probe: () => probeStorageRoot(disk, root, marker, async () => (await ownership.check()) && !isShare),
         onChange: (before) => this.noteChange(folder, before),
         signal: this.background.signal,
       },
     );
+    folder.ownership = ownership;
     folders.added.push(folder);
     return folder;
+  }
+
+  createOwnership(root: string, { dataFolder }: StorageFolderOwner): StorageOwnership {
+    return new StorageOwnership(this.deps, createFolderClaimSite(root), dataFolder);
+  }
+
+  /** Files may have been lost or abandoned while the node was stopped, and their homes would still count them. */
+  noteKnownDamage(): void {
+    if (this.deps.index.damaged().length > 0) this.lostAt = this.deps.clock.now();
   }
 
   async measureFirst(): Promise<void> {
@@ -105,7 +136,6 @@ export class StorageFolderMonitor {
     // Jobs that have survived the restart may be reading these blobs.
     for (const folder of folders.added)
       if (!folder.isScanned) folder.outage = { at: this.deps.clock.monotonic(), blobs };
-    if (missing.size > 0) this.lostAt = this.deps.clock.now();
     missing.clear();
   }
 
@@ -117,7 +147,12 @@ export class StorageFolderMonitor {
       clock,
       pass: () => {
         // A hung disk must not delay the checks of the others.
-        for (const folder of folders.added) void folder.check();
+        for (const folder of folders.all) {
+          void folder.check();
+          if (folder.health !== 'ok') continue;
+          void folder.ownership?.renew();
+          if (folder.refusal.reason !== undefined) void folder.refusal.tryWrite();
+        }
         return FOLDER_CHECK_INTERVAL_MS;
       },
     });
@@ -133,7 +168,10 @@ export class StorageFolderMonitor {
   }
 
   async stop(): Promise<void> {
+    const { folders, clock } = this.deps;
     await this.background.stop();
+    const releases = folders.all.flatMap(({ health, ownership }) => (health === 'ok' && ownership?.release()) || []);
+    if (releases.length > 0) await waitAtMost(clock, FOLDER_CHECK_INTERVAL_MS, Promise.all(releases));
   }
 
   /** Compares a folder with the records while the node serves. */

@@ -12,7 +12,7 @@ import { FIRST_FOLDER_ID, type FolderOutage, StorageFolder, type StorageFolderDe
 /** The damage of a blob whose folder is missing. It is noted only in memory. */
 export const FOLDER_AWAY_REASON = 'its storage folder is not available';
 
-export interface StorageFolderSetDeps extends Pick<StorageFolderDeps, 'clock' | 'random' | 'disk'> {
+export interface StorageFolderSetDeps extends Pick<StorageFolderDeps, 'clock' | 'random' | 'disk' | 'log'> {
   index: Pick<BlobIndex, 'has' | 'bytes' | 'blobs' | 'damage' | 'noteDamage'>;
 }
 
@@ -108,12 +108,34 @@ export class StorageFolderSet {
     return (this.hasSeveral ? await this.chooseAmong(file, () => true) : undefined) ?? this.first;
   }
 
-  /** Returns an allowed folder with space whose disk has just responded. */
+  /** Returns an allowed folder with space whose disk has just responded and taken a file. */
   async chooseAmong(file: FileToPlace, isAllowed: (folder: StorageFolder) => boolean) {
     for (;;) {
       const folder = chooseFolder(this.listCandidates(isAllowed), file)?.folder;
       await folder?.check();
+      if (folder?.takesFiles) await folder.guard(folder.refusal.tryWrite()).catch(() => {});
       if (folder === undefined || folder.takesFiles) return folder;
+    }
+  }
+
+  /** Passes on the result of a write to `file`. If its disk refuses it, later files go to the other folders. */
+  watchWrite<T>(file: string, write: Promise<T>): Promise<T> {
+    return this.hasSeveral ? this.containing(file).refusal.watch(write) : write;
+  }
+
+  /** Runs a write that can be repeated, in the next folder whenever a disk refuses it or is lost meanwhile. */
+  async writeAnywhere<T>(file: FileToPlace, write: (folder: StorageFolder) => Promise<T>): Promise<T> {
+    const failed = new Set<StorageFolder>();
+    for (let folder = await this.choose(file); ; ) {
+      try {
+        return await write(folder);
+      } catch (error) {
+        await folder.check();
+        if (folder.isWritable && folder.refusal.reason === undefined) throw error;
+        failed.add(folder);
+        folder = (await this.chooseAmong(file, (one) => !failed.has(one))) ?? this.first;
+        if (failed.has(folder)) throw error;
+      }
     }
   }
 

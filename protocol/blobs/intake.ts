@@ -22,6 +22,7 @@ import { type HashedFile, hashFileHandle, PackedHashBuffer, readFully } from './
 import { SAFE_READ_OPEN_FLAGS, type SmallFileIo } from './small-files.js';
 import type { DiskSpaceReservation, DiskSpaceTracker } from './space.js';
 import type { StorageFolder } from './storage-folder.js';
+import { findRefusalCause } from './write-refusal.js';
 
 const READ_BYTES = 256 * 1024;
 
@@ -140,17 +141,18 @@ export class FileAndStreamBlobWriter {
       await handle.chmod(0o444); // Restore permission bits that the umask removed.
       await handle.datasync();
     };
+    const watch = (work: Promise<void>) => this.deps.folders?.watchWrite(file, work) ?? work;
     try {
       let last: Uint8Array | undefined;
       for await (const chunk of chunks) {
         reservation.grow(chunk.length);
         hashes.add(blake3(chunk));
         if (chunk.length < BLOB_CHUNK_BYTES) last = chunk;
-        else await write(chunk);
+        else await watch(write(chunk));
       }
       await this.deps.writes.run(async () => {
-        if (last !== undefined) await write(last);
-        await end();
+        if (last !== undefined) await watch(write(last));
+        await watch(end());
       });
       return { size, manifest: encodeBlobManifest(size, hashes.bytes()) };
     } finally {
@@ -239,18 +241,14 @@ export class FileAndStreamBlobWriter {
     }
   }
 
-  private async copyIntoStore(handle: FileHandle, size: number): Promise<BlobRef> {
-    const into = await this.choose({ size });
-    // Check the free space before copying anything.
-    if (size > (into ?? this.deps).space.room()) throw blobErrors('no-space', { needed: size });
-    try {
-      return await this.put(readContent(handle), {}, into);
-    } catch (error) {
-      // The source is untouched, so the loss of a disk during the copy only means that another is chosen.
-      await into?.check();
-      if (into === undefined || into.isWritable) throw error;
-      return this.copyIntoStore(handle, size);
-    }
+  private copyIntoStore(handle: FileHandle, size: number): Promise<BlobRef> {
+    const { folders } = this.deps;
+    const copy = async (into?: StorageFolder) => {
+      // Check the free space before copying anything.
+      if (size > (into ?? this.deps).space.room()) throw blobErrors('no-space', { needed: size });
+      return this.put(readContent(handle), {}, into);
+    };
+    return folders?.hasSeveral ? folders.writeAnywhere({ size }, copy) : copy();
   }
 
   /**
@@ -290,7 +288,8 @@ export class FileAndStreamBlobWriter {
       return { ref: { blob, size }, placed };
     } catch (error) {
       await handle.chmod(before.mode & 0o7777).catch(() => {});
-      if (isUnmovableError(error)) return undefined;
+      // With several folders, a copy finds one that takes the file.
+      if (isUnmovableError(error) || (into !== undefined && findRefusalCause(error) !== undefined)) return undefined;
       throw mapDiskFullError(error, before.size);
     }
   }

@@ -63,6 +63,11 @@ const locationSchema = z.object({
   isFirstEmptying: z.boolean().optional(),
 });
 
+export interface StorageFolderOwner {
+  dataFolder: string;
+  peerId: string;
+}
+
 export type AddedFolderRecord = z.output<typeof addedFolderSchema>;
 export type BlobLocations = z.output<typeof locationSchema>;
 

@@ -30,7 +30,7 @@ export class PendingDeletions {
 
   /** Returns whether the files are gone. On an unmounted disk they only seem to be, so the disk is checked afterwards. */
   async deleteNow(folder: StorageFolder, files: readonly string[]): Promise<boolean> {
-    if (!folder.isWritable) return false;
+    if (!folder.isWritable || (folder.ownership && !(await folder.guard(folder.ownership.check())))) return false;
     for (const file of files) await folder.guard(rm(file, { force: true }));
     await folder.check();
     return folder.isWritable;

@@ -7,6 +7,7 @@
  */
 import { copyFile, link, mkdir, readdir, realpath, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
+import type { Clock } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { createFoldersDurably, fsyncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -20,6 +21,9 @@ import {
   sharedBlobFolderErrors,
   updateBlobLocations,
 } from './location-file.js';
+import { createFolderClaimSite } from './ownership/claim-sites.js';
+import { STORAGE_CLAIM_FILE } from './ownership/storage-claim.js';
+import { StorageOwnership } from './ownership/storage-ownership.js';
 
 /** Name prefix of the nodes' subfolders in the shared folder. Other entries are ignored. */
 export const NODE_BLOB_SUBFOLDER_PREFIX = 'node-';
@@ -36,10 +40,12 @@ export interface BlobFolderOptions {
 interface Deps {
   log: Logger;
   random: Random;
+  clock: Clock;
 }
 
 /**
- * Returns the configured blob folder, after moving this node's files there from earlier locations.
+ * Returns the configured blob folder, after moving this node's files there from earlier locations. If it belongs
+ * to another data folder, nothing moves: the local folder is returned, and the blob store only reads the listed ones.
  * @throws `shared-folder/…`
  */
 export async function prepareBlobFolder(
@@ -51,6 +57,8 @@ export async function prepareBlobFolder(
   if (sharedFolder === null && recorded.length === 0) return local;
   const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`);
   const save = (folders: string[]) => updateBlobLocations(dataFolder, { folders });
+  const isOwn = async (folder: string) =>
+    folder === local || new StorageOwnership(deps, createFolderClaimSite(folder), dataFolder).check();
   try {
     // Detect a share that is mounted under a new path, or a subfolder that the operator has moved.
     const isRenamed = wanted !== local && !recorded.includes(wanted) && (await isFolder(wanted));
@@ -60,13 +68,18 @@ export async function prepareBlobFolder(
     // A renamed shared folder explains at most one missing blob folder. Any other means that files are unavailable.
     if (missing.length > (isRenamed ? 1 : 0)) throw sharedBlobFolderErrors('files-away', { folder: missing[0] ?? '' });
     if (sharedFolder !== null) await checkShare(sharedFolder, dataFolder);
-    await createFoldersDurably(join(wanted, 'tmp'));
+    await createFoldersDurably(wanted);
     if (wanted !== local && !recorded.includes(wanted)) save([...former, wanted]);
+    // The earlier locations are judged first, because all of a node's shared folders have one remembered token.
+    const foreign: string[] = [];
+    for (const folder of former) if (folder !== wanted && !(await isOwn(folder))) foreign.push(folder);
+    if (!(await isOwn(wanted))) return local;
+    await createFoldersDurably(join(wanted, 'tmp'));
     const emptied: string[] = [];
     for (const folder of [local, ...former]) {
       if (folder === wanted || !(await isFolder(folder)) || (await isSameFolder(deps, folder, wanted))) continue;
-      await moveFiles(deps, folder, wanted);
-      emptied.push(folder);
+      await moveFiles(deps, folder, wanted, { keepsOriginals: foreign.includes(folder) });
+      if (!foreign.includes(folder)) emptied.push(folder);
     }
     if (recorded.some((folder) => folder !== wanted)) save(wanted === local ? [] : [wanted]);
     // Remove old folders only after updating the location file, since a listed but missing folder prevents startup.
@@ -94,6 +107,16 @@ export async function listBlobFolders(dataFolder: string): Promise<string[]> {
   const { folders: recorded, added = [] } = readBlobLocations(dataFolder);
   for (const folder of recorded) if (!(await isFolder(folder))) throw sharedBlobFolderErrors('files-away', { folder });
   return [...recorded, resolve(dataFolder, 'blobs'), ...added.map(getStorageRoot)];
+}
+
+/** Claims the storage of the lost data folder that this one replaces, unless that still exists or runs. */
+export async function inheritBlobFolders(deps: { clock: Clock; random: Random }, dataFolder: string): Promise<void> {
+  const { folders, added = [] } = readBlobLocations(dataFolder);
+  for (const root of [...folders, ...added.map(getStorageRoot)]) {
+    const ownership = new StorageOwnership(deps, createFolderClaimSite(root), dataFolder);
+    // The next start reports a folder that cannot be read.
+    await ownership.check({ isHeir: true }).catch(() => {});
+  }
 }
 
 /** Records in a new data folder that its blobs are already stored in `folder`. */
@@ -136,19 +159,24 @@ async function isSameFolder({ random }: Deps, one: string, other: string): Promi
   }
 }
 
-async function moveFiles({ log, random }: Deps, from: string, to: string): Promise<void> {
+async function moveFiles(
+  { log, random }: Deps,
+  from: string,
+  to: string,
+  { keepsOriginals }: { keepsOriginals: boolean },
+): Promise<void> {
   let files = 0;
   for (const part of [...BlobCommitter.fans(), 'quarantine']) {
     if (!(await isFolder(join(from, part)))) continue;
     const found = await readdir(join(from, part), { withFileTypes: true });
     const paths = found.filter((entry) => entry.isFile()).map(({ name }) => join(from, part, name));
     if (paths.length === 0) continue;
-    if (files === 0) log.info({ from, to }, 'moving blob files; startup continues afterwards');
+    if (files === 0) log.info({ from, to, keepsOriginals }, 'moving blob files; startup continues afterwards');
     await mkdir(join(to, part), { recursive: true });
     for (const path of paths) await duplicate(path, join(to, 'tmp', randomHex(random, 12)), join(to, part));
     await fsyncPath(join(to, part));
     await fsyncPath(to);
-    for (const path of paths) await rm(path);
+    if (!keepsOriginals) for (const path of paths) await rm(path);
     files += paths.length;
   }
   if (files > 0) log.info({ from, to, files }, 'moved blob files');
@@ -169,7 +197,7 @@ async function duplicate(path: string, tempPath: string, folder: string): Promis
 
 /** Removes an emptied blob folder. Unknown files, and the folders that contain them, are left in place. */
 async function removeEmptied(folder: string): Promise<void> {
-  for (const part of ['tmp', 'partial', BLOB_MANIFESTS_FOLDER_NAME])
+  for (const part of ['tmp', 'partial', BLOB_MANIFESTS_FOLDER_NAME, STORAGE_CLAIM_FILE])
     await rm(join(folder, part), { recursive: true, force: true });
   for (const part of [...BlobCommitter.fans(), 'quarantine']) await rmdir(join(folder, part)).catch(() => {});
   await rmdir(folder).catch(() => {});

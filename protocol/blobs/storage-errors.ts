@@ -57,6 +57,16 @@ export const storageErrors = defineErrors('storage', {
     say: '{folder} has not been emptied, so removing it could lose files.',
     mend: 'Run `galaxy-node storage empty` first. If the disk is permanently lost, use --abandon.',
   },
+  'owner-running': {
+    kind: 'conflict',
+    say: '{folder} is in use by {owner}, which is running.',
+    mend: 'If this data folder replaces that one, stop that one first. A rehearsal needs no takeover.',
+  },
+  shared: {
+    kind: 'bad-request',
+    say: '{folder} is part of a shared folder, which this command does not change.',
+    mend: 'Remove or change storage.sharedFolder and restart. The node then copies its files.',
+  },
   first: {
     kind: 'bad-request',
     say: "{folder} is the node's first storage folder, which cannot be removed.",

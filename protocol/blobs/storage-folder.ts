@@ -2,22 +2,27 @@
  * One folder of the blob store: what it holds, and the state of its disk. The first folder is always assumed to work.
  * An added one changes freely between these states, as its probes report:
  * - ok: read, and written once it has been scanned;
- * - read-only: only read;
+ * - read-only: only read, also because another data folder owns it;
  * - missing, unresponsive: its files count as absent.
  */
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { raceWithAbortSignal, runWithTimeout } from '../runtime/waiting/deadline.js';
 import type { BlobId } from './blob.js';
 import type { DiskMeasurement, DiskOperations } from './disk.js';
 import type { FolderProbe } from './folder-marker.js';
 import type { AddedFolderRecord } from './location-file.js';
+import type { StorageOwnership } from './ownership/storage-ownership.js';
 import { type DiskSpaceOptions, DiskSpaceTracker } from './space.js';
 import { storageErrors } from './storage-errors.js';
+import { WriteRefusal } from './write-refusal.js';
 
 export const FIRST_FOLDER_ID = 'first';
+/** The id of a part of a shared folder that another data folder owns. It is read like an added folder, but not saved as one. */
+export const FOREIGN_SHARE_ID = 'shared';
 /** Time limit for a probe. Generous, because probes share Node's I/O threads with long fsyncs on other disks. */
 export const FOLDER_PROBE_MS = 30_000;
 
@@ -40,6 +45,7 @@ export interface FolderOutage {
 export interface StorageFolderDeps {
   clock: Clock;
   random: Random;
+  log: Logger;
   disk: Pick<DiskOperations, 'freeBytes'>;
   /** The bytes that count against `capacityBytes`, apart from this folder's reservations. */
   storedBytes(): number;
@@ -75,6 +81,9 @@ export class StorageFolder {
   /** Why emptying does not advance. */
   obstacle: string | undefined;
   readonly space: DiskSpaceTracker;
+  readonly refusal: WriteRefusal;
+  /** Absent for a folder inside the data folder. */
+  ownership: StorageOwnership | undefined;
   /** Bytes written since the last probe began. Asking a hung disk for its free space would block the process. */
   private writtenBytes = 0;
   private presence = createPresence();
@@ -93,6 +102,15 @@ export class StorageFolder {
     this.knownSince = deps.clock.monotonic();
     this.health = this.isFirst ? 'ok' : 'missing';
     this.isScanned = this.isFirst;
+    this.refusal = new WriteRefusal({
+      clock: deps.clock,
+      tempFile: () => this.tempFile(),
+      onChange: () => {
+        const { reason } = this.refusal;
+        if (reason === undefined) deps.log.info({ folder: path }, 'a storage folder takes new files again');
+        else deps.log.warn({ folder: path, reason }, 'a storage folder takes no new files');
+      },
+    });
     this.space = new DiskSpaceTracker(
       {
         freeBytes: () => this.freeBytes,
@@ -118,7 +136,7 @@ export class StorageFolder {
   }
 
   get takesFiles(): boolean {
-    return this.isWritable && this.use === 'open';
+    return this.isWritable && this.use === 'open' && this.refusal.reason === undefined;
   }
 
   get freeBytes(): number {
@@ -185,7 +203,7 @@ export class StorageFolder {
     if ('disk' in found) {
       this.disk = found.disk;
       this.writtenBytes -= written;
-      this.reason = 'it is read-only for the node';
+      this.reason = explainReadOnlyFolder(this.ownership?.otherOwner, this.id);
       if (this.presence.signal.aborted) this.presence = createPresence();
     } else {
       this.reason = found.reason;
@@ -195,6 +213,12 @@ export class StorageFolder {
     this.isScanned = false;
     onChange(before);
   }
+}
+
+export function explainReadOnlyFolder(otherOwner: string | undefined, id: string): string {
+  if (otherOwner !== undefined)
+    return `it belongs to ${otherOwner}, and what that deletes will be missing here; if this data folder replaces that one, run \`galaxy-node storage take-over\``;
+  return id === FOREIGN_SHARE_ID ? 'the node writes there only after a restart' : 'it is read-only for the node';
 }
 
 /** Every operation on the disk listens to this signal, so Node's listener leak warning is disabled. */

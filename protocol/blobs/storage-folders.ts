@@ -25,9 +25,15 @@ import {
 } from './folder-marker.js';
 import type { StorageFolderMonitor } from './folder-monitor.js';
 import { FOLDER_AWAY_REASON } from './folder-set.js';
-import { type AddedFolderRecord, STORAGE_FOLDERS_MAX, updateBlobLocations } from './location-file.js';
+import {
+  type AddedFolderRecord,
+  getStorageRoot,
+  STORAGE_FOLDERS_MAX,
+  type StorageFolderOwner,
+  updateBlobLocations,
+} from './location-file.js';
 import { storageErrors } from './storage-errors.js';
-import type { StorageFolder } from './storage-folder.js';
+import { FOREIGN_SHARE_ID, type StorageFolder } from './storage-folder.js';
 import { describeStorageFolder, type StorageStatus } from './storage-status.js';
 import { type BlobPathUsers, SurplusFileResolver, type SurplusFileResolverDeps } from './surplus-files.js';
 
@@ -37,11 +43,6 @@ const RETRY_MS = 60_000;
 /** The pause after too little could be moved off the first disk, which took a look at every blob there. */
 const RELIEF_RETRY_MS = 600_000;
 const ADD_MS = 60_000;
-
-export interface StorageFolderOwner {
-  dataFolder: string;
-  peerId: string;
-}
 
 export type StorageFoldersDeps = BlobMoverDeps &
   Omit<SurplusFileResolverDeps, 'findPathUsers'> & {
@@ -88,7 +89,12 @@ export class StorageFolders {
     return this.deps.folders.added.flatMap(({ path, mountPoint }) => (mountPoint ? [path, mountPoint] : [path]));
   }
 
-  /** When blobs last became unavailable with their folder, in Unix milliseconds. */
+  /** The roots of the folders that belong to another data folder. */
+  get foreignRoots(): string[] {
+    return this.deps.folders.added.filter(({ ownership }) => ownership?.otherOwner).map(({ root }) => root);
+  }
+
+  /** When blobs were last found to be lost, in Unix milliseconds. */
   get lostAt(): number | undefined {
     return this.deps.monitor.lostAt;
   }
@@ -159,9 +165,10 @@ export class StorageFolders {
       const record = await this.prepare(given);
       const former = folders.added.find(({ id }) => id === record.id);
       await former?.check();
-      if (former?.isReadable) throw storageErrors('overlaps', { folder: record.path, other: former.path });
+      if (former?.isReadable && former.ownership?.otherOwner === undefined)
+        throw storageErrors('overlaps', { folder: record.path, other: former.path });
       this.save([...folders.added.filter((one) => one !== former), record]);
-      const folder = await monitor.attach(record, this.owner.peerId);
+      const folder = await monitor.attach(record, this.owner);
       if (former !== undefined) monitor.detach(former);
       monitor.watch();
       this.beginMoving();
@@ -170,6 +177,27 @@ export class StorageFolders {
       if (isUrgent || this.isHidden(folder)) this.setUse(folder, 'open');
       this.deps.log.info({ folder: folder.path }, 'added a storage folder');
       return folder.path;
+    });
+  }
+
+  /**
+   * Makes this data folder the owner of one folder, or of all that belong to another.
+   * @returns Their paths
+   * @throws `storage/unknown`, `storage/unavailable`, `storage/owner-running`
+   */
+  takeOver(given: string | undefined): Promise<string[]> {
+    return this.changes.run(async () => {
+      const { folders, monitor, log } = this.deps;
+      const named = given === undefined ? folders.added : [(await this.lookUp(given)) ?? (await this.find(given))];
+      const foreign = named.filter(({ ownership }) => ownership?.otherOwner);
+      for (const folder of foreign) {
+        await this.requireReadable(folder);
+        await folder.ownership?.takeOver(folder.path);
+        log.info({ folder: folder.path }, 'took over a storage folder');
+        await folder.check();
+        await monitor.rescan(folder);
+      }
+      return foreign.map(({ path }) => path);
     });
   }
 
@@ -248,7 +276,9 @@ export class StorageFolders {
       const own = await Promise.all([this.owner.dataFolder, folders.first.root].map((one) => realpath(one)));
       rejectFolderOverlap(path, [...own, ...this.paths]);
       if (folders.added.length >= STORAGE_FOLDERS_MAX) throw storageErrors('too-many', { max: STORAGE_FOLDERS_MAX });
-      return { id: await prepareStorageRoot(random, path, this.owner.peerId), path, use: 'waiting' };
+      const { id, isNew } = await prepareStorageRoot(random, path, this.owner.peerId);
+      if (isNew) await this.deps.monitor.createOwnership(getStorageRoot({ id, path }), this.owner).takeOver(path);
+      return { id, path, use: 'waiting' };
     };
     return runWithTimeout(clock, ADD_MS, undefined, (limit) => raceWithAbortSignal(work(), limit)).catch((cause) => {
       throw isDomainError(cause) ? cause : storageErrors('unwritable', { folder: given, reason: describeError(cause) });
@@ -266,6 +296,7 @@ export class StorageFolders {
   private async find(given: string): Promise<StorageFolder> {
     const folder = await this.lookUp(given);
     if (folder === undefined) throw storageErrors('unknown', { folder: given });
+    if (folder.id === FOREIGN_SHARE_ID) throw storageErrors('shared', { folder: given });
     return folder;
   }
 
@@ -275,7 +306,7 @@ export class StorageFolders {
   }
 
   private save(added: readonly AddedFolderRecord[], isFirstEmptying = this.deps.folders.first.use !== 'open'): void {
-    const records = added.map(({ id, path, use }) => ({ id, path, use }));
+    const records = added.filter(({ id }) => id !== FOREIGN_SHARE_ID).map(({ id, path, use }) => ({ id, path, use }));
     updateBlobLocations(this.owner.dataFolder, { added: records, isFirstEmptying });
   }
 

@@ -9,6 +9,7 @@ export const STORAGE_FOLDER_STATES = [
   'emptying',
   'emptied',
   'scanning',
+  'refusing',
   'read-only',
   'missing',
   'unresponsive',
@@ -23,6 +24,8 @@ export interface StorageFolderStatus {
   isFirst: boolean;
   /** What is wrong with the disk, or what the folder or its emptying waits for. */
   problem: string | null;
+  /** The other data folder to which a read-only folder belongs. */
+  otherOwner?: string;
   /** The figures are null while the folder cannot be read. */
   files: number | null;
   bytes: number | null;
@@ -44,9 +47,12 @@ export function describeStorageFolder(folder: StorageFolder, folders: StorageFol
   const twin = folders.all.find((one) => isReadable && one.isReadable && one.disk?.device === disk?.device);
   const state = getFolderState(folder, content.files);
   const fault = folder.health === 'ok' || state === 'emptied' ? undefined : folder.reason;
+  const refusal = state === 'refusing' ? folder.refusal.reason : undefined;
+  const otherOwner = folder.ownership?.otherOwner;
   const delay = state === 'waiting' ? WAITING_REASON : state === 'emptying' ? folder.obstacle : undefined;
   return {
-    ...{ path, state, isFirst, problem: fault ?? delay ?? null },
+    ...{ path, state, isFirst, problem: fault ?? refusal ?? delay ?? null },
+    ...(otherOwner && { otherOwner }),
     ...content,
     freeBytes: isReadable ? folder.freeBytes : null,
     sizeBytes: isReadable ? (disk?.sizeBytes ?? null) : null,
@@ -59,6 +65,7 @@ function getFolderState(folder: StorageFolder, files: number | null): StorageFol
   if (folder.health !== 'ok') return folder.health;
   if (!folder.isScanned) return 'scanning';
   if (folder.use === 'waiting') return 'waiting';
-  if (folder.use === 'open') return folder.space.room() > 0 ? 'ok' : 'full';
+  if (folder.use === 'open' && folder.space.room() === 0) return 'full';
+  if (folder.use === 'open') return folder.refusal.reason === undefined ? 'ok' : 'refusing';
   return folder.isFirst && files === 0 && folder.surplus.size === 0 ? 'emptied' : 'emptying';
 }

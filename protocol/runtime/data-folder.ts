@@ -17,6 +17,7 @@ import {
   realpathSync,
   renameSync,
   rmSync,
+  type Stats,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -118,6 +119,8 @@ const folderFile = z.object({
   onTerminate: z.enum(['away', 'drain']).optional(),
   /** Whether the folder is a volunteer's. It has a node's layout, but only `galaxy-node volunteer` may use it. */
   isVolunteer: z.boolean().optional(),
+  /** For a folder that was copied or restored: the last time at which its original is known to have run. */
+  copiedAfter: z.number().optional(),
 });
 
 export type DataFolderIdentity = z.output<typeof folderFile>;
@@ -162,6 +165,10 @@ export class DataFolder {
 
   static exists(path: string): boolean {
     return readInfo(resolve(path)) !== undefined;
+  }
+
+  static copiedAfter(path: string): number | undefined {
+    return readInfo(resolve(path))?.copiedAfter;
   }
 
   /**
@@ -388,7 +395,16 @@ function readInfo(folder: string): DataFolderIdentity | undefined {
   }
   const { data, problem } = validateWithSchema(folderFile, parsed);
   if (problem !== undefined) throw dataFolderErrors('damaged', { file, reason: formatSchemaProblem(problem) });
-  return data;
+  // The next start replaces the file, and with it this evidence, so the field preserves it.
+  const found = statSync(file);
+  return wasCopied(found) ? { ...data, copiedAfter: Math.floor(found.mtimeMs) } : data;
+}
+
+const FILE_TIME_SLACK_MS = 20;
+
+/** Whether a file was created after its last change, which happens when it is copied with its times. */
+export function wasCopied({ birthtimeMs, mtimeMs }: Stats): boolean {
+  return birthtimeMs > mtimeMs + FILE_TIME_SLACK_MS;
 }
 
 /**

@@ -15,6 +15,7 @@ export function createDefaultIsolation(path: string, executor: JobIsolationDeps[
       executor,
       coordinator: () => undefined,
       storageFolders: () => [],
+      foreignFolders: () => [],
       secretFiles: () => [],
       clock: systemClock,
       log: silentLogger,

@@ -56,6 +56,8 @@ export interface JobIsolationDeps {
   coordinator(): string | undefined;
   /** The added storage folders, which change while the node runs. */
   storageFolders(): readonly string[];
+  /** The folders of another data folder, in which no inputs may be staged. */
+  foreignFolders(): readonly string[];
   /** The administrator's files, to which a reload can add. */
   secretFiles(): readonly string[];
   clock: Clock;
@@ -183,7 +185,16 @@ export class JobIsolation implements LifecycleService {
       if (rules.some(({ path, access }) => path === folder && access === 'read'))
         configured.push(...(await findMentionedEntries(folder, job.command)));
     }
-    return { rules, privateFolders, configured, blobs: job.blobs, copied };
+    const foreign = this.deps.foreignFolders();
+    const isMounted = (blob: string) => foreign.includes(dirname(dirname(blob))) && !copied.includes(blob);
+    const blobs = job.blobs.filter((blob) => !isMounted(blob));
+    return {
+      rules: rules.concat(rulesFor('read', job.blobs.filter(isMounted))),
+      privateFolders,
+      configured,
+      blobs,
+      copied,
+    };
   }
 
   private searchIfDue(): Promise<void> {

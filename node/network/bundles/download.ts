@@ -149,7 +149,8 @@ export class ToolOrDataBundleDownload {
       await rename(paths.data, this.pathOf(id));
       return true;
     };
-    const deps = { disk: systemDisk, shelf: { place }, writes: this.writes, closed: () => {} };
+    const watchWrite = (write: Promise<void>) => write;
+    const deps = { disk: systemDisk, shelf: { place }, writes: this.writes, watchWrite, closed: () => {} };
     return new PartialBlobFile(deps, id, manifest, hashes, paths, progress, { ...reservation, used });
   }
 

@@ -2,6 +2,8 @@
  * Defines which paths of a data folder a backup treats specially. Everything not listed is copied, so new files need no
  * entry.
  */
+
+import { STORAGE_TOKENS_FILE } from '../../blobs/ownership/storage-ownership.js';
 import { SHARE_NOTE } from '../../blobs/shared-folder.js';
 import { CONTROL_SOCKET } from '../../runtime/data-folder.js';
 
@@ -44,7 +46,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   // one.
   'upgrade',
   // These paths are not backed up, because they are specific to this process, machine or data folder.
-  ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
+  ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, STORAGE_TOKENS_FILE, 'lost+found'],
   ...[BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER, RESTORE_STAGING_FOLDER, LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE],
 ]);
 

@@ -7,10 +7,13 @@ import { dirname, join, resolve } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
 import { type AddedFolderRecord, getStorageRoot, updateBlobLocations } from '../../blobs/location-file.js';
+import { createFolderClaimSite } from '../../blobs/ownership/claim-sites.js';
+import { hasOtherDataFolder } from '../../blobs/ownership/folder-place.js';
+import { StorageOwnership } from '../../blobs/ownership/storage-ownership.js';
 import { NODE_BLOB_SUBFOLDER_PREFIX, recordBlobFolder, sharedBlobFolderErrors } from '../../blobs/shared-folder.js';
 import { DATA_FOLDER_FORMAT_VERSION, DataFolder, dataFolderErrors, writeDurably } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
-import { fsyncPath } from '../../runtime/folders.js';
+import { createFoldersDurably } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
 import { LEVELDB_FOLDER_NAME, writeDatabaseFormatVersion } from '../../runtime/store/migrations/store-format.js';
 import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
@@ -131,6 +134,8 @@ function runningOn(folder: string) {
 
 class Restore {
   private readonly leftOut: DamagedBackupItem[] = [];
+  /** The owner of each named folder that is only read. */
+  private readonly otherOwners = new Map<string, string>();
 
   constructor(
     private readonly deps: BackupDeps,
@@ -144,7 +149,8 @@ class Restore {
     const { deps, target, snapshot, folder } = this;
     const { sharedFolder, skipBucket, storageFolders: given = [] } = this.options;
     const own = [folder.path, target.path, ...(sharedFolder === undefined ? [] : [resolve(sharedFolder)])];
-    const added = await prepareRestoredFolders(deps.random, { given, own, peerId: target.info.peerId });
+    const prepared = await prepareRestoredFolders(deps.random, { given, own, peerId: target.info.peerId });
+    const added = prepared.map(({ record }) => record);
     const isElsewhere = skipBucket || sharedFolder !== undefined || added.length > 0;
     // Fail early only if the data clearly cannot fit: the store is compressed, and the file system may compress the
     // rest.
@@ -154,19 +160,33 @@ class Restore {
     }
     await this.writeStore();
     const links = await this.writeFiles();
-    if (sharedFolder !== undefined) {
-      const subfolder = resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${target.info.peerId}`);
-      await this.writeBlobs(subfolder, added);
-      await chownAndSyncTree(subfolder, folder.owner);
-      await fsyncPath(sharedFolder);
-      recordBlobFolder(folder.staging, subfolder);
-    } else if (!skipBucket) await this.writeBlobs(join(folder.staging, 'blobs'), added);
-    for (const record of added) await chownAndSyncTree(getStorageRoot(record), folder.owner);
+    this.writeIdentity();
+    const owned: AddedFolderRecord[] = [];
+    for (const { record, isNew } of prepared) if (await this.claim(getStorageRoot(record), isNew)) owned.push(record);
+    const share = sharedFolder && (await this.prepareShare(sharedFolder));
+    if (!skipBucket) await this.writeBlobs(share ?? join(folder.staging, 'blobs'), owned);
+    for (const root of [share ?? [], ...owned.map(getStorageRoot)].flat()) await chownAndSyncTree(root, folder.owner);
     if (added.length > 0) updateBlobLocations(folder.staging, { added });
     await this.writeLinks(links);
-    this.writeIdentity();
     await folder.finish();
     return { folder: folder.path, snapshot, leftOut: this.leftOut, notes: await this.notes() };
+  }
+
+  /** Claims a folder that the administrator named, unless the original still exists or runs. Returns whether it did. */
+  private async claim(root: string, isNew: boolean): Promise<boolean> {
+    const { deps, folder, snapshot } = this;
+    const ownership = new StorageOwnership(deps, createFolderClaimSite(root), folder.path, folder.staging);
+    const isOwn = await ownership.check({ isHeir: isNew || !(await hasOtherDataFolder(snapshot.path, folder.path)) });
+    if (ownership.otherOwner !== undefined) this.otherOwners.set(root, ownership.otherOwner);
+    return isOwn;
+  }
+
+  /** Returns the node's subfolder of the shared folder, if it may be written. */
+  private async prepareShare(sharedFolder: string): Promise<string | undefined> {
+    const subfolder = resolve(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${this.target.info.peerId}`);
+    await createFoldersDurably(subfolder);
+    recordBlobFolder(this.folder.staging, subfolder);
+    return (await this.claim(subfolder, false)) ? subfolder : undefined;
   }
 
   private async writeStore(): Promise<void> {
@@ -243,7 +263,7 @@ class Restore {
         await begin(async () => {
           const fileIn = (root: string) => join(root, ref.blob.slice(-2), ref.blob);
           // The blob may already exist in a shared or added folder that survived the loss of the data folder.
-          for (const root of [first, ...added.map(getStorageRoot)])
+          for (const root of [first, ...added.map(getStorageRoot), ...this.otherOwners.keys()])
             if (await fileMatchesBlob(fileIn(root), ref, deps.signal).catch(() => false)) return onBytes(ref.size);
           const blobs = choose(ref);
           const file = fileIn(blobs);
@@ -307,7 +327,7 @@ class Restore {
       randomHex(random, 16),
       clock.now(),
     );
-    write({ ...folder, storeId, boot });
+    write({ ...folder, storeId, boot, copiedAfter: takenAt });
   }
 
   private async notes(): Promise<string[]> {
@@ -324,6 +344,11 @@ class Restore {
     }
     if (bucket === 'skipped' || this.options.skipBucket)
       notes.push("Users' files were not restored: the bucket has them.");
+    for (const [root, owner] of this.otherOwners) {
+      notes.push(
+        `${root} is only read, because it belongs to ${owner}. If the restored folder replaces that one, run \`galaxy-node storage take-over\`.`,
+      );
+    }
     const original = path === folder.path ? undefined : runningOn(path);
     if (original !== undefined) {
       notes.push(

@@ -14,7 +14,7 @@ import type { Random } from '../../runtime/random.js';
 export async function prepareRestoredFolders(
   random: Random,
   { given, own, peerId }: { given: readonly string[]; own: readonly string[]; peerId: string },
-): Promise<AddedFolderRecord[]> {
+): Promise<{ record: AddedFolderRecord; isNew: boolean }[]> {
   if (given.length > STORAGE_FOLDERS_MAX) throw storageErrors('too-many', { max: STORAGE_FOLDERS_MAX });
   const paths: string[] = [];
   for (const folder of given) {
@@ -22,9 +22,12 @@ export async function prepareRestoredFolders(
     rejectFolderOverlap(path, [...own, ...paths]);
     paths.push(path);
   }
-  const added: AddedFolderRecord[] = [];
-  for (const path of paths) added.push({ id: await prepareStorageRoot(random, path, peerId), path, use: 'open' });
-  return added;
+  const prepared = [];
+  for (const path of paths) {
+    const { id, isNew } = await prepareStorageRoot(random, path, peerId);
+    prepared.push({ record: { id, path, use: 'open' as const }, isNew });
+  }
+  return prepared;
 }
 
 /** Returns a function that picks the folder for each blob, and counts the space that the blob will take. */

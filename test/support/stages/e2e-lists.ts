@@ -98,6 +98,7 @@ export const NETWORK_E2E_FILES = [
   'recent-changes',
   'relays',
   'storage-folders',
+  'storage-owner',
   'reload-and-logs',
   'second-client',
   'tool-credentials',

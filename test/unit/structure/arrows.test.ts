@@ -372,6 +372,8 @@ const FOREGROUND_LOOPS = [
   'node/network/institutions/user-homes.ts',
   'node/network/institutions/user-homes.ts',
   'node/network/replication/flush-to-peers.ts',
+  // `can-stop` and a dry run wait in this loop, for at most ten seconds.
+  'node/network/replication/inventories.ts',
   'node/network/replication/log-pacing.ts',
   'node/peers/takeover-wait.ts',
   'node/remote/download.ts',
@@ -383,6 +385,8 @@ const FOREGROUND_LOOPS = [
   'node/web/client-installer.ts',
   'protocol/blobs/active-fetch.ts',
   'protocol/blobs/active-fetch.ts',
+  // A start or a command waits in this loop, and gets its error.
+  'protocol/blobs/ownership/storage-ownership.ts',
   'protocol/blobs/read-through.ts',
   'protocol/blobs/scrub.ts',
   'protocol/blobs/small-gets.ts',

@@ -77,6 +77,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
         executor: {},
         coordinator: () => undefined,
         storageFolders: () => [],
+        foreignFolders: () => [],
         secretFiles: () => [],
         clock: systemClock,
         log: silentLogger,

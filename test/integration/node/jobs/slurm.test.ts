@@ -71,6 +71,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
         executor: {},
         coordinator: () => undefined,
         storageFolders: () => [],
+        foreignFolders: () => [],
         secretFiles: () => [],
         clock: systemClock,
         log: silentLogger,

@@ -2,10 +2,11 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { openBucket } from '../../../../coordinator/repository/bucket.js';
 import { VerifyingBlobChunkReader } from '../../../../protocol/blobs/chunk-reader.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
+import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { testOptions } from '../../../fixtures/coordinator/support.js';
 import {
   BlobFixture,
@@ -68,5 +69,26 @@ describe.skipIf(SEAWEEDFS_PATH === undefined)('a bucket (needs SeaweedFS)', () =
     });
     expect(fixture.blobs.problem?.()).not.toBeNull();
     expect(fixture.blobs.usage().blobs).toBe(1);
+  });
+
+  it('is read, and never changed, by a copy of the data folder', async () => {
+    const bytes = generateTestBytes(4 * MiB, 1);
+    const { blob } = await putTestBlob(fixture.blobs, bytes);
+    DataFolder.create(fixture.root, { kind: 'coordinator', peerId: 'self', storeId: '0'.repeat(32), createdAt: '' });
+    const isInBucket = (id: string) => fixture.bucket?.has(id, new AbortController().signal);
+    const copy = await BlobFixture.create();
+    onTestFinished(() => copy.remove());
+    copy.bucket = fixture.bucket;
+    await copy.open();
+    await eventually('the copy knows the file', () => copy.blobs.has(blob));
+    expect(Buffer.compare(await readStreamToBuffer(copy.blobs.read(blob)), bytes)).toBe(0);
+    expect(copy.blobs.ownerProblem?.()).toContain('storage take-over');
+
+    const own = await putTestBlob(copy.blobs, generateTestBytes(MiB, 2));
+    expect(await copy.blobs.remove(blob, async () => true)).toBe(true);
+    expect([await isInBucket(blob), await isInBucket(own.blob)]).toEqual([true, false]);
+    expect((await readStreamToBuffer(copy.blobs.read(own.blob))).length).toBe(MiB);
+    await fixture.restart();
+    expect(await isInBucket((await putTestBlob(fixture.blobs, generateTestBytes(10, 3))).blob)).toBe(true);
   });
 });

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { prepareBlobFolder } from '../../../../protocol/blobs/shared-folder.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import {
@@ -35,7 +36,7 @@ afterEach(async () => {
 });
 
 function prepareFolder(sharedFolder: string | null): Promise<string> {
-  const deps = { log: silentLogger, random: systemRandom };
+  const deps = { log: silentLogger, random: systemRandom, clock: systemClock };
   return prepareBlobFolder(deps, { dataFolder: node.root, sharedFolder, peerId: 'a' });
 }
 

@@ -396,3 +396,28 @@ describe("another program's file", () => {
     expect((await stat(at('dataset_1.dat'))).uid).toBe(stats.uid);
   });
 });
+
+describe('a disk that reports free space but refuses writes', () => {
+  it.each([10, SIZE])(
+    'is reported, leaves a file of %i bytes to the next disk, and is used again later',
+    async (size) => {
+      await add('large', 200 * MiB);
+      await add('small');
+      await folders().beginEmptying(at('data'));
+      fixture.beforeWrite = async (_, file) => {
+        if (file && fs.readlinkSync(`/proc/self/fd/${file.fd}`).startsWith(at('large')))
+          throw Object.assign(new Error('disk quota exceeded'), { code: 'EDQUOT' });
+      };
+      await writeFile(at('data/output'), generateTestBytes(size, 1));
+      expect(isOn('small', (await fixture.blobs.adopt(at('data/output'))).blob)).toBe(true);
+      expect(folders().status().folders[1]).toMatchObject({
+        state: 'refusing',
+        problem: expect.stringContaining('quota'),
+      });
+
+      fixture.beforeWrite = async () => {};
+      await until(() => stateOf('large') === 'ok');
+      expect(isOn('large', await put(2))).toBe(true);
+    },
+  );
+});

@@ -41,6 +41,7 @@ async function isolateJob(sources: string[], reference: string, more = {}, needs
       executor,
       coordinator: () => undefined,
       storageFolders: () => [],
+      foreignFolders: () => [],
       secretFiles: () => [],
       clock: new ManualClock(),
       log: silentLogger,

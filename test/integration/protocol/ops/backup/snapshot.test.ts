@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   readlinkSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -153,10 +154,11 @@ describe('the backup of a stopped process', () => {
     expect(readlinkSync(join(fixture.restored, 'tool-data/genomes'))).toBe('/srv/references');
     expect(readFileSync(join(fixture.restored, 'galaxy-node.yml'), 'utf8')).toBe('name: Uppsala');
 
-    const { storeId, boot, ...carried } = readJson(join(fixture.restored, 'folder.json'));
+    const { storeId, boot, copiedAfter, ...carried } = readJson(join(fixture.restored, 'folder.json'));
     expect({ ...carried, storeId: 'ab'.repeat(16), boot: 2 }).toEqual(identity);
     expect(storeId).not.toBe('ab'.repeat(16));
     expect(boot).toBeGreaterThan(1_000_000);
+    expect(copiedAfter).toBe(snapshot.takenAt);
     const status = readBackupStatus(fixture.restored);
     expect(status).toMatchObject({
       lastBackupAt: snapshot.takenAt,
@@ -253,7 +255,10 @@ describe('files that are not in the data folder', () => {
     rmSync(process.blobs.path(lost));
     await process.stop();
 
+    // While the original is in place, this would be a trial restore, which only reads the shared folder.
+    renameSync(fixture.data, `${fixture.data}-lost`);
     await fixture.restore({ sharedFolder });
+    renameSync(`${fixture.data}-lost`, fixture.data);
     expect(existsSync(join(fixture.restored, 'blobs'))).toBe(false);
     const restored = await RunningBackupSource.on(fixture.restored, { sharedFolder });
     expect(await restored.read(lost)).toEqual(incompressibleBytes('lost', 1000));
