@@ -1,7 +1,8 @@
 /**
  * A short random simulation in which users and operators combine the features that move or delete files. Each episode
  * is an import that nobody reads, a hindrance that may keep the importer's node from fetching it, and a fate for the
- * original. Random changes of rules, quotas and machines come in between. No disk is lost, so no file may be either.
+ * original. Random changes of rules, quotas and machines come in between, and so do the incidents of incidents/. No
+ * last copy is destroyed, so no file may be lost.
  */
 
 import type { NodeOptions } from '../../node/options.js';
@@ -9,6 +10,9 @@ import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { checkNoDataLost, InvariantViolation } from './checks.js';
 import { FILE_INVARIANT_CHECKS } from './file-checks.js';
+import { returnLate } from './incidents/absence.js';
+import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
+import type { Incident, IncidentScene } from './incidents/incident.js';
 import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import { SimRandom } from './random.js';
@@ -18,7 +22,7 @@ import { CoordinatorPair } from './standby/pair.js';
 import { requireSuccessBody, SimHttpServers } from './web.js';
 import { SimCluster } from './world.js';
 
-const ROUTES = /^\/api\/(dataset_collections|histories(\/:\w+(\/(contents|share_with_users))?)?)$/;
+const ROUTES = /^\/api\/(dataset_collections|histories(\/:\w+(\/(contents|share_with_users|publish|unpublish))?)?)$/;
 const NODES = 4;
 const INSTITUTIONS = ['Uppsala', 'Freiburg', 'Lyon'];
 const EPISODES = 6;
@@ -29,7 +33,23 @@ const DRAIN_MS_MAX = 45_000;
 /** Long enough after a start for every member's report, and for the second scan for unreferenced files. */
 const COLLECTION_MS = 330_000;
 
-export async function simulateCombinations(options: Omit<SimulationOptions, 'minutes'>): Promise<SimulationReport> {
+const INCIDENTS = {
+  'copied folder': rehearseOnCopy,
+  'dead disks': abandonDisks({ isLocalOnly: false }),
+  "a sibling's dead disks": abandonDisks({ isLocalOnly: true }),
+  'refusing disks': refuseFiles,
+  'weeks away': returnLate({ hasExpired: false }),
+  'months away': returnLate({ hasExpired: true }),
+} satisfies Record<string, Incident>;
+const INCIDENT_SHARE = 0.6;
+
+export type IncidentName = keyof typeof INCIDENTS;
+
+/** With `only`, that incident is played alone. */
+export async function simulateCombinations(
+  options: Omit<SimulationOptions, 'minutes'>,
+  only?: IncidentName,
+): Promise<SimulationReport> {
   const { seed } = options;
   const chance = new SimRandom(`${seed} combinations`);
   const world = await SimCluster.create({
@@ -50,7 +70,10 @@ export async function simulateCombinations(options: Omit<SimulationOptions, 'min
     simulatedMs: Math.round(time.now - run.offMs),
   });
   try {
-    await run.play({ hasStandby: seed % 2 === 0, collectsGarbage: seed % 3 === 0 });
+    await world.found();
+    await world.pass(5000);
+    await (only ? INCIDENTS[only](run) : run.play({ hasStandby: seed % 2 === 0, collectsGarbage: seed % 3 === 0 }));
+    await run.check();
     return report();
   } catch (error) {
     if (!(error instanceof InvariantViolation)) throw error;
@@ -61,17 +84,17 @@ export async function simulateCombinations(options: Omit<SimulationOptions, 'min
   }
 }
 
-class CombinationRun {
+class CombinationRun implements IncidentScene {
   /** The time for which all machines were off. */
   offMs = 0;
-  private readonly web: SimHttpServers;
+  readonly web: SimHttpServers;
   private readonly pair: CoordinatorPair;
   private readonly users = new Set<SimResearcher>();
   private signUps = 0;
 
   constructor(
-    private readonly world: SimCluster,
-    private readonly chance: SimRandom,
+    readonly world: SimCluster,
+    readonly chance: SimRandom,
   ) {
     this.web = new SimHttpServers(world, { routes: ROUTES, hasGateway: false });
     this.pair = new CoordinatorPair(world);
@@ -79,16 +102,19 @@ class CombinationRun {
 
   async play({ hasStandby, collectsGarbage }: { hasStandby: boolean; collectsGarbage: boolean }): Promise<void> {
     const { world, chance } = this;
-    await world.found();
-    await world.pass(5000);
+    const incidents = Object.entries(INCIDENTS);
     if (hasStandby) await this.pair.enrol();
     const promotion = hasStandby ? chance.int(1, EPISODES) : undefined;
     for (let episode = 0; episode < EPISODES; episode++) {
       await (episode === promotion ? this.promote() : this.changeNetwork());
       await this.playEpisode();
+      if (!chance.is(INCIDENT_SHARE)) continue;
+      for (const [name, incident] of incidents.splice(chance.int(0, incidents.length), 1)) {
+        world.trace.step(`the incident is: ${name}`);
+        await incident(this);
+      }
     }
     if (collectsGarbage) await this.collectGarbage();
-    await this.check();
   }
 
   private async playEpisode(): Promise<void> {
@@ -123,15 +149,19 @@ class CombinationRun {
 
   /** Returns a user other than `other`, who is often new. */
   private async pickUser(other?: SimResearcher): Promise<SimResearcher | undefined> {
-    const { world, chance, users } = this;
+    const { chance, users } = this;
     const known = chance.pick([...users].filter((user) => user !== other));
     if (known !== undefined && chance.is(0.6)) return known;
+    return (await this.signUp(this.pick(this.nodesOf(this.pick(INSTITUTIONS))))) ?? known;
+  }
+
+  async signUp(node: NodeMachine): Promise<SimResearcher | undefined> {
+    const { world, users } = this;
     const name = `user${++this.signUps}`;
     const user = new SimResearcher(name, world, this.web, new SimRandom(`${world.options.seed} ${name}`));
-    const node = this.pick(this.nodesOf(this.pick(INSTITUTIONS)));
     user.place = node.place;
     await this.attempt(user.getReady(node));
-    if (!user.isReady) return known;
+    if (!user.isReady) return undefined;
     users.add(user);
     return user;
   }
@@ -176,14 +206,16 @@ class CombinationRun {
     if (fate === 'purge') for (const id of listUploadsIn(owner, history)) await this.attempt(owner.purge(id));
     else if (fate === 'rule') await this.setOption(nodes, 'replication.maySendTo', []);
     else if (fate === 'local-only') await this.setLocalOnly(owner, true);
-    else if (node !== undefined) {
-      // The checks stop expecting the user's data even if the command fails.
-      this.users.delete(owner);
-      owner.giveUp();
-      this.world.trace.step(`${owner.name} is erased`);
-      await this.attempt(node.command('user-erase', { login: owner.name, yes: true }));
-    }
+    else if (node !== undefined) await this.erase(owner, node);
     if (fate === 'erase' || fate === 'local-only') await this.world.pass(DELETION_MS);
+  }
+
+  async erase(user: SimResearcher, at: NodeMachine): Promise<void> {
+    // The checks stop expecting the user's data even if the command fails.
+    this.users.delete(user);
+    user.giveUp();
+    this.world.trace.step(`${user.name} is erased`);
+    await this.attempt(at.command('user-erase', { login: user.name, yes: true }));
   }
 
   private async changeNetwork(): Promise<void> {
@@ -214,8 +246,9 @@ class CombinationRun {
   }
 
   /** Drains a node and replaces it. Rules and quotas may leave its data no place, and then the drain is cancelled. */
-  private async drain(node: NodeMachine): Promise<void> {
+  async drain(node: NodeMachine): Promise<void> {
     const { world } = this;
+    if (!world.hasRoom) return;
     let isOver = false;
     world.trace.step(`${node.name} is drained`);
     node.command('drain', { acceptCopies: 1 }).catch(() => (isOver = true));
@@ -231,17 +264,22 @@ class CombinationRun {
 
   /** Lets the grace period of purged files pass, and the holders delete them. */
   private async collectGarbage(): Promise<void> {
+    await this.passOff(2 * DAY_MS);
+    await this.world.pass(COLLECTION_MS);
+  }
+
+  async passOff(ms: number, absent?: NodeMachine): Promise<void> {
     const { world } = this;
     for (const machine of world.machines) machine.cutPower();
-    this.offMs = 2 * DAY_MS;
-    world.trace.step('all machines are off for two days');
-    await world.pass(this.offMs);
-    await world.until(Promise.all([...world.coordinators, ...world.nodes].map((machine) => machine.start())));
-    await world.pass(COLLECTION_MS);
+    this.offMs += ms;
+    world.trace.step(`all machines are off for ${ms / DAY_MS} days`);
+    await world.pass(ms);
+    const returning = [...world.coordinators, ...world.nodes].filter((machine) => machine !== absent);
+    await world.until(Promise.all(returning.map((machine) => machine.start())));
   }
 
   /** Checks every user's files. Rules and quotas stay in force, because neither may keep a user from her own data. */
-  private async check(): Promise<void> {
+  async check(): Promise<void> {
     const { world, users } = this;
     const served = async (user: SimResearcher, work: Promise<void>) => {
       try {
@@ -258,7 +296,7 @@ class CombinationRun {
     world.trace.step('all invariants were checked');
   }
 
-  private async setLocalOnly(user: SimResearcher, localOnly: boolean): Promise<void> {
+  async setLocalOnly(user: SimResearcher, localOnly: boolean): Promise<void> {
     const nodes = this.nodesOf(user.institution);
     const node = nodes.find((one) => one === this.homeOf(user)) ?? nodes[0];
     if (node === undefined || user.isLocalOnly === localOnly) return;
@@ -277,7 +315,7 @@ class CombinationRun {
   }
 
   /** Returns the result of a request, or undefined after an error that a rule or a fault can cause. */
-  private async attempt<T>(work: Promise<T>): Promise<T | undefined> {
+  async attempt<T>(work: Promise<T>): Promise<T | undefined> {
     try {
       return await this.world.until(work);
     } catch (error) {
@@ -291,7 +329,7 @@ class CombinationRun {
     return this.world.nodes.filter((node) => node.isServing && node.institution === institution);
   }
 
-  private homeOf({ account = '' }: SimResearcher): NodeMachine | undefined {
+  homeOf({ account = '' }: SimResearcher): NodeMachine | undefined {
     return this.world.nodes.find((node) => node.isHomeOf(account));
   }
 

@@ -12,6 +12,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
   writeFileSync,
@@ -91,12 +92,24 @@ export interface SimMachineBackup {
   folder: string;
 }
 
+export interface SimAddedDisk {
+  path: string;
+  /** The node's subfolder. */
+  root: string;
+  /** Whether writes fail although the disk reports free space. */
+  isRefusing: boolean;
+}
+
+const ADDED_DISK_BYTES = 2 ** 40;
+
 export abstract class SimMachine {
   readonly calendar = { offsetMs: 0 };
   readonly tasks = new TaskFaults();
   /** Range for the duration of one store write. */
   diskMs = { min: 0, max: 3 };
   isFull = false;
+  /** The added disks, by decreasing free space. A power cut loses nothing on them. */
+  readonly disks: SimAddedDisk[] = [];
   /** Whether the process crashes at its next write, which may or may not reach the disk. */
   diesAtWrite = false;
   onDeath: () => void = () => {};
@@ -195,6 +208,7 @@ export abstract class SimMachine {
   burn(): void {
     this.end(false);
     this.rows = new MemoryStoreRows();
+    for (const { path } of this.disks.splice(0)) rmSync(path, { recursive: true });
     rmSync(this.folder, { recursive: true, force: true });
   }
 
@@ -230,7 +244,8 @@ export abstract class SimMachine {
   private disk: PowerLossDisk | undefined;
 
   private pathOf(blob: string): string {
-    return `${this.folder}/blobs/${blob.slice(-2)}/${blob}`;
+    const fileIn = (root: string) => `${root}/${blob.slice(-2)}/${blob}`;
+    return this.disks.map(({ root }) => fileIn(root)).find(existsSync) ?? fileIn(`${this.folder}/blobs`);
   }
 
   /** Renames the data folder, so that leftover callbacks of the killed process cannot change it. */
@@ -288,17 +303,24 @@ export abstract class SimMachine {
       if (isDone) await work();
       return this.die(process, `a file write that was ${isDone ? '' : 'not '}completed`);
     };
-    const write = async (work: () => Promise<void>) => {
-      if (this.isFull) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+    const write = async (work: () => Promise<void>, isRefused = false) => {
+      if (this.isFull || isRefused) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
       await orDie(work);
     };
+    const isOnRefusingDisk = (fd: number) =>
+      this.disks.some(({ root, isRefusing }) => isRefusing && readlinkSync(`/proc/self/fd/${fd}`).startsWith(root));
     return {
       freeBytes: (folder) => (this.isFull ? 0 : systemDisk.freeBytes(folder)),
-      write: (...given) => write(() => systemDisk.write(...given)),
+      write: (file, ...rest) => write(() => systemDisk.write(file, ...rest), isOnRefusingDisk(file.fd)),
       create: (...given) => write(() => systemDisk.create(...given)),
       syncFolder: (folder) => orDie(() => systemDisk.syncFolder(folder)),
-      // An added storage folder is always full, because the checks look for files in the data folder.
-      measure: async (folder) => ({ device: Number(folder.startsWith(`${this.folder}/`)), sizeBytes: 0, freeBytes: 0 }),
+      measure: async (folder) => {
+        const index = this.disks.findIndex(({ path }) => folder.startsWith(path));
+        // Any other added folder is always full, because the checks would not find its files.
+        if (index < 0) return { device: Number(folder.startsWith(`${this.folder}/`)), sizeBytes: 0, freeBytes: 0 };
+        const sizeBytes = ADDED_DISK_BYTES / (index + 1);
+        return { device: index + 2, sizeBytes, freeBytes: this.isFull ? 0 : sizeBytes };
+      },
     };
   }
 

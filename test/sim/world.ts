@@ -196,6 +196,27 @@ export class SimCluster {
     this.trace.step(`${node.name} joins`);
   }
 
+  /** Gives a member whose credential has expired a new invitation. */
+  joinAgain(node: NodeMachine): Promise<void> {
+    this.invitations.delete(node);
+    return this.join(node);
+  }
+
+  /** Partitions a machine from the others, and returns the function that heals the partition. */
+  cutOff(machine: SimMachine, others = this.machines): () => void {
+    const { network, trace } = this;
+    const names = others.filter((other) => other !== machine).map(({ name }) => name);
+    const set = (how: 'cut' | 'mend') => {
+      trace.step(`${machine.name} ${how === 'cut' ? 'is cut off from' : 'reaches'} ${names.join(', ')}`);
+      for (const name of names) {
+        network[how](machine.name, name);
+        network[how](name, machine.name);
+      }
+    };
+    set('cut');
+    return () => set('mend');
+  }
+
   /** Whether another node can be added. */
   get hasRoom(): boolean {
     return this.createdCount < this.keys.length;

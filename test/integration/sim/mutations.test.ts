@@ -2,8 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { getMutatedSources } from '../../sim/mutations/apply-mutation.js';
 import { BUG_MUTATIONS } from '../../sim/mutations/mutations.js';
-import { runSimScenario } from '../../sim/mutations/scenario.js';
-import { MUTATION_SCENARIOS } from '../../sim/mutations/scripts.js';
+import { runMutationTest } from '../../sim/mutations/run-mutation-tests.js';
 
 const rows = readFileSync('docs/develop/simulator.md', 'utf8').split('\n');
 
@@ -17,7 +16,8 @@ describe.each(BUG_MUTATIONS)('the mutation $name', (mutation) => {
   if ('test' in mutation)
     it('names an existing test', () => expect(readFileSync(mutation.test.file, 'utf8')).toContain(mutation.test.title));
   else
-    it('has a scenario that passes on the unmodified source', () => runSimScenario(MUTATION_SCENARIOS[mutation.name]));
+    it('has a scenario that passes on the unmodified source', async () =>
+      expect(await runMutationTest(mutation, false, {})).toEqual({}));
 });
 
 it('rejects a patch that no longer matches the source, naming the file', () => {

@@ -2,6 +2,8 @@
  * Mutation tests: past bugs, each with the patches that reintroduce it and the check that must detect it. Patches are
  * applied at load time (apply-mutation.ts), so the product contains no switches for them.
  */
+
+import type { IncidentName } from '../combinations.js';
 import type { MUTATION_SCENARIOS } from './scripts.js';
 
 /**
@@ -15,13 +17,22 @@ interface SimulatedMutation {
   breaks: string;
 }
 
+/** A mutation that one incident of the random runs must detect. */
+interface IncidentMutation {
+  name: string;
+  incident: IncidentName;
+  breaks: string;
+}
+
 /** A mutation in a component that the simulator replaces with a test double, so a unit test must detect it. */
 export interface UnitTestedMutation {
   name: string;
   test: { file: string; title: string };
 }
 
-export type BugMutation = (SimulatedMutation | UnitTestedMutation) & { edits: readonly SourcePatch[] };
+export type BugMutation = (SimulatedMutation | IncidentMutation | UnitTestedMutation) & {
+  edits: readonly SourcePatch[];
+};
 
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
@@ -151,6 +162,56 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     name: 'uncompared-result',
     breaks: 'a constant liar is never believed',
     edits: [['node/jobs/volunteers/checks.ts', 'withOwn.different.length === 0', 'true']],
+  },
+  {
+    name: 'stale-members',
+    incident: 'months away',
+    breaks: 'old knowledge proves nothing',
+    edits: [
+      [
+        'node/app/member-sharing.ts',
+        'router.ownLeases.isInDoubt(account) || core.neighbours.now.isOutdated(account)',
+        "router.ownLeases.isInDoubt(account) && holders.list().some(({ kind }) => kind === 'node')",
+      ],
+    ],
+  },
+  {
+    name: 'expired-keys',
+    incident: 'months away',
+    breaks: 'old knowledge proves nothing',
+    edits: [
+      ['node/app/member.ts', 'if (this.network.registration.exclusion === undefined) return false;', 'return false;'],
+    ],
+  },
+  {
+    name: 'copied-folder',
+    incident: 'copied folder',
+    breaks: 'storage has one owner',
+    edits: [['protocol/blobs/ownership/storage-ownership.ts', 'await this.findOtherOwner(claim, isHeir)', 'undefined']],
+  },
+  {
+    name: 'abandoned-disk',
+    incident: 'dead disks',
+    breaks: 'a lost copy stops counting',
+    edits: [['protocol/blobs/blob-store.ts', 'monitor.noteKnownDamage();', '']],
+  },
+  {
+    name: 'unasked-sibling',
+    incident: "a sibling's dead disks",
+    breaks: 'a lost copy stops counting',
+    edits: [
+      [
+        'node/network/replication/inventories.ts',
+        '&& canAskHolder(holder)',
+        '&& canAskHolder(holder) && holder.domain !== holders.domain',
+      ],
+    ],
+  },
+  {
+    name: 'refusing-disk',
+    incident: 'refusing disks',
+    breaks: 'a refusing disk is avoided',
+    edits: [['protocol/blobs/write-refusal.ts', 'this.reason = reason;', '']],
   },
   {
     name: 'clock-jump',

@@ -27,6 +27,11 @@ export async function runMutationTest(
 ): Promise<MutationTestResult> {
   if ('test' in mutation) return runTest(mutation.test, isMutated ? getMutatedSources(mutation) : new Map());
   if (isMutated) await installMutation(mutation);
+  if ('incident' in mutation) {
+    const { simulateCombinations } = await import('../combinations.js');
+    const { broken } = await simulateCombinations({ ...options, seed: 1 }, mutation.incident);
+    return broken ? { broken: { promise: broken.promise, what: broken.what } } : {};
+  }
   const { InvariantViolation } = await import('../checks.js');
   const { runSimScenario } = await import('./scenario.js');
   const { MUTATION_SCENARIOS } = await import('./scripts.js');

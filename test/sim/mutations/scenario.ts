@@ -238,17 +238,7 @@ export class SimScenarioDriver {
 
   /** Partitions the machine from `others` (by default, all). Returns a function that heals the partition. */
   cutOff(machine: SimMachine, others: SimMachine[] = [...this.world.nodes, this.world.coordinator]): () => void {
-    const { network, trace } = this.world;
-    const names = others.filter((other) => other !== machine).map(({ name }) => name);
-    const set = (how: 'cut' | 'mend') => {
-      trace.step(`${machine.name} ${how === 'cut' ? 'is cut off from' : 'reaches'} ${names.join(', ')}`);
-      for (const name of names) {
-        network[how](machine.name, name);
-        network[how](name, machine.name);
-      }
-    };
-    set('cut');
-    return () => set('mend');
+    return this.world.cutOff(machine, others);
   }
 
   /** Starts the machine, killing it first if it is running. */
