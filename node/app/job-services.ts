@@ -69,7 +69,8 @@ export async function createJobManager(
   const rules = await loadJobRules(options, { clock, dataFolder: folder.path, adminFiles: core.adminFiles });
   logJobRoutingProblems(logger, rules);
   const { sharedFolder } = core;
-  await forgetForeignRuns(folder.file('jobs'), blobs.folders?.foreignRoots ?? []);
+  const foreignRoots = blobs.folders?.foreignRoots ?? [];
+  await forgetForeignRuns(folder.file('jobs'), { foreignRoots, sharedFolder, peerId: key.peerId });
   return lifecycle.add(
     'jobs',
     new JobManager(

@@ -25,6 +25,10 @@ export function findStorageIssues({ folders, unavailable }: StorageStatus): Stor
         'Mount or repair the disk; the node notices it by itself. If it is permanently lost, use `galaxy-node storage remove --abandon`.';
       return [{ level: 'problem', what: `${subject} is not available: ${problem}.${absent}`, mend }];
     }
+    if (isFirst && otherOwner !== undefined)
+      return [
+        { level: 'problem', what: `${subject} was taken over by ${otherOwner}.`, mend: 'Stop or restart this node.' },
+      ];
     if (state === 'read-only' && otherOwner !== undefined) {
       const mend =
         'If this data folder replaces that one, run `galaxy-node storage take-over`. A rehearsal needs no change.';

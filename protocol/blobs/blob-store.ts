@@ -510,7 +510,6 @@ class FileBlobStore implements BlobStore {
     const { folders, deletions } = this.deps;
     folders.release(id);
     await deletions.delete(folders.added, id, (folder) => [folder.fileOf(id)]);
-    // A shared folder can be taken over while its node hangs.
     if (folders.first.ownership && !(await folders.first.ownership.check())) return;
     await this.siblings?.removed(id);
     await this.deps.offsite

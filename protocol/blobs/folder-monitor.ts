@@ -32,7 +32,7 @@ export const FOLDER_CHECK_INTERVAL_MS = 3000;
 
 export interface StorageFolderMonitorDeps {
   folders: StorageFolderSet;
-  deletions: Pick<PendingDeletions, 'load'>;
+  deletions: Pick<PendingDeletions, 'load' | 'completeInShare'>;
   index: BlobIndex;
   shelf: Pick<BlobCommitter, 'place' | 'isPlacing'>;
   keeping: Pick<BlobDeletionLock, 'isRemoving'>;
@@ -67,7 +67,10 @@ export class StorageFolderMonitor {
       else await this.attach({ id: FOREIGN_SHARE_ID, path, use: 'open' }, owner);
     }
     if (isFirstEmptying) first.use = 'emptying';
-    await first.ownership?.renew();
+    if (first.ownership === undefined) return;
+    await first.ownership.renew();
+    const { deletions, index } = this.deps;
+    await deletions.completeInShare(first, (id) => index.has(id) || index.damage(id) !== undefined);
   }
 
   /** Adds a folder to the set. It counts as missing until it is checked. */
@@ -153,6 +156,7 @@ export class StorageFolderMonitor {
           void folder.ownership?.renew();
           if (folder.refusal.reason !== undefined) void folder.refusal.tryWrite();
         }
+        this.noteLostShare();
         return FOLDER_CHECK_INTERVAL_MS;
       },
     });
@@ -203,6 +207,16 @@ export class StorageFolderMonitor {
   /** Whether every folder that may have files has been scanned. */
   private get isComplete(): boolean {
     return this.deps.folders.added.every(({ isScanned, use }) => isScanned || use === 'emptied');
+  }
+
+  /** A shared folder can be taken over while its node hangs. The first folder cannot be exchanged without a restart. */
+  private noteLostShare(): void {
+    const { first } = this.deps.folders;
+    const otherOwner = first.ownership?.otherOwner;
+    if (otherOwner === undefined || first.health !== 'ok') return;
+    first.health = 'read-only';
+    first.reason = `it was taken over by ${otherOwner}; stop or restart this node`;
+    this.deps.log.error({ folder: first.path, reason: first.reason }, 'a storage folder takes no new files');
   }
 
   private noteChange(folder: StorageFolder, before: FolderHealth): void {

@@ -31,8 +31,8 @@ export interface PartialBlobFileDeps {
   writes: Semaphore;
   /** If set, chunks are written with direct I/O and bypass the page cache. */
   direct?: DirectIoWriter | undefined;
-  /** Passes on the result of a write, and notes if the disk refuses it. */
-  watchWrite(write: Promise<void>): Promise<void>;
+  /** Passes on the result of a write, and notes if the disk refuses it. Undefined outside a storage folder. */
+  watchWrite: ((write: Promise<void>) => Promise<void>) | undefined;
   /** Called once, when the partial blob is finished or released. */
   closed(): void;
 }
@@ -104,7 +104,7 @@ export class PartialBlobFile implements PartialBlob {
     const same = this.writing.get(chunk);
     if (same !== undefined) return same;
     const written = this.paths.bitmap === undefined ? this.writeWhole(bytes) : this.writeVerified(chunk, bytes);
-    const write = this.deps.watchWrite(written).finally(() => this.writing.delete(chunk));
+    const write = this.watch(written).finally(() => this.writing.delete(chunk));
     this.writing.set(chunk, write);
     return write;
   }
@@ -130,7 +130,7 @@ export class PartialBlobFile implements PartialBlob {
       const missing = this.chunks.length - this.chunks.count;
       return Promise.reject(blobErrors('incomplete', { blob: this.id, missing }));
     }
-    this.ending ??= this.deps.watchWrite(this.finishNow()).finally(() => {
+    this.ending ??= this.watch(this.finishNow()).finally(() => {
       this.ending = undefined;
     });
     return this.ending;
@@ -151,6 +151,10 @@ export class PartialBlobFile implements PartialBlob {
       this.reservation.release();
       this.deps.closed();
     }
+  }
+
+  private watch(write: Promise<void>): Promise<void> {
+    return this.deps.watchWrite?.(write) ?? write;
   }
 
   private async writeWhole(bytes: BufferOrBuffers): Promise<void> {

@@ -8,7 +8,7 @@ import type { Clock } from '../runtime/clock.js';
 import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import type { BlobId } from './blob.js';
 import type { BlobIndexDeps } from './blob-index.js';
-import type { StorageFolder } from './storage-folder.js';
+import { FOREIGN_SHARE_ID, type StorageFolder } from './storage-folder.js';
 
 const NAMESPACE = 'blob-deletion';
 const BATCH_SIZE = 1000;
@@ -41,6 +41,18 @@ export class PendingDeletions {
     const range = { gt: `${folder.id}/`, lt: `${folder.id}0` };
     for await (const [key] of this.deps.store.iterate(NAMESPACE, range))
       folder.surplus.set(key.slice(range.gt.length), { since: this.deps.clock.monotonic() });
+  }
+
+  /** Does the deletions that a shared folder missed while it belonged to another data folder. Only for startup. */
+  async completeInShare(share: StorageFolder, isKnown: (id: BlobId) => boolean): Promise<void> {
+    const range = { gt: `${FOREIGN_SHARE_ID}/`, lt: `${FOREIGN_SHARE_ID}0` };
+    const done: KeyValueWriteOp[] = [];
+    for await (const [key] of this.deps.store.iterate(NAMESPACE, range)) {
+      const id = key.slice(range.gt.length);
+      if (isKnown(id) || (await this.deleteNow(share, [share.fileOf(id), ...share.remnantsOf(id)])))
+        done.push({ ns: NAMESPACE, key, delete: true });
+    }
+    while (done.length > 0) await this.deps.store.commit(done.splice(0, BATCH_SIZE));
   }
 
   /** Forgets the stored deletions of blobs that the folder no longer has as surplus. */

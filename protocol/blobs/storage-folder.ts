@@ -1,5 +1,5 @@
 /**
- * One folder of the blob store: what it holds, and the state of its disk. The first folder is always assumed to work.
+ * One folder of the blob store: what it holds, and the state of its disk. The first folder is assumed to work.
  * An added one changes freely between these states, as its probes report:
  * - ok: read, and written once it has been scanned;
  * - read-only: only read, also because another data folder owns it;
@@ -140,7 +140,7 @@ export class StorageFolder {
   }
 
   get freeBytes(): number {
-    if (this.isFirst) return this.deps.disk.freeBytes(this.root);
+    if (this.isFirst) return this.health === 'ok' ? this.deps.disk.freeBytes(this.root) : 0;
     return Math.max(0, (this.disk?.freeBytes ?? 0) - this.writtenBytes);
   }
 

@@ -114,9 +114,10 @@ export class StorageFolders {
     return this.deps.folders.added.some((folder) => folder.path === path && folder.health === 'read-only');
   }
 
-  /** Returns the status if the node has added folders. */
+  /** Returns the status if the node has added folders, or has lost its shared folder. */
   statusOfSeveral(): StorageStatus | undefined {
-    return this.deps.folders.hasSeveral ? this.status() : undefined;
+    const { hasSeveral, first } = this.deps.folders;
+    return hasSeveral || first.health !== 'ok' ? this.status() : undefined;
   }
 
   /** Returns the status with fresh figures, as far as the disks respond. */

@@ -219,6 +219,11 @@ export class DataFolder {
     if (other !== undefined && other.pid !== process.pid) {
       throw dataFolderErrors('in-use', { folder: this.path, pid: other.pid, kind: this.info.kind });
     }
+    // A clone of a file system keeps all times, so only the lock that is replaced here shows that it is a copy.
+    if (this.info.copiedAfter === undefined && DataFolder.runningOnOriginal(this.path) !== undefined) {
+      this.info.copiedAfter = Math.floor(statSync(this.file('process.lock')).mtimeMs);
+      writeDurably(this.path, 'folder.json', `${JSON.stringify(this.info, null, 2)}\n`);
+    }
     this.lockStarted = getProcessStartTime(process.pid) ?? startedAt;
     this.writeLock({});
     this.locked = true;

@@ -57,7 +57,7 @@ describe.each(['storage-folder', 'shared-folder'])('a %s', (kind) => {
     // A cluster job of the original, as a snapshot of a running node refers to it.
     const run = at(`disk/cluster-${DataFolder.open(at('data'), 'node').info.peerId}/jobs/job-1`);
     for (const folder of [run, at('copy/jobs/job-1.run')]) mkdirSync(folder, { recursive: true });
-    symlinkSync(run, at('copy/jobs/job-1'));
+    if (isShared) symlinkSync(run, at('copy/jobs/job-1'));
     const before = listDisk();
 
     const copy = await start('copy');

@@ -149,8 +149,7 @@ export class ToolOrDataBundleDownload {
       await rename(paths.data, this.pathOf(id));
       return true;
     };
-    const watchWrite = (write: Promise<void>) => write;
-    const deps = { disk: systemDisk, shelf: { place }, writes: this.writes, watchWrite, closed: () => {} };
+    const deps = { disk: systemDisk, shelf: { place }, writes: this.writes, watchWrite: undefined, closed: () => {} };
     return new PartialBlobFile(deps, id, manifest, hashes, paths, progress, { ...reservation, used });
   }
 

@@ -18,7 +18,13 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
-import { type BlobTransferChannel, canAskHolder, findHolder, type ReplicaHolderList } from './holders.js';
+import {
+  type BlobTransferChannel,
+  canAskHolder,
+  explainUncountedHolderCopies,
+  findHolder,
+  type ReplicaHolderList,
+} from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 
 const NS = 'ledger.compared';
@@ -119,8 +125,9 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
     for (let waitedMs = 0; ; waitedMs += DOUBT_POLL_MS) {
       const doubted = this.listUrgentPeers()
         .flatMap((peer) => findHolder(holders, peer) ?? [])
-        .filter(canAskHolder);
-      if (doubted.length === 0 || waitedMs >= DOUBT_WAIT_MS) return [...new Set(doubted.map(({ domain }) => domain))];
+        .filter((holder) => explainUncountedHolderCopies(holder, undefined) === undefined);
+      if (!doubted.some(canAskHolder) || waitedMs >= DOUBT_WAIT_MS)
+        return [...new Set(doubted.map(({ domain }) => domain))];
       await sleep(clock, DOUBT_POLL_MS, signal);
     }
   }

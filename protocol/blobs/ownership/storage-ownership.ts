@@ -29,6 +29,8 @@ export class StorageOwnership {
   /** Describes the owner, once that is known to be another data folder. */
   otherOwner: string | undefined;
   private token: string | undefined;
+  /** The claim, or its absence, that may be replaced but could not be yet. It is not judged again. */
+  private replaceable: { token: string | undefined } | undefined;
   private isRenewing = false;
   private readonly turns = new Semaphore(1);
 
@@ -46,11 +48,16 @@ export class StorageOwnership {
       if (this.otherOwner !== undefined) return false;
       const claim = parseStorageClaim(await this.site.read());
       if (claim !== undefined && claim.token === this.token) return true;
-      this.otherOwner = await this.findOtherOwner(claim, isHeir);
-      if (this.otherOwner !== undefined) this.remember(null);
+      const isJudged = this.replaceable !== undefined && this.replaceable.token === claim?.token;
+      if (!isJudged) this.otherOwner = await this.findOtherOwner(claim, isHeir);
+      if (this.otherOwner !== undefined) {
+        this.remember(null);
+        return false;
+      }
       // A full or read-only disk stays in use, and the next check tries again.
-      else await this.claim().catch(() => {});
-      return this.otherOwner === undefined;
+      this.replaceable = { token: claim?.token };
+      await this.claim().catch(() => {});
+      return true;
     });
   }
 
@@ -100,7 +107,7 @@ export class StorageOwnership {
     if (claim === undefined) {
       // Releases up to 0.4.0 leave no claim, and a rehearsal of their upgrade must not be the first to write one.
       const copiedAfter = remembered === null ? Number.POSITIVE_INFINITY : DataFolder.copiedAfter(this.stateFolder);
-      if (isHeir || remembered || copiedAfter === undefined) return undefined;
+      if (isHeir || copiedAfter === undefined) return undefined;
       return (await this.site.isUnusedSince(copiedAfter)) ? undefined : UNNAMED_OWNER;
     }
     const self = await readFolderPlace(this.dataFolder);
@@ -129,6 +136,7 @@ export class StorageOwnership {
     const claim: StorageClaim = { ...(await readFolderPlace(this.dataFolder)), token: randomHex(this.deps.random, 16) };
     await this.site.write(`${JSON.stringify(claim)}\n`);
     this.token = claim.token;
+    this.replaceable = undefined;
     this.remember(claim.token);
   }
 

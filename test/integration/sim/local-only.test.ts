@@ -253,6 +253,19 @@ describe('a local-only account', () => {
       await runLocalOnlyCommand(scene, sibling, anna, false);
     }));
 
+  it('gets a copy again that its other node has lost, and the dry run agrees with the drain', () =>
+    play(async (scene) => {
+      const { world } = scene;
+      const { home, anna, file } = await localUser(scene);
+      const sibling = scene.node('Delft');
+      const plan = await world.until(home.ask(async ({ neighbours }) => neighbours.now.leaving?.plan(undefined)));
+      expect(plan).toMatchObject({ possible: true, unique: { blobs: 0 }, lacking: { blobs: 0 } });
+      expect(await world.until(sibling.parts.blobs.remove(file.blob, async () => true))).toBe(true);
+      await scene.drain(home);
+      expect(listFileHolders(scene, file)).toEqual(['Delft']);
+      await runLocalOnlyCommand(scene, sibling, anna, false);
+    }));
+
   it('blocks the drain receipt of a node that has the only reachable copy', () =>
     play(async (scene) => {
       const { world } = scene;

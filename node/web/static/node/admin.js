@@ -38,7 +38,7 @@ const OVERRIDE_SOURCES = { flag: 'A flag of the start command', environment: 'An
 const SLOW_MS = 90_000;
 const TOOLS_SHOWN = 25;
 const VOLUNTEER_DOTS = { working: 'good', idle: 'good', suspended: 'bad' };
-const STORAGE_DOTS = { ok: 'good', missing: 'bad', unresponsive: 'bad', 'read-only': 'bad' };
+const STORAGE_DOTS = { ok: 'good', missing: 'bad', unresponsive: 'bad', 'read-only': 'bad', refusing: 'bad' };
 const NO_VOLUNTEERS =
   "There are none. `galaxy-node pool invite` lets a workstation or cloud machine run this node's jobs.";
 

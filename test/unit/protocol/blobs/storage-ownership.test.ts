@@ -132,3 +132,23 @@ it('the disk of an earlier release is not claimed by a rehearsal of the upgrade'
   utimesSync(at('copy/folder.json'), pulse - 60, pulse - 60);
   expect([await start('copy'), await start('copy'), await start('data')]).toEqual([false, false, true]);
 });
+
+it("a rehearsal's own shared folder gives it no right to the original's", async () => {
+  copy('data', 'copy');
+  utimesSync(at('copy/folder.json'), pulse - 60, pulse - 60);
+  mkdirSync(at('other/disk'), { recursive: true });
+  expect(
+    await new StorageOwnership({ clock, random }, createFolderClaimSite(at('other/disk')), at('copy')).check(),
+  ).toBe(true);
+  expect(await start('copy')).toBe(false);
+});
+
+it('a successor that cannot write its claim does not take its own renewals for those of another owner', async () => {
+  await start('data');
+  claimFromOtherMachine();
+  const site = { ...createFolderClaimSite(at('disk')), write: () => Promise.reject(new Error('no inodes')) };
+  const ownership = new StorageOwnership({ clock, random }, site, at('data'));
+  await ownership.renew();
+  isOwnerRunning = true;
+  expect(await ownership.check()).toBe(true);
+});

@@ -62,6 +62,19 @@ describe('holder audits', () => {
     expect(auditor.endedAgoMs()).toBeLessThan(DAY_MS);
   });
 
+  it('leave a holder that has lost files in doubt until it has answered', async () => {
+    const { start, pass, holders } = await createFixture({ ab: ['x'] });
+    const auditor = await start();
+    await pass(HOUR_MS);
+    const list = holders.list.bind(holders);
+    let reachable = false;
+    holders.list = () => list().map((one) => (one.peer === 'a' ? { ...one, lostAt: 1, reachable } : one));
+    expect(await auditor.listDoubtedHolders()).toHaveLength(1);
+    reachable = true;
+    await pass(HOUR_MS);
+    expect(await auditor.listDoubtedHolders()).toEqual([]);
+  });
+
   it('are spread over the day', () => {
     const hours = Array.from({ length: 1000 }, (_, n) =>
       Math.floor(getNextStaggeredTimeSlot(`peer ${n}`, 0, DAY_MS) / HOUR_MS),
