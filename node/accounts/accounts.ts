@@ -339,10 +339,16 @@ export class Accounts implements LifecycleService {
   async revokeAccess(account: string): Promise<{ keys: number; networkSessionsEnded: boolean }> {
     // Revoke in this order, because a session at the network's address can open a session on this node, which in turn
     // can create an API key.
-    const networkSessionsEnded = await this.endNetworkSessions(account);
+    const networkSessionsEnded = await this.endNetworkSessions(account).catch(async (error: unknown) => {
+      // The home serves without the coordinator, so it revokes what it can. The caller repeats the whole.
+      await this.signOutEverywhere(account);
+      await this.keys.revokeAtHome(account);
+      throw error;
+    });
     await this.signOutEverywhere(account);
     const keys = listActiveApiKeys(await this.deps.accountLog.view(account)).length;
     await this.keys.revokeAll(account);
+    await this.keys.repeatRevocations(account);
     return { keys, networkSessionsEnded };
   }
 

@@ -138,7 +138,12 @@ async function runLocally(
       await accounts.keys.revokeOne(account, action.key);
       return {};
     case 'revoke-access':
-      if (action.identities) await accounts.identities.unlink(account);
+      if (action.identities) {
+        await accounts.identities.unlink(account).catch(async (error: unknown) => {
+          await accounts.revokeAccess(account);
+          throw error;
+        });
+      }
       return accounts.revokeAccess(account);
     case 'sign-out':
       if (action.session === undefined) await accounts.signOutEverywhere(account);

@@ -118,6 +118,23 @@ export class AccountApiKeys {
     return this.mutex.take(account, () => this.revokeActive(account));
   }
 
+  /** Revokes all keys without the directory. Every home checks the log, so only one that lacks these entries accepts them. */
+  revokeAtHome(account: string): Promise<void> {
+    return this.mutex.take(account, async () => {
+      const { accountLog } = this.deps;
+      for (const { id } of listActiveApiKeys(await accountLog.view(account)))
+        await accountLog.append(account, () => [{ type: 'key.revoked', payload: { id } }]);
+    });
+  }
+
+  /** Tells the directory of the newest revoked keys, which `revokeAtHome` could not. */
+  async repeatRevocations(account: string): Promise<void> {
+    const { accountLog, directory } = this.deps;
+    const revoked = [...(await accountLog.view(account)).list('key')].filter((key) => key.revoked);
+    for (const { hash } of revoked.sort((a, b) => b.createdAt - a.createdAt).slice(0, KEYS_PER_ACCOUNT_MAX))
+      await directory.putKey({ account, hash, revoked: true });
+  }
+
   private async revokeActive(account: string): Promise<void> {
     await this.revoke(account, listActiveApiKeys(await this.deps.accountLog.view(account)));
   }

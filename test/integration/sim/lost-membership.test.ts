@@ -1,5 +1,6 @@
 /** A node whose knowledge is old: it was off for months, was revoked, or has missed a new member. */
 import { expect, it } from 'vitest';
+import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import type { NodeStatusReport } from '../../../node/status/node-status.js';
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -95,5 +96,25 @@ it('a home that starts cut off is in doubt although it knows no other member', (
       await scene.world.pass(SETTLE_MS);
       expect((await getStatuses()).visitor).toBe(200);
       await runLocalOnlyCommand(scene, home, lena, false);
+    },
+  }));
+
+it("a home revokes a user's keys without the coordinator, and tells it at the next attempt", () =>
+  runSimScenario({
+    nodes: 1,
+    async play(scene) {
+      const { world } = scene;
+      const home = scene.node('Uppsala');
+      const account = (await scene.user('ada', home)).account as string;
+      const { accounts, neighbours } = home.parts;
+      const key = await world.until(accounts.keys.create(account));
+      const reconnect = scene.cutOff(home);
+      await world.pass(SETTLE_MS);
+      await expect(world.until(accounts.revokeAccess(account))).rejects.toMatchObject({ code: 'directory/away' });
+      expect(await world.until(accounts.keys.accountOf(key))).toBeUndefined();
+      reconnect();
+      await world.pass(SETTLE_MS);
+      await world.until(accounts.revokeAccess(account));
+      expect(await world.until(neighbours.directory.byKeyHash(hashApiKey(key)))).toBe('revoked');
     },
   }));
