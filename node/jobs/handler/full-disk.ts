@@ -2,8 +2,9 @@
  * Determines which run filled the disk. That run fails, because each retry would fill the disk again and affect other
  * jobs. A run that merely found the disk full waits for space (disk-space.ts).
  */
-import { lstat, readdir } from 'node:fs/promises';
+import { lstat, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { findJobProcessesUnderFolder } from '../run-folder/process-sweep.js';
 import { listPersistedJobRunStates } from '../run-folder/run-state.js';
 import { getLocalRunPath } from '../run-folder/shared-run.js';
 import type { JobRunSpec } from '../run-spec.js';
@@ -24,10 +25,10 @@ export type DiskFullCulpritJob = 'itself' | 'another' | 'nobody';
 /** Returns which run filled the disk, assuming that it is the one with the largest folder. */
 export async function findDiskFullCause(run: JobRunSpec): Promise<DiskFullCulpritJob> {
   const { folder } = run;
-  const own = await measureFolderBytes(folder);
+  const own = await measureRunBytes(folder);
   for (const { spec } of listPersistedJobRunStates(dirname(getLocalRunPath(run)))) {
     const isBeside = spec.folder !== folder && dirname(spec.folder) === dirname(folder);
-    if (isBeside && (await measureFolderBytes(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
+    if (isBeside && (await measureRunBytes(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
   }
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
@@ -51,12 +52,25 @@ export class DiskFillingJobDetector {
     const { last } = this;
     if (free >= (limits.minFreeBytes ?? 0) / 2) this.last = undefined;
     else if (last === undefined || free < last.free) {
-      const own = await measureFolderBytes(folder);
+      const own = await measureRunBytes(folder);
       this.last = { free, own };
       return last !== undefined && own >= FILLING_BYTES && own - last.own > (last.free - free) / 2;
     }
     return false;
   }
+}
+
+/** Returns a run's disk usage, including the temporary files that its processes hold open without a name. */
+async function measureRunBytes(folder: string): Promise<number> {
+  const device = (await stat(folder).catch(() => undefined))?.dev;
+  const unnamed = new Map<number, number>();
+  for (const pid of findJobProcessesUnderFolder(folder)) {
+    for (const descriptor of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+      const file = await stat(`/proc/${pid}/fd/${descriptor}`).catch(() => undefined);
+      if (file?.nlink === 0 && file.dev === device) unnamed.set(file.ino, file.blocks * 512);
+    }
+  }
+  return [...unnamed.values()].reduce((sum, bytes) => sum + bytes, await measureFolderBytes(folder));
 }
 
 /** Returns a folder's disk usage. Does not follow links, and ignores files that disappear meanwhile. */
@@ -68,9 +82,9 @@ export async function measureFolderBytes(root: string): Promise<number> {
     for (const name of await readdir(folder).catch(() => [])) {
       if (++counted > FILES_COUNTED_MAX) return bytes;
       const path = join(folder, name);
-      const stat = await lstat(path).catch(() => undefined);
-      if (stat?.isDirectory()) folders.push(path);
-      else bytes += (stat?.blocks ?? 0) * 512;
+      const found = await lstat(path).catch(() => undefined);
+      if (found?.isDirectory()) folders.push(path);
+      else bytes += (found?.blocks ?? 0) * 512;
     }
   }
   return bytes;
