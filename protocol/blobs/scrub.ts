@@ -49,8 +49,8 @@ const NAMESPACE = 'scrub';
 const BATCH_SIZE = 100;
 /** The cost of opening a file, expressed in bytes, so that small files are throttled too. */
 const FILE_BYTES = 64 * 1024;
-/** Maximum read rate of the scrub, which applies even if the scrub is behind schedule. */
-const BYTES_PER_SECOND_MAX = 32 * 2 ** 20;
+/** Maximum read rate of the scrub, which applies even if the scrub is behind schedule. Reading and hashing take time on top. */
+const BYTES_PER_SECOND_MAX = 64 * 2 ** 20;
 /** The fraction of the scrub interval within which the scrub aims to have checked every blob. */
 const TARGET_FRACTION = 0.8;
 const BUSY_MS = 10_000;
