@@ -31,7 +31,8 @@ function exitOnBrokenPipe(): void {
   if (process.stdout.listenerCount('error') > 0) return;
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0);
-    throw error;
+    // A closed terminal also sends SIGHUP, and the orderly stop that follows must not be cut short.
+    if (error.code !== 'EIO' || !process.stdout.isTTY) throw error;
   });
 }
 
