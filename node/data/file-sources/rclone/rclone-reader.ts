@@ -110,11 +110,13 @@ export async function* readRemoteFile(
   const args = ['cat', '--no-traverse', formatRemotePath(source, path)];
   const command = { args, kind: 'transfer', signal, queueMs: READ_QUEUE_MS, idleMs: deps.idleMs ?? IDLE_MS } as const;
   let bytes = 0;
+  // Version 0.4.0 released this as `unreadable`, after which an export compares the file again.
+  const change = { uri, reason: 'it changed while being read' };
   const hasChanged = async () => !isDeepStrictEqual(await statRemotePath(deps, location, signal), found);
   try {
     for await (const chunk of runRclone(deps, location, command)) {
       bytes += chunk.length;
-      if (bytes > (size ?? bytes)) throw fileSourceErrors('changed', { uri });
+      if (bytes > (size ?? bytes)) throw fileSourceErrors('unreadable', { uri, reason: 'it grew while being read' });
       if (bytes > bytesMax) throw downloadTooLargeError(bytesMax);
       onProgress?.(bytes, size);
       yield chunk;
@@ -122,11 +124,11 @@ export async function* readRemoteFile(
   } catch (cause) {
     // A file that shrinks looks like a broken connection, after which the caller would import what is left of it.
     const isBroken = isDomainError(cause, 'file-sources/down') || isDomainError(cause, 'file-sources/failed');
-    throw isBroken && bytes > 0 && (await hasChanged()) ? fileSourceErrors('changed', { uri }, { cause }) : cause;
+    throw isBroken && bytes > 0 && (await hasChanged()) ? fileSourceErrors('unreadable', change, { cause }) : cause;
   }
   await awaitQuietPeriod(deps.clock, Date.parse(found.modified), signal);
   // rclone notices no change, even when it resumes after a broken connection.
-  if (await hasChanged()) throw fileSourceErrors('changed', { uri });
+  if (await hasChanged()) throw fileSourceErrors('unreadable', change);
   if (bytes < (size ?? 0)) throw fileSourceErrors('down', { uri, reason: `it sent only ${bytes} of ${size} bytes` });
 }
 

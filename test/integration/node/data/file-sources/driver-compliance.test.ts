@@ -54,6 +54,10 @@ describe.each(Object.entries(ALL_DRIVERS))('%s', (_, start) => {
   });
 });
 
+/** The sources that rclone reaches keep the code that they had in 0.4.0. */
+const getChangeError = ({ source }: SourceClient): [code: string, text: string] =>
+  'connection' in source ? ['unreadable', 'while being read'] : ['changed', 'while it was being read'];
+
 describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
   it('fails the read of a file that grows, shrinks or is rewritten, but not of one that gets another mode', async () => {
     const folder = createTestFolder();
@@ -68,15 +72,15 @@ describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
     };
     await expectFailure(
       readDuring('grown', (file) => appendFileSync(file, 'B')),
-      'changed',
+      ...getChangeError(client),
     );
     await expectFailure(
       readDuring('cut', (file) => truncateSync(file, 10)),
-      'changed',
+      ...getChangeError(client),
     );
     await expectFailure(
       readDuring('rewritten', (file) => writeFileSync(file, 'B', { flag: 'r+' })),
-      'changed',
+      ...getChangeError(client),
     );
     expect(await readDuring('shared', (file) => chmodSync(file, 0o664))).toBe(true);
   });
@@ -95,6 +99,7 @@ describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
         return systemClock.after(0, run);
       },
     };
-    await expectFailure(new SourceClient(await start(folder), { clock }).read('slow'), 'changed');
+    const client = new SourceClient(await start(folder), { clock });
+    await expectFailure(client.read('slow'), ...getChangeError(client));
   });
 });
