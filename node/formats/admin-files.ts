@@ -79,15 +79,22 @@ export function parseAdminYaml(text: string, scalars: keyof typeof SCALAR_OPTION
     lineCounter,
     logLevel: 'error',
   });
+  // Version 0.4.0 read the first document of file_sources_conf.yml, and rejected other files that had several.
+  const second = scalars === 'text' ? document.errors.find(({ code }) => code === 'MULTIPLE_DOCS') : undefined;
   // An unquoted password that begins with "!" is an unknown tag, of which the library only warns.
-  const [error] = [...document.errors, ...(scalars === 'text' ? document.warnings : [])];
+  const error = [...document.errors, ...(scalars === 'text' ? document.warnings : [])].find((one) => one !== second);
   // The library's messages quote the text, which may be a password.
   if (error) throw refuse(`line ${error.linePos?.[0].line} is not valid YAML (${error.code})`);
   try {
     const parsed: unknown = document.toJS({ maxAliasCount: ALIASES_MAX });
     // The copy fails on an alias inside its own anchor, which would give an endless value.
     const data: unknown = scalars === 'python' ? parsed : JSON.parse(JSON.stringify(parsed));
-    return { data, root: document.contents, getLine: (offset: number) => lineCounter.linePos(offset).line };
+    return {
+      data,
+      root: document.contents,
+      secondDocumentLine: second?.linePos?.[0].line,
+      getLine: (offset: number) => lineCounter.linePos(offset).line,
+    };
   } catch {
     throw refuse('it has an alias without an anchor, or too many aliases');
   }

@@ -55,11 +55,12 @@ export async function loadFileSourceConf(
   adminFiles = new AdminFiles(),
 ): Promise<FileSourceConf> {
   const file = options.file === null ? undefined : resolve(options.file);
-  const entries = file === undefined ? [] : parseConfEntries(file, text ?? (await readConfFile(file, adminFiles)));
+  const problems = new ConfigProblemCollector();
+  const entries =
+    file === undefined ? [] : parseConfEntries(file, text ?? (await readConfFile(file, adminFiles)), problems);
   const userFolder = parseUserFolder(options);
   const isImplied = userFolder !== undefined && !entries.some(({ entry }) => entry.type === 'gxftp');
   const implied = { entry: { type: 'gxftp' }, place: { file: USER_FOLDER_OPTION, entity: 'the folder of each user' } };
-  const problems = new ConfigProblemCollector();
   if (file !== undefined) adminFiles.record(file);
   const results: (PlacedEntry & { result: ConfiguredSource | FileSourceTemplate | ConfEntryError })[] = [];
   const taken = new Set(options.takenIds);
@@ -196,9 +197,17 @@ function readConfFile(file: string, adminFiles: AdminFiles): Promise<string> {
  * Parses the file. Every scalar stays text, so that a password such as 007 keeps its form.
  * @throws `file-sources/bad-conf`
  */
-export function parseConfEntries(file: string, text: string): PlacedEntry[] {
+export function parseConfEntries(file: string, text: string, problems?: ConfigProblemCollector): PlacedEntry[] {
   const refuse = (reason: string) => fileSourceErrors('bad-conf', { file, reason });
-  const { data, root, getLine } = parseAdminYaml(text, 'text', refuse);
+  const { data, root, getLine, secondDocumentLine } = parseAdminYaml(text, 'text', refuse);
+  if (secondDocumentLine !== undefined) {
+    const place = { file, line: secondDocumentLine, entity: 'the second YAML document' };
+    problems?.add(
+      'warning',
+      place,
+      'Everything from here on is ignored. Put all sources into one list, without "---".',
+    );
+  }
   const listed = data ?? [];
   if (!Array.isArray(listed)) throw refuse('it must be a YAML list of sources, each with a "type" and an "id"');
   if (listed.length > ENTRIES_MAX) throw refuse(`it has more than ${ENTRIES_MAX} sources`);
