@@ -121,9 +121,18 @@ export function shallow(value: unknown, what = 'The JSON of the request'): unkno
   return value;
 }
 
+type MemberArguments = Parameters<typeof buildHistoryArchiveMembers>;
+
 /** Lists the archive members of a history export. */
-export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMembers>): ExportArchiveFile[] {
-  const steps = buildHistoryArchiveMembers(...given);
+export function historyMembers(
+  view: MemberArguments[0],
+  history: MemberArguments[1],
+  items: MemberArguments[2],
+  getState: MemberArguments[3],
+  options: Omit<MemberArguments[4], 'places'>,
+  run?: MemberArguments[5],
+): ExportArchiveFile[] {
+  const steps = buildHistoryArchiveMembers(view, history, items, getState, { ...options, places: undefined }, run);
   for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
 }
 

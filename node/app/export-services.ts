@@ -7,16 +7,14 @@ import { ArchiveExports } from '../data/exports/archive-exports.js';
 import { ExportTransfers, type ExportTransfersOptions } from '../data/exports/transfers.js';
 import { getFileSourceDeps } from '../data/file-sources/sources.js';
 import type { NodeCore } from './core.js';
+import { findNodeByHash } from './file-source-catalog.js';
 
 export function createExportTransfers(core: NodeCore, limits?: ExportTransfersOptions): ExportTransfers {
-  const { options, key, log, membership, institutions } = core;
+  const { options, log, institutions } = core;
   const { clock } = core.runtime;
   const isOwnInstitution = (origin: string | undefined, account: string) => {
     if (origin === undefined) return core.isOwnUser(account);
-    // The node at which the target was chosen may have been lost and revoked since.
-    const known = [...(membership.members?.list() ?? []), ...(membership.members?.revoked() ?? [])];
-    const peers = [key.peerId, ...known.map(({ peerId }) => peerId)];
-    return peers.some((peer) => getShortNodeHash(peer) === origin && institutions.idOfNode(peer) === institutions.id);
+    return institutions.idOfNode(findNodeByHash(core, origin)) === institutions.id;
   };
   return new ExportTransfers(
     {
@@ -35,16 +33,16 @@ export function createExportTransfers(core: NodeCore, limits?: ExportTransfersOp
 export function createArchiveExports(
   core: NodeCore,
   transfers: ExportTransfers,
-  services: Omit<ExportPlanDeps, 'clock' | 'options'>,
+  services: Omit<ExportPlanDeps, 'clock' | 'options' | 'fileSourceCatalog'>,
 ): ArchiveExports {
-  const { options, key, log, ids, lifecycle, guests: leases } = core;
+  const { options, key, log, ids, lifecycle, guests: leases, fileSourceCatalog } = core;
   const { clock, logger } = core.runtime;
   return lifecycle.add(
     'exports',
     new ArchiveExports(
       {
         ...{ log, leases, ids, clock, logger, transfers, jobs: services.jobs },
-        plan: (view, record) => planExport({ ...services, clock, options }, view, record),
+        plan: (view, record) => planExport({ ...services, clock, options, fileSourceCatalog }, view, record),
         notify: buildExportNotification,
       },
       { origin: getShortNodeHash(key.peerId) },

@@ -1,5 +1,6 @@
 /** Builds the catalogue of file sources, and keeps it current with a node's options. Part of the composition root. */
 import { isAnonymousAccount } from '../../protocol/account/kinds/account.js';
+import { getShortNodeHash } from '../../protocol/account/needs.js';
 import type { AccountRecord } from '../../protocol/account/records.js';
 import { listAddedFolders } from '../../protocol/blobs/location-file.js';
 import { needsEmailVerification } from '../accounts/admission/policy.js';
@@ -7,6 +8,7 @@ import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../da
 import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
 import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
 import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
+import { SourcePlaces } from '../data/file-sources/source-places.js';
 import type { AdminFiles } from '../formats/admin-files.js';
 import { logConfigProblems } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
@@ -28,10 +30,23 @@ export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
     currentNames: async (account) => getCurrentNames(core, await findRecord(account)),
     ...{ isOwnUser, clock, logger },
   });
+  const places = new SourcePlaces({
+    self: core.key.peerId,
+    affiliations: core.institutions.affiliations,
+    isOwnUser,
+    findNode: (shortHash) => findNodeByHash(core, shortHash),
+  });
   return new FileSourceCatalog(
-    { membershipsOf: (account) => accounts.membershipsOf(account), isAnonymous, personal },
+    { membershipsOf: (account) => accounts.membershipsOf(account), isAnonymous, personal, places },
     live.follow(() => ({ sources: options['uploads.fileSources'] })),
   );
+}
+
+/** The node at which a URI was chosen may have been lost and revoked since. */
+export function findNodeByHash({ key, membership: { members } }: CoreParts, shortHash: string): string | undefined {
+  if (getShortNodeHash(key.peerId) === shortHash) return key.peerId;
+  const known = [...(members?.list() ?? []), ...(members?.revoked() ?? [])];
+  return known.find(({ peerId }) => getShortNodeHash(peerId) === shortHash)?.peerId;
 }
 
 function getCurrentNames({ accounts }: CoreParts, record: AccountRecord | undefined): CurrentUserNames | undefined {

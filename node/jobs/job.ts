@@ -220,7 +220,7 @@ export interface UploadJobItem {
   archive?: UploadArchiveExtractionOptions | undefined;
   /** Whether the content is only downloaded when it is first needed. */
   isDeferred?: boolean | undefined;
-  /** PeerId of the node at which a deferred file of an administrator's source was chosen. */
+  /** PeerId of the node at which a file of an administrator's source was chosen. */
   sourceNode?: string | undefined;
   /** Whether the dataset is hidden from the user. */
   isHidden?: boolean | undefined;

@@ -40,6 +40,8 @@ export const GALAXY_HASH_ALGORITHM_NAMES = { md5: 'MD5', sha1: 'SHA-1', sha256: 
 export const uploadSourceAndHashesSchema = z.object({
   uri: z.string().max(1024).optional(),
   hashes: z.array(fileHashSchema).max(10).optional(),
+  /** Like `sourceNode` of a deferred dataset, for one that an archive brought with its content. Absent up to 0.4.0. */
+  sourceNode: z.string().max(128).optional(),
 });
 
 /** Upload options for a deferred dataset, applied when its content is fetched. */

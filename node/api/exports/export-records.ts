@@ -20,6 +20,15 @@ export function listItemExports(view: AccountView, item: string): ExportRecord[]
   return listRecordGroup(view, BY_ITEM, item);
 }
 
+/** Clients send the URI back to import the archive. */
+function withShownUri(
+  { fileSourceCatalog }: Pick<ApiDeps, 'fileSourceCatalog'>,
+  { account }: AccountView,
+  record: ExportRecord,
+): ExportRecord {
+  return { ...record, uri: fileSourceCatalog?.places?.toExportUri(account, record) ?? record.uri };
+}
+
 function serializePayload(record: ExportRecord): Schemas['WriteStoreToPayload'] {
   return {
     target_uri: record.uri,
@@ -32,16 +41,17 @@ function serializePayload(record: ExportRecord): Schemas['WriteStoreToPayload'] 
 
 /** Serialises exports of histories and invocations. Galaxy has no records for those of single items. */
 export async function serializeExportRecords(
-  { datasets }: Pick<ApiDeps, 'datasets'>,
+  deps: Pick<ApiDeps, 'datasets' | 'fileSourceCatalog'>,
   view: AccountView,
   records: readonly ExportRecord[],
 ): Promise<Schemas['ObjectExportTaskResponse'][]> {
   const digests = new Map<string, string>();
   for (const { item, outcome } of records) {
     const history = outcome?.digest && !digests.has(item) ? view.get('history', item) : undefined;
-    if (history) digests.set(item, await computeHistoryDigest(datasets, view, history, { usesCache: true }));
+    if (history) digests.set(item, await computeHistoryDigest(deps.datasets, view, history, { usesCache: true }));
   }
-  return records.map((record) => {
+  return records.map((stored) => {
+    const record = withShownUri(deps, view, stored);
     const { id, item, outcome } = record;
     const success = outcome?.state === 'ok';
     const object = { object_id: item, object_type: record.of === 'history' ? 'history' : 'invocation' } as const;
@@ -92,9 +102,13 @@ export function serializeDownloadRecord({
 }
 
 /** Returns `export_record_data` for an archived history that has an export. */
-export function serializeArchiveExport(view: AccountView, { archiveExport }: HistoryRecord) {
+export function serializeArchiveExport(
+  deps: Pick<ApiDeps, 'fileSourceCatalog'>,
+  view: AccountView,
+  { archiveExport }: HistoryRecord,
+) {
   const record = archiveExport ? view.get('export', archiveExport) : undefined;
-  return record && { export_record_data: serializePayload(record) };
+  return record && { export_record_data: serializePayload(withShownUri(deps, view, record)) };
 }
 
 /** Returns the `on_complete` actions of an invocation that export it. */

@@ -106,7 +106,7 @@ export const historyItemImportExportRoutes: ApiRouteRegistrar<Uses> = (app, deps
  * @throws the errors of `datasets.get` and `collections.get`
  */
 export async function sendHistoryItemArchive(
-  deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock'>,
+  deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock' | 'fileSourceCatalog'>,
   reply: FastifyReply,
   view: AccountView,
   wanted: Item,
@@ -124,7 +124,7 @@ export async function planItemArchive(
 ): Promise<ExportArchive> {
   const history = deps.histories.own(view, item.record.history);
   // An item requested by id is exported even if it is hidden or deleted.
-  const options = { ...wanted, includeDeleted: true, includeHidden: true };
+  const options = { ...wanted, includeDeleted: true, includeHidden: true, places: deps.fileSourceCatalog?.places };
   const members = await new EventLoopYielder('exporting a history item').run(
     buildHistoryArchiveMembers(view, history, [item], (id) => deps.datasets.get(view, id), options),
   );

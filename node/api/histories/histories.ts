@@ -163,7 +163,10 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     const found = await listOwnHistories(histories, view, { ...archivedOnly, includesExported: true });
     reply.header('total_matches', found.total);
     const shown = await serializeAll(request, found.histories, query);
-    return found.histories.map(({ record }, index) => ({ ...shown[index], ...serializeArchiveExport(view, record) }));
+    return found.histories.map(({ record }, index) => ({
+      ...shown[index],
+      ...serializeArchiveExport(deps, view, record),
+    }));
   });
 
   // The client also requests this count on its sign-in page, so it must work without an account.
@@ -282,7 +285,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
     if (exportId) {
       const record = await archiveWithExport(deps, caller.view, history, { exportId, purge: purge ?? false });
       const [shown] = await allDetailed(request, caller.view, [record]);
-      return { ...shown, ...serializeArchiveExport(caller.view, record) };
+      return { ...shown, ...serializeArchiveExport(deps, caller.view, record) };
     }
     if (purge) {
       const reason = 'needs archive_export_id, the id of a finished export of the history to a file source';

@@ -266,7 +266,10 @@ export async function planHistoryArchive(
   const { datasets } = deps;
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
   const members = await new EventLoopYielder('exporting a history').run(
-    buildHistoryArchiveMembers(view, history, items, (id) => datasets.get(view, id), wanted),
+    buildHistoryArchiveMembers(view, history, items, (id) => datasets.get(view, id), {
+      ...wanted,
+      places: deps.fileSourceCatalog?.places,
+    }),
   );
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;

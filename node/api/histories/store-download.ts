@@ -95,7 +95,9 @@ export interface ExportArchive {
   members: readonly ExportArchiveFile[];
 }
 
-export type ArchivePlanDeps = Pick<ApiDeps, 'datasets' | 'datatypes'> & { clock: Pick<ApiDeps['clock'], 'now'> };
+export type ArchivePlanDeps = Pick<ApiDeps, 'datasets' | 'datatypes' | 'fileSourceCatalog'> & {
+  clock: Pick<ApiDeps['clock'], 'now'>;
+};
 export type ArchivePlanOptions = FilteredHistoryExportOptions & { format: ArchiveFormat };
 
 /** The zip format is an RO-Crate, so it also gets a metadata file. */

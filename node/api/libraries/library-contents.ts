@@ -23,7 +23,7 @@ import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
 import type { FileSourceFileToImport } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
-import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
+import { loadLegacyUploadSources, resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 import { getDatatypeClassName, getLibraryDatasetEditor } from './library-datasets.js';
 import {
   copyIntoLibrary,
@@ -229,7 +229,9 @@ async function uploadInto(
   const { roles: access = [] } = body;
   requireSelectableRoles(deps.accounts, place.view, caller, access);
   const onServer = await listServerImportFiles(deps, caller, body);
-  const planned = onServer?.map((file) => plannedFrom(file, body)) ?? planLegacyUpload(fields, has);
+  const planned =
+    onServer?.map((file) => plannedFrom(file, body)) ??
+    planLegacyUpload(fields, has, await loadLegacyUploadSources(deps, caller));
   const items = await resolveUploadItems(deps, caller, planned, fields, files);
   const folders = await deps.libraries.foldersAt(
     place,

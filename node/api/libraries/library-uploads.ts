@@ -20,7 +20,7 @@ import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { type FileSourceAccessDeps, getFileSourceCatalog } from '../uploads/allowed-sources.js';
+import { type FileSourceAccessDeps, getFileSourceCatalog, toLocalUri } from '../uploads/allowed-sources.js';
 import type { DataLibraryUploadDestination } from '../uploads/fetch-request.js';
 import {
   createTooManyUploadFilesError,
@@ -122,5 +122,5 @@ export async function listServerImportFiles(
     if (found.length > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   }
   if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
-  return found;
+  return found.map((file) => ({ ...file, uri: toLocalUri(deps, caller, file.uri) }));
 }

@@ -39,7 +39,7 @@ import {
   serializeToolPanelSections,
 } from '../serializers/tool-panel.js';
 import { parseLegacyUploadTags, planLegacyUpload } from '../uploads/upload-form.js';
-import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
+import { loadLegacyUploadSources, resolveUploadItems, submitUpload } from '../uploads/uploads.js';
 import { searchFavoriteTools } from '../users/favorites.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
@@ -173,7 +173,8 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           return files.has(field) || inputs[field] != null;
         };
         const tags = parseLegacyUploadTags(inputs);
-        const planned = planLegacyUpload(inputs, has).map((item) => ({ ...item, tags }));
+        const sources = await loadLegacyUploadSources(deps, caller);
+        const planned = planLegacyUpload(inputs, has, sources).map((item) => ({ ...item, tags }));
         const items = await resolveUploadItems(deps, caller, planned, inputs, files);
         return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
       }

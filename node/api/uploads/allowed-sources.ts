@@ -20,7 +20,7 @@ export function getFileSourceCatalog({
   return (
     fileSourceCatalog ??
     new FileSourceCatalog(
-      { membershipsOf: (account) => accounts?.membershipsOf(account) ?? NO_MEMBERSHIPS },
+      { membershipsOf: (account) => accounts?.membershipsOf(account) ?? NO_MEMBERSHIPS, places: undefined },
       { sources: options['uploads.fileSources'] },
     )
   );
@@ -33,6 +33,15 @@ export function loadCallerFileSources(
   uris?: readonly string[],
 ): Promise<OfferedFileSource[]> {
   return getFileSourceCatalog(deps).sourcesFor(account, uris);
+}
+
+/** Returns the URI of a place that a request names as one of this server, and not by a URI. */
+export function toLocalUri(
+  deps: FileSourceAccessDeps,
+  { account }: { account?: string | undefined },
+  uri: string,
+): string {
+  return deps.fileSourceCatalog?.places?.toLocalUri(account, uri) ?? uri;
 }
 
 /** @deprecated Knows only `uploads.fileSources`. Use `loadCallerFileSources`. */

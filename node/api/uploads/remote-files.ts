@@ -15,12 +15,13 @@ import {
   USER_FOLDER_URI,
   USER_IMPORT_FOLDER_URI,
 } from '../../data/file-sources/file-sources.js';
+import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { createFileSourceFolder, getFileSourceDeps, listFileSource } from '../../data/file-sources/sources.js';
 import { requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
-import { loadCallerFileSources } from './allowed-sources.js';
+import { loadCallerFileSources, toLocalUri } from './allowed-sources.js';
 
 type Plugin = components['schemas']['BrowsableFilesSourcePlugin'] | components['schemas']['FilesSourcePlugin'];
 type Entry = components['schemas']['RemoteFile'] | components['schemas']['RemoteDirectory'];
@@ -88,10 +89,13 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
       const caller = requireSignedInUser(request);
       const query = parseRequestInput(listQuery, request.query);
       const isStock = !query.target.includes('://');
-      const target = STOCK_TARGETS.get(query.target) ?? query.target;
+      const named = STOCK_TARGETS.get(query.target) ?? query.target;
+      // The client's rule builder opens the user's folder by a fixed URI.
+      const isLocal = isStock || (named === USER_FOLDER_URI && isWebClient(request));
+      const target = isLocal ? toLocalUri(deps, caller, named) : named;
       const sources = await loadCallerFileSources(deps, caller, [target]);
       if (isStock && sources.length === 0) {
-        const option = target === USER_FOLDER_URI ? 'uploads.userFolder' : 'uploads.fileSourcesConf';
+        const option = named === USER_FOLDER_URI ? 'uploads.userFolder' : 'uploads.fileSourcesConf';
         throw uploadErrors('no-stock-folder', { target: query.target.slice(0, 50), option });
       }
       const { format = isStock ? 'flat' : 'uri', recursive = isStock, limit = ENTRIES_MAX, offset = 0 } = query;
@@ -122,7 +126,7 @@ export const remoteFileRoutes: ApiRouteRegistrar<'options' | 'clock' | 'fileSour
 
 /** Returns Galaxy's plugin kind: `stock` for its own folders, and `rfs` for any other remote file source. */
 function kindOf({ uriRoot }: OfferedFileSource): string {
-  return uriRoot?.endsWith('://') ? 'stock' : 'rfs';
+  return toBareUri(uriRoot ?? '').endsWith('://') ? 'stock' : 'rfs';
 }
 
 function pluginOf(source: OfferedFileSource): Plugin {

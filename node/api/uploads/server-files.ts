@@ -23,7 +23,12 @@ import { fileSourceErrors } from '../../remote/errors.js';
 import { isAnonymousCaller } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { type FileSourceAccessDeps, getFileSourceCatalog, loadCallerFileSources } from './allowed-sources.js';
+import {
+  type FileSourceAccessDeps,
+  getFileSourceCatalog,
+  loadCallerFileSources,
+  toLocalUri,
+} from './allowed-sources.js';
 
 export interface FileSourceFileToImport {
   uri: string;
@@ -91,7 +96,10 @@ export function getServerFolderUri(
   path: string,
 ): string {
   const stock = admin ? IMPORT_FOLDER_URI : USER_IMPORT_FOLDER_URI;
-  return (getFileSourceCatalog(deps).hasStockSource(account, stock) ? stock : 'gxfiles://') + path.replace(/^\/+/, '');
+  const hasStock = getFileSourceCatalog(deps).hasStockSource(account, stock);
+  const uri = (hasStock ? stock : 'gxfiles://') + path.replace(/^\/+/, '');
+  // A path that begins with a source's id is as ambiguous as a bare URI.
+  return hasStock ? toLocalUri(deps, { account }, uri) : uri;
 }
 
 export function createTooManyUploadFilesError() {
@@ -183,11 +191,12 @@ class Expansion {
   private uriOf({ src, path, server_dir: folder, ftp_path: own, url }: Fields): string | undefined {
     if (src === 'url') return typeof url === 'string' && isFileSourceUri(url.trim()) ? url.trim() : undefined;
     if (src === 'server_dir' && typeof folder === 'string') return getServerFolderUri(this.deps, this.caller, folder);
-    if (src === 'ftp_import' && typeof own === 'string') return getUserFolderUri(own);
+    if (src === 'ftp_import' && typeof own === 'string')
+      return toLocalUri(this.deps, this.caller, getUserFolderUri(own));
     if (src !== 'path' || typeof path !== 'string') return undefined;
     if (!this.caller.admin) throw apiErrors('admin-needed');
     const place = findFileSourceForPath(getFileSourceCatalog(this.deps).sharedFolders, path);
-    return formatFileSourceUri(place.source, place.path);
+    return toLocalUri(this.deps, this.caller, formatFileSourceUri(place.source, place.path));
   }
 }
 

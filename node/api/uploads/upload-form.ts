@@ -6,6 +6,7 @@ import { uploadErrors } from '../../data/datasets/errors.js';
 import { compositeFiles, namesCompositeFile } from '../../formats/datatypes/composite.js';
 import { isSafeRelativePath } from '../../jobs/run-folder/work-files.js';
 import { compositeBaseNameSchema, planCompositeUpload } from '../../jobs/upload/composite-upload.js';
+import { listUploadNames, removeSourceSecrets } from '../../jobs/upload/download-names.js';
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
@@ -13,6 +14,13 @@ import { getUserFolderUri } from './server-files.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
+const NAME_CHARS_MAX = 1024;
+
+export interface LegacyUploadSources {
+  /** Pasted text that begins with one of these schemes is data, and not a list of files to import. */
+  unservedSchemes: readonly string[];
+  getUserFolderUri(path: string): string;
+}
 
 const legacyInputs = z.looseObject({
   file_type: z.string().max(255).nullish(),
@@ -41,12 +49,16 @@ export function parseLegacyUploadTags(inputs: unknown): string[] {
 /**
  * Converts upload1 fields such as `files_0|url_paste` into items. `has` tells whether the form has a file at an index.
  */
-export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedUploadItem[] {
+export function planLegacyUpload(
+  inputs: unknown,
+  has: (index: number) => boolean,
+  sources: LegacyUploadSources = { unservedSchemes: [], getUserFolderUri },
+): PlannedUploadItem[] {
   const fields = parseRequestInput(legacyInputs, inputs);
   const groups = new Map<number, PlannedUploadItem[]>();
   for (let index = 0; index < ITEMS_MAX; index += 1) {
     if (has(index) || fields[`files_${index}|url_paste`] || fields[`files_${index}|ftp_files`])
-      groups.set(index, planGroup(fields, index, has(index)));
+      groups.set(index, planGroup(fields, index, has(index), sources));
   }
   const items = [...groups.values()].flat();
   const [first, ...others] = items;
@@ -57,20 +69,29 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
   // A single file of a datatype that needs several is stored as an ordinary dataset, as version 0.2.0 did.
   if (files && (others.length > 0 || files.filter(({ optional }) => !optional).length === 1)) {
     // Names take precedence over positions, so that parts sent in another order are not swapped.
-    const areNamed = items.every(({ name }) => namesCompositeFile(files, name));
+    const areNamed = items.every(({ name }) => namesCompositeFile(files, removeUrlSecrets(name)));
     const parts = [...groups].flatMap(([index, group]) =>
-      group.map((one) => ({ ...one, name: (!areNamed && group.length === 1 && files[index]?.name) || one.name })),
+      group.map((one) => ({
+        ...one,
+        name: (!areNamed && group.length === 1 && files[index]?.name) || removeUrlSecrets(one.name),
+      })),
     );
     const name = baseName ?? (readText(fields, 'files_0|NAME') || `Uploaded Composite Dataset (${extension})`);
     return [{ ...first, extension, ...planCompositeUpload({ extension, name, baseName, parts }) }];
   }
-  if (!fields.force_composite) return items;
+  if (!fields.force_composite) return withoutNameSecrets(items);
   const extra = [...groups].flatMap(([index, group]) =>
     group
       .filter((one) => one !== first)
       .map((one) => toExtraFile(one, readText(fields, `files_${index}|NAME`) || String(index - 1))),
   );
-  return [{ ...first, name: baseName ?? first.name, extra }];
+  return [{ ...first, name: baseName ?? removeSourceSecrets(first.name, first.source), extra }];
+}
+
+/** Withholds the tokens of names that are URLs. `resolveUpload` handles all other names. */
+function withoutNameSecrets(items: readonly PlannedUploadItem[]): PlannedUploadItem[] {
+  const names = listUploadNames(items);
+  return items.map((item, index) => (item.name.includes('://') ? { ...item, name: names[index] ?? '' } : item));
 }
 
 function toExtraFile({ source, toPosixLines, spaceToTab, autoDecompress }: PlannedUploadItem, path: string) {
@@ -92,7 +113,12 @@ function readText(fields: LegacyInputs, key: string): string {
 }
 
 /** Plans the items of one `files_N` group: its file, its pasted text or URLs, and its files in the user's folder. */
-function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): PlannedUploadItem[] {
+function planGroup(
+  fields: LegacyInputs,
+  index: number,
+  hasFile: boolean,
+  sources: LegacyUploadSources,
+): PlannedUploadItem[] {
   const text = (name: string) => readText(fields, `files_${index}|${name}`);
   const isChosen = (name: string, byDefault: boolean) => {
     const value = fields[`files_${index}|${name}`];
@@ -114,12 +140,14 @@ function planGroup(fields: LegacyInputs, index: number, hasFile: boolean): Plann
     ...(uuid ? { uuid: uuid.toLowerCase() } : {}),
   });
   const pasted = text('url_paste');
-  const urls = parsePastedUrls(pasted);
+  const urls = parsePastedUrls(pasted, sources.unservedSchemes);
   const items = hasFile ? [item({ kind: 'upload', index }, '')] : [];
-  for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), removeUrlSecrets(url).slice(0, 1024)));
+  // `listUploadNames` withholds tokens later, but would not recognise a secret that has been cut short.
+  const toName = (url: string) => (url.length > NAME_CHARS_MAX ? removeUrlSecrets(url).slice(0, NAME_CHARS_MAX) : url);
+  for (const url of urls ?? []) items.push(item(parseUrlUploadSource(url), toName(url)));
   if (!urls && (hasFile ? pasted.trim() : pasted))
     items.push(item({ kind: 'text', text: pasted }, PASTED_DATASET_NAME, false));
   for (const path of parseRequestInput(userFolderInputs, { ftp_files: fields[`files_${index}|ftp_files`] }).ftp_files)
-    items.push(item({ kind: 'url', url: getUserFolderUri(path) }, path.slice(path.lastIndexOf('/') + 1)));
+    items.push(item({ kind: 'url', url: sources.getUserFolderUri(path) }, path.slice(path.lastIndexOf('/') + 1)));
   return items;
 }

@@ -107,8 +107,9 @@ export function getDefaultUploadName(source: PlannedUploadSource): string {
 }
 
 /** Returns the URLs in pasted text if its first line is a URL, as Galaxy's form does, or else undefined. */
-export function parsePastedUrls(text: string): string[] | undefined {
+export function parsePastedUrls(text: string, unservedSchemes: readonly string[] = []): string[] | undefined {
   const first = text.trimStart().split('\n', 1)[0] ?? '';
-  if (!URL_LINE.test(first)) return undefined;
+  if (!URL_LINE.test(first) || unservedSchemes.some((scheme) => first.toLowerCase().startsWith(scheme)))
+    return undefined;
   return text.split(/\r\n|\n|\r/).flatMap((line) => (URL_LINE.test(line) ? [line.trim()] : []));
 }

@@ -8,6 +8,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { findUriSource, listSourceUris, USER_FOLDER_URI } from '../../data/file-sources/file-sources.js';
+import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { TUS_UPLOAD_URL_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
 import type { UploadJobItem, UploadJobSubmission, UploadSource } from '../../jobs/job.js';
 import { checkUploadCollectionShape, resolveUpload } from '../../jobs/upload/plan.js';
@@ -24,10 +25,16 @@ import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { serializeCollectionDetailed } from '../serializers/collection.js';
 import { serializeDatasetDetails, withOutputName } from '../serializers/dataset.js';
 import { serializeJobSummary } from '../serializers/job.js';
-import { type FileSourceAccessDeps, loadCallerFileSources } from './allowed-sources.js';
+import {
+  type FileSourceAccessDeps,
+  getFileSourceCatalog,
+  loadCallerFileSources,
+  toLocalUri,
+} from './allowed-sources.js';
 import { planFetchTargets, resumableUploadRefSchema } from './fetch-request.js';
-import { expandServerFileTargets } from './server-files.js';
+import { expandServerFileTargets, getUserFolderUri } from './server-files.js';
 import { rewriteTusResponse } from './tus-responses.js';
+import type { LegacyUploadSources } from './upload-form.js';
 
 export type UploadDepKeys =
   | 'options'
@@ -125,6 +132,17 @@ function lengthOf(request: FastifyRequest): number {
   return Number.isSafeInteger(length) && length > 0 ? length : 0;
 }
 
+/** Returns what `planLegacyUpload` needs to know about the caller's file sources. */
+export async function loadLegacyUploadSources(
+  deps: FileSourceAccessDeps,
+  caller: { account: string },
+): Promise<LegacyUploadSources> {
+  return {
+    unservedSchemes: await getFileSourceCatalog(deps).listUnservedSchemes(caller.account),
+    getUserFolderUri: (path) => toLocalUri(deps, caller, getUserFolderUri(path)),
+  };
+}
+
 /**
  * Calls `resolveUpload` with the files of a form. Resumable uploads that the form refers to are added to `files`, so
  * that the route releases them if the request is rejected.
@@ -138,7 +156,7 @@ export async function resolveUploadItems(
 ): Promise<UploadJobItem[]> {
   const uris = listSourceUris(planned);
   const sources = await loadCallerFileSources(deps, caller, uris);
-  if (uris.some((uri) => uri.startsWith(USER_FOLDER_URI)) && !findUriSource(sources, USER_FOLDER_URI))
+  if (uris.some((uri) => toBareUri(uri).startsWith(USER_FOLDER_URI) && !findUriSource(sources, uri)))
     throw uploadErrors('no-stock-folder', { target: 'ftp', option: 'uploads.userFolder' });
   const options = {
     'uploads.privateHosts': deps.options['uploads.privateHosts'],

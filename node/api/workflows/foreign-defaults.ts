@@ -2,6 +2,7 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { findUriSource, isFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { type AuthoredWorkflow, findOwnSelectors, listSelectors } from '../../workflows/authorship.js';
@@ -42,7 +43,7 @@ export async function rejectForeignDefaults(
     // Without a `src` other than `url`, the default is a download, and an id in it is only a part of a name.
     const isStored = value.src !== undefined && value.src !== 'url';
     const selectors = listSelectors(value).filter((one) =>
-      isFileSourceUri(one) ? findUriSource(open, one) === undefined : isStored,
+      isFileSourceUri(one) ? findUriSource(open, toBareUri(one)) === undefined : isStored,
     );
     if (selectors.length === 0) continue;
     own ??= workflow.isShared ? new Set() : await findOwnSelectors(view, workflow);

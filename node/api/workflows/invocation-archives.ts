@@ -16,6 +16,7 @@ import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import type { UserRequestingDataAccess } from '../../data/sharing/access.js';
 import { markAsForeign } from '../../workflows/authorship.js';
+import { applySourceInstitution, markSourceInstitution } from '../../workflows/default-sources.js';
 import {
   buildInvocationExportData,
   buildWorkflowArchiveMembers,
@@ -54,7 +55,8 @@ import { loadReadableInvocation } from './invocation-links.js';
 
 export type InvocationArchiveDepKeys =
   | ('invocations' | 'histories' | 'datasets' | 'collections' | 'datatypes')
-  | ('toolbox' | 'clock' | 'siteUrl' | 'options');
+  | ('toolbox' | 'clock' | 'siteUrl' | 'options')
+  | 'fileSourceCatalog';
 
 const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfies Record<
   string,
@@ -87,11 +89,14 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
       createDisconnectSignal(reply),
       getCallerFairShare(request),
     );
+    const institution = await deps.fileSourceCatalog?.places?.findUserInstitution(caller.account);
     const imported = await invocations.importStore(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: input.discarded_data ?? undefined,
-      keep: (view, definition) =>
-        workflows.kept(view, workflows.findVersion(view, definition) ? definition : markAsForeign(definition)),
+      keep: (view, archived) => {
+        const definition = applySourceInstitution(archived, institution);
+        return workflows.kept(view, workflows.findVersion(view, definition) ? definition : markAsForeign(definition));
+      },
     });
     return imported.map(({ id }) => {
       const invocation = invocations.get(caller.view, id);
@@ -186,13 +191,15 @@ export async function planInvocationArchive(
     return [item];
   });
   items.sort((a, b) => a.hid - b.hid);
-  const options = { ...wanted, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
+  const places = deps.fileSourceCatalog?.places;
+  const options = { ...wanted, places, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
   const dataMembers = await new EventLoopYielder('exporting an invocation').run(
     buildHistoryArchiveMembers(view, history, items, facts, options, buildInvocationExportData(invocation)),
   );
-  const [workflow, format2] = buildWorkflowArchiveMembers(invocation);
+  const marked = await markSourceInstitution(places, definition, view.account);
+  const [workflow, format2] = buildWorkflowArchiveMembers({ ...invocation, definition: marked });
   const members = [...dataMembers, format2];
   if (format !== 'zip') return { name: definition.name, format, members: [...members, workflow] };
   const { license } = definition.rest;

@@ -14,6 +14,7 @@ import { parseDataReferences } from '../../toolbox/parameters/data-reference.js'
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { blankForeignStepIds } from '../../workflows/authorship.js';
+import { qualifySharedDefaults } from '../../workflows/default-sources.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { rejectBlankedStepData } from '../../workflows/invocations/chosen-data.js';
 import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.js';
@@ -174,14 +175,17 @@ export async function prepareInvocations(
 
 /** Returns the workflow version to run, with the entries that store it in the caller's account if it is not there. */
 async function resolveInvokedVersion(
-  { workflows }: Pick<ApiDeps, 'workflows'>,
+  { workflows, fileSourceCatalog }: Pick<ApiDeps, 'workflows' | 'fileSourceCatalog'>,
   request: FastifyRequest,
   named: string,
   payload: Body,
 ): Promise<WorkflowVersionRefWithDrafts & { name: string; definition: WorkflowDefinition; isShared: boolean }> {
   const caller = requireSignedInUser(request);
   const { view, record } = await workflows.readable(request.caller, named);
-  const inner = workflows.inner(view, record.id, named);
+  const qualify = (definition: WorkflowDefinition) =>
+    qualifySharedDefaults(fileSourceCatalog?.places, definition, { owner: view.account, reader: caller.account });
+  const embedded = workflows.inner(view, record.id, named);
+  const inner = embedded && (await qualify(embedded));
   const isShared = view.account !== caller.account;
   if (inner)
     return { name: inner.name, definition: inner, isShared, ...workflows.kept(caller.view, inner, { hidden: true }) };
@@ -190,9 +194,10 @@ async function resolveInvokedVersion(
   if (chosen === undefined || chosen.isWithheld)
     throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
   // A stored version can have an annotation or tags that its owner has since replaced.
-  const definition = view.unfiltered
+  const stored = view.unfiltered
     ? workflows.definition(view, record.id, versions.indexOf(chosen)).definition
     : loadWorkflowDefinition(view, chosen.id);
+  const definition = await qualify(stored);
   // When running another user's workflow, the caller stores a copy of that version.
   const id = isShared ? deriveEntityId(caller.account, chosen.id) : chosen.id;
   const drafts = caller.view.get('workflowVersion', id)

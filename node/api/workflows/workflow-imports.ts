@@ -9,6 +9,7 @@ import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import { markAsForeign } from '../../workflows/authorship.js';
+import { applySourceInstitution, qualifySharedDefaults } from '../../workflows/default-sources.js';
 import { mapWorkflowSteps, type WorkflowDefinition } from '../../workflows/definition.js';
 import { createSubworkflowResolver } from '../../workflows/from-editor.js';
 import { getVersionSubstitutions } from '../../workflows/missing.js';
@@ -279,8 +280,9 @@ async function add(
   }
   await getCallerFairShare(request).turn();
   // Anybody may have written a file, so it cannot embed one of the caller's workflows by its id.
-  const read =
+  const parsed =
     origin === 'file' ? markAsForeign(readWorkflow(given)) : readWorkflow(given, createSubworkflowResolver(view));
+  const read = applySourceInstitution(parsed, await deps.fileSourceCatalog?.places?.findUserInstitution(account));
   const failures = new Map<string, string>();
   if (installsTools) await installMissingTools(deps, read, fields, failures);
   // Following a link can import a workflow from a URL, so such a file adds its tools only on explicit request.
@@ -303,7 +305,9 @@ async function add(
 async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<WorkflowWithVersions> {
   const { account } = requireSignedInUser(request);
   const { view, record } = await deps.workflows.readable(request.caller, id);
-  const { definition } = deps.workflows.definition(view, record.id);
+  const { definition: original } = deps.workflows.definition(view, record.id);
+  const users = { owner: view.account, reader: account };
+  const definition = await qualifySharedDefaults(deps.fileSourceCatalog?.places, original, users);
   // The subworkflows of the copy are its own: they must not refer to versions in the account of the original.
   const detached = ({ steps }: WorkflowDefinition): WorkflowDefinition['steps'] =>
     steps.map((step) => {

@@ -9,6 +9,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { blankForeignStepIds, markAsForeign } from '../../workflows/authorship.js';
+import { qualifySharedDefaults } from '../../workflows/default-sources.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
@@ -36,6 +37,7 @@ import { generateWorkflowPreview, generateWorkflowRunForm } from '../serializers
 
 export type WorkflowDepKeys =
   | 'workflows'
+  | 'fileSourceCatalog'
   | 'invocations'
   | 'toolbox'
   | 'userTools'
@@ -117,6 +119,8 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const query = parseRequestInput(downloadQuery, request.query);
     const { view, workflow, found } = await loadRequestedWorkflow(deps, request, query.version);
     const { record } = workflow;
+    const users = { owner: view.account, reader: request.caller.account };
+    found.definition = await qualifySharedDefaults(deps.fileSourceCatalog?.places, found.definition, users);
     const { definition } = found;
     const isShared = view.account !== request.caller.account;
     const exported = () =>

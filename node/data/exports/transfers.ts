@@ -20,6 +20,7 @@ import {
   parseFileSourceUri,
   USER_SOURCE_SCHEME,
 } from '../file-sources/file-sources.js';
+import { isBareUri } from '../file-sources/institution-uris.js';
 import { getParentPath, joinSourcePath } from '../file-sources/source-paths.js';
 import {
   checkWritable,
@@ -75,7 +76,7 @@ export interface ExportTransfer {
   id: string;
   account: string;
   uri: string;
-  /** The short hash of the node at which the user chose the URI. */
+  /** The short hash of the node at which the export was requested. */
   origin: string | undefined;
   /** Checks that the user may still read the data, and lists it. Called for each attempt. */
   listFiles(): Promise<ExportedFile[]>;
@@ -126,7 +127,8 @@ export class ExportTransfers {
   /** Returns the size of the file that an earlier export wrote, or undefined if it is gone. */
   async findWritten(account: string, written: Pick<ExportTransfer, 'uri' | 'origin'>): Promise<number | undefined> {
     this.requireSamePlace({ ...written, account });
-    return this.findSize(parseFileSourceUri(await this.deps.catalog.sourcesFor(account, [written.uri]), written.uri));
+    const sources = await this.deps.catalog.sourcesFor(account, [written.uri], 'here');
+    return this.findSize(parseFileSourceUri(sources, written.uri));
   }
 
   /** Writes all files of an export. A further attempt skips the files that have arrived. */
@@ -252,9 +254,9 @@ export class ExportTransfers {
     }
   }
 
+  /** The origin can only forbid a write: a saved workflow or a script may have brought the URI to that node. */
   private requireSamePlace({ uri, origin, account }: Pick<ExportTransfer, 'uri' | 'origin' | 'account'>): void {
-    // The URI of a user's own source is unique in the network.
-    if (!isUserSource(uri) && !this.deps.isOwnInstitution(origin, account)) throw exportErrors('other-place', { uri });
+    if (isBareUri(uri) && !this.deps.isOwnInstitution(origin, account)) throw exportErrors('other-place', { uri });
   }
 }
 

@@ -8,12 +8,18 @@ import {
   type FolderFileSource,
   filterAllowedFileSources,
   findUriSource,
+  getUriRoot,
+  IMPORT_FOLDER_URI,
   type OfferedFileSource,
   toUnavailableSource,
   type UnavailableFileSource,
+  USER_FOLDER_URI,
+  USER_IMPORT_FOLDER_URI,
   USER_SOURCE_SCHEME,
 } from './file-sources.js';
+import { type BareUriPlace, qualifySource, resolveUriSource, toBareUri } from './institution-uris.js';
 import type { FileSourceTemplate } from './own/template.js';
+import type { SourcePlaces } from './source-places.js';
 
 interface UserMemberships {
   roles: readonly string[];
@@ -27,6 +33,8 @@ export interface FileSourceCatalogDeps {
   isAnonymous?(account: string): Promise<boolean>;
   /** Without it, no source may depend on a user's names. */
   personal?: PersonalSources;
+  /** Without it, the node counts as standalone. */
+  places: SourcePlaces | undefined;
 }
 
 export interface FileSourceCatalogOptions {
@@ -83,22 +91,52 @@ export class FileSourceCatalog {
     private readonly options: FileSourceCatalogOptions,
   ) {}
 
+  get places(): SourcePlaces | undefined {
+    return this.deps.places;
+  }
+
   useProvider(provider: UserFileSourceProvider): void {
     this.provider = provider;
   }
 
   /**
    * Returns the sources of an account, for `parseFileSourceUri`. Without an account, returns those that are the same
-   * for everyone. With `uris`, returns only those that they name, and touches no other's folder or secrets.
+   * for everyone. With `uris`, returns only those that they name, and touches no other's folder or secrets. A URI that
+   * holds at another institution gets an unavailable source. Pass `recordedPlace` if it is known where they were chosen.
    */
-  async sourcesFor(account: string | undefined, uris?: readonly string[]): Promise<OfferedFileSource[]> {
-    if (uris?.length === 0) return [];
+  async sourcesFor(
+    account: string | undefined,
+    uris?: readonly string[],
+    recordedPlace?: BareUriPlace,
+  ): Promise<OfferedFileSource[]> {
+    const institution = this.places?.institution;
+    const barePlace = recordedPlace ?? this.places?.getDefaultPlace(account) ?? 'here';
+    if (uris === undefined) {
+      const all = await this.listLocalSources(account);
+      return barePlace === 'here' ? all : all.map((source) => qualifySource(source, institution));
+    }
+    const samples = [...new Map(uris.map((uri) => [getUriRoot(uri), uri])).values()];
+    const sources = await this.listLocalSources(account, samples.map(toBareUri).map(getUriRoot));
+    return samples.flatMap((uri) => resolveUriSource(sources, uri, { institution, barePlace }) ?? []);
+  }
+
+  /** Returns the schemes that mean nothing for an account. A guest's own institution may serve any of them. */
+  async listUnservedSchemes(account: string): Promise<string[]> {
+    if (this.places?.isGuest(account)) return [];
+    const stock = [USER_FOLDER_URI, IMPORT_FOLDER_URI, USER_IMPORT_FOLDER_URI].filter(
+      (scheme) => !this.conf.sources.some(({ identity }) => identity.uriRoot === scheme),
+    );
+    const hasOwn = this.provider?.isInUse() || (await this.ownSources(account)).length > 0;
+    return hasOwn ? stock : [...stock, USER_SOURCE_SCHEME];
+  }
+
+  private async listLocalSources(account: string | undefined, roots?: readonly string[]): Promise<OfferedFileSource[]> {
+    if (roots?.length === 0) return [];
     // A visitor can name a source in an imported archive, whose deferred datasets a tool then reads.
     if (account !== undefined && (await this.deps.isAnonymous?.(account))) {
-      const open = await this.sourcesFor(undefined, uris);
+      const open = await this.listLocalSources(undefined, roots);
       return open.map((source) => toUnavailableSource(source, 'it needs a registered account. Sign in first'));
     }
-    const roots = uris && [...new Set(uris.map((uri) => uri.split('/', 3).join('/')))];
     const select = <S extends Pick<FileSource, 'id' | 'uriRoot'>>(sources: S[]) => {
       const named = roots && new Set(roots.map((root) => findUriSource(sources, root)));
       return sources.filter((source) => named?.has(source) ?? true);
@@ -106,7 +144,7 @@ export class FileSourceCatalog {
     const wanted = new Set(select(this.conf.sources.map(({ identity }) => identity)));
     const configured = this.conf.sources.filter(({ identity }) => wanted.has(identity));
     const offers = await Promise.all(configured.map((source) => this.offer(source, account)));
-    const hasOwn = account !== undefined && (uris === undefined || select([ALL_OWN_SOURCES]).length > 0);
+    const hasOwn = account !== undefined && (roots === undefined || select([ALL_OWN_SOURCES]).length > 0);
     return [
       ...offers.filter((source) => source !== undefined),
       ...select([...this.listPlainSources(account), ...(hasOwn ? await this.ownSources(account, roots) : [])]),

@@ -189,6 +189,12 @@ export function findUriSource<S extends Pick<FileSource, 'id' | 'uriRoot'>>(
   return sources.find((source) => [scheme, `${scheme}${id}`].includes(formatFileSourceUri(source)));
 }
 
+/** Returns the part of a URI that selects its source. */
+export function getUriRoot(uri: string): string {
+  const { scheme, id } = splitUri(uri);
+  return scheme.endsWith('files://') ? scheme + id : scheme;
+}
+
 function splitUri(uri: string): { scheme: string; id: string; rest: string } {
   const scheme = URI_START.exec(uri)?.[0].toLowerCase() ?? '';
   const rest = uri.slice(scheme.length, URI_CHARS_MAX);

@@ -19,6 +19,7 @@ import {
 import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
+import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
 import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
@@ -37,6 +38,10 @@ export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
   isWanted?(item: ComputedHistoryItemState): boolean;
   /** Is told what the archive lacks, and may reject that or add a note. */
   omissions?: ArchiveOmissionListener | undefined;
+}
+
+interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
+  places: Pick<SourcePlaces, 'findSourceNode'> | undefined;
 }
 
 export interface ArchiveOmissionListener {
@@ -72,7 +77,7 @@ export function* buildHistoryArchiveMembers(
   history: HistoryRecord,
   items: readonly ComputedHistoryItemState[],
   facts: (id: string) => ComputedDatasetState,
-  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions }: FilteredHistoryExportOptions,
+  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions, places }: ArchiveMemberOptions,
   run?: InvocationExportData,
 ): Generator<void, ExportArchiveFile[]> {
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
@@ -122,7 +127,11 @@ export function* buildHistoryArchiveMembers(
     if (!wanted.has(one.id)) omissions?.addUnwanted(one, isRepeatable(one));
     else if (includeFiles && (members.length === 0 || one.isLost)) omissions?.add(one);
     return {
-      ...serializeDataset(wanted.has(one.id) ? one : withoutContent(one), members),
+      ...serializeDataset(
+        wanted.has(one.id) ? one : withoutContent(one),
+        members,
+        places?.findSourceNode(view, one.record),
+      ),
       history_encoded_id: one.record.history === history.id ? history.id : OTHER_HISTORY,
       copied_from_history_dataset_association_id_chain: jobs.originalsOf(one.record),
     };
@@ -222,7 +231,11 @@ function filesOf({
   ];
 }
 
-function serializeDataset(facts: ComputedDatasetState, files: readonly ExportArchiveFile[]): JsonObject {
+function serializeDataset(
+  facts: ComputedDatasetState,
+  files: readonly ExportArchiveFile[],
+  sourceNode: string | undefined,
+): JsonObject {
   const { id, record, hid, content, extension, genomeBuild, info, metadata, deleted, visible, tags, state } = facts;
   const [primary] = files;
   const hasExtra = files.some((file) => 'file' in file && !file.isIndex);
@@ -254,14 +267,17 @@ function serializeDataset(facts: ComputedDatasetState, files: readonly ExportArc
     file_name: primary?.path ?? null,
     extra_files_path:
       primary && hasExtra ? `${primary.path.slice(0, -1 - sanitizePathSegment(extension).length)}_files` : null,
-    file_metadata: { ...knownOrigin(facts), created_from_basename: content?.createdFrom ?? null },
+    file_metadata: { ...knownOrigin(facts, sourceNode), created_from_basename: content?.createdFrom ?? null },
     ...(indexes.length > 0 && { metadata_files: Object.fromEntries(indexes) }),
     exported: true,
   };
 }
 
 /** Returns a dataset's checksums and source URL in Galaxy's archive format. */
-function knownOrigin(facts: ComputedDatasetState): { hashes: JsonObject[]; sources: JsonObject[] } {
+function knownOrigin(
+  facts: ComputedDatasetState,
+  sourceNode: string | undefined,
+): { hashes: JsonObject[]; sources: JsonObject[] } {
   const uri = facts.content?.origin?.uri;
   const deferred = facts.content?.deferred;
   const transform = [
@@ -282,6 +298,7 @@ function knownOrigin(facts: ComputedDatasetState): { hashes: JsonObject[]; sourc
             {
               model_class: 'DatasetSource',
               source_uri: uri,
+              ...(sourceNode && { source_node: sourceNode }),
               extra_files_path: null,
               requested_transform: transform,
               transform: null,

@@ -257,13 +257,19 @@ function knownOrigin(
     autoDecompress: false,
   };
   const isDeferred = mayDefer && state === 'discarded' && uri !== undefined && files.length === 0;
+  const place = source?.source_node ? { sourceNode: source.source_node } : {};
   return {
     ...(declared?.created_from_basename ? { createdFrom: declared.created_from_basename.slice(0, 1024) } : {}),
     ...(uri || hashes.length > 0
-      ? { origin: { ...(uri ? { uri } : {}), ...(hashes.length > 0 ? { hashes: hashes.slice(0, 10) } : {}) } }
+      ? {
+          origin: {
+            ...(uri ? { uri, ...(!isDeferred && place) } : {}),
+            ...(hashes.length > 0 ? { hashes: hashes.slice(0, 10) } : {}),
+          },
+        }
       : {}),
     ...(isDeferred
-      ? { state: 'ok' as const, deferred: { extension: (extension || 'auto').slice(0, 255), ...transforms } }
+      ? { state: 'ok' as const, deferred: { extension: (extension || 'auto').slice(0, 255), ...transforms, ...place } }
       : {}),
   };
 }

@@ -10,6 +10,7 @@ import {
   type OfferedFileSource,
   toUnavailableSource,
 } from '../../data/file-sources/file-sources.js';
+import type { BareUriPlace } from '../../data/file-sources/institution-uris.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
@@ -40,7 +41,7 @@ export interface JobRouterDeps {
   /** The names of an account's roles and groups at this node. Programs written against 0.2.0 omit this. */
   belongsTo: (account: string, use?: 'routing') => { roles: string[]; groups: string[]; isAdmin?: boolean };
   /** Programs written against earlier releases omit it, and pass the sources in the limits. */
-  fileSourceCatalog: Pick<FileSourceCatalog, 'sourcesFor'> | undefined;
+  fileSourceCatalog: Pick<FileSourceCatalog, 'sourcesFor' | 'places'> | undefined;
   /** Whether a PeerId is that of this node, or of another node of its institution. */
   isInstitutionNode: ((peer: string) => boolean) | undefined;
   executor: { slots(): number };
@@ -183,20 +184,30 @@ export class JobRouter {
     const account = job.library?.uploader ?? view.account;
     if (!catalog)
       return filterAllowedFileSources(this.options.limits.fileSources ?? [], belongsTo?.(account) ?? { groups: [] });
-    const sources = await catalog.sourcesFor(account, listSourceUris(items));
-    if (
-      items.some(({ sourceNode }) => sourceNode !== undefined && this.deps.isInstitutionNode?.(sourceNode) === false)
-    ) {
-      const problem =
-        "the dataset was deferred at another institution's server, where that name may mean other files. Import the file again";
-      return sources.map((source) => toUnavailableSource(source, problem));
-    }
+    const deferred = Object.values(job.outputs).flatMap((id) => view.get('dataset', id)?.derivedFrom ?? []);
+    const sources = await catalog.sourcesFor(
+      account,
+      listSourceUris(items),
+      this.findRecordedPlace(view, items, deferred),
+    );
     // A deferred dataset may be a copy of another user's, or come from an archive.
-    const isDeferred = Object.values(job.outputs).some((id) => view.get('dataset', id)?.derivedFrom !== undefined);
     const problem = 'it has other files for each user, so a deferred dataset cannot name one. Import the file itself';
     return sources.map((source) =>
-      isDeferred && hasPersonalUris(source) ? toUnavailableSource(source, problem) : source,
+      deferred.length > 0 && hasPersonalUris(source) ? toUnavailableSource(source, problem) : source,
     );
+  }
+
+  /** Where the bare URIs of an upload were chosen, if that is known. `deferred` has the datasets that it downloads. */
+  private findRecordedPlace(
+    view: AccountView,
+    items: readonly SpooledUploadItem[],
+    deferred: readonly string[],
+  ): BareUriPlace | undefined {
+    const { fileSourceCatalog: catalog, isInstitutionNode } = this.deps;
+    const isForeign = (node: string | undefined) => node !== undefined && isInstitutionNode?.(node) === false;
+    const recorded = [...new Set(items.flatMap(({ sourceNode }) => sourceNode ?? []))];
+    if (recorded.length > 0) return recorded.some(isForeign) ? 'elsewhere' : 'here';
+    return deferred.some((id) => isForeign(catalog?.places?.findOriginalNode(view, id))) ? 'elsewhere' : undefined;
   }
 
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {

@@ -5,7 +5,8 @@ import type { PlannedUploadItem, PlannedUploadSource } from './planned-item.js';
 
 const URL_USER = /:\/\/[^\s/?#]*@/;
 const SECRET_PARAMETER = /[?&;][^=&;]*(?:sig|token|key|secret|pass|pwd|auth|cred|sess|code|ticket|access(?!ion))/i;
-/** Longer than the accessions of sequence databases. */
+/** The start of a value such as `GCF_000001405_GRCh38` or `ENSMUSG00000017167`. What follows it may still be a token. */
+const ACCESSION = /(?<=[=,])(?:[A-Z]{2}_)?[A-Z]{1,7}_?\d{5,11}(?![A-Za-z\d])/g;
 const TOKEN_LIKE_VALUE = /[\w%+/-]{16}/;
 /** A dataset's name is never longer, and the patterns above are not linear. */
 const QUERY_CHARS_MAX = 1024;
@@ -21,7 +22,7 @@ export function removeSourceSecrets(name: string, source: PlannedUploadSource): 
     query.length > QUERY_CHARS_MAX ||
     URL_USER.test(name) ||
     SECRET_PARAMETER.test(query) ||
-    TOKEN_LIKE_VALUE.test(query);
+    TOKEN_LIKE_VALUE.test(query.replace(ACCESSION, ''));
   return hasSecret ? removeUrlSecrets(at > 0 ? name.slice(0, at) : name) : name;
 }
 

@@ -7,6 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import { awaitQuietPeriod } from '../../data/file-sources/arriving-files.js';
 import { formatFileSourceUri, type OfferedFileSource } from '../../data/file-sources/file-sources.js';
+import { toBareUri } from '../../data/file-sources/institution-uris.js';
 import { getSizeAndMtime, parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import { openFileInFolderSource, requireUnchangedFile } from '../../data/file-sources/source-folder.js';
 import { computeFileChecksum } from '../../formats/archives/archive.js';
@@ -44,7 +45,8 @@ export async function linkFileAsDataset(
   const { output, link, remote } = item;
   if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');
   const place = parseLinkableUri(sources, remote.url);
-  const uri = formatFileSourceUri(place.source, place.path);
+  // A link names its node, which alone reads it.
+  const uri = toBareUri(formatFileSourceUri(place.source, place.path));
   if (getJsonByteLength(uri) > LINK_BYTES_MAX)
     throw fileSourceErrors('not-linked', { uri, reason: 'its path is too long' });
   const { file, stat, real } = await openFileInFolderSource(place);

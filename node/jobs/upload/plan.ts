@@ -7,10 +7,11 @@ import { DATASET_SOURCE_URI_CHARS_MAX, getUrlIfSafeToStore } from '../../data/da
 import {
   hasPersonalUris,
   isFileSourceUri,
-  isInstitutionUri,
+  listSourceUris,
   type OfferedFileSource,
   parseFileSourceUri,
 } from '../../data/file-sources/file-sources.js';
+import { isBareUri } from '../../data/file-sources/institution-uris.js';
 import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -75,9 +76,8 @@ export async function resolveUpload(
       extension: extensions[index] as string,
       source,
       ...(isDeferred[index] ? { isDeferred: true } : {}),
-      ...(isDeferred[index] &&
-        source.kind === 'url' &&
-        isInstitutionUri(source.url) && { sourceNode: identity.peerId }),
+      // The job may start at another home, or long after it was deferred.
+      ...(listSourceUris([one]).some(isBareUri) && { sourceNode: identity.peerId }),
       // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
       ...(name ? { createdFrom: removeSourceSecrets(item.createdFrom ?? (own || name), item.source) } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),

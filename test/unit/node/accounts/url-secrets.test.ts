@@ -125,6 +125,15 @@ describe('recognising secrets', () => {
     expect(planLegacyUpload({ 'files_0|url_paste': url }, () => false)).toMatchObject([{ name: url }]);
   });
 
+  it('names pasted URLs with the queries that select data, and without those that may hold a token', () => {
+    const site = 'https://example.org/get';
+    const kept = ['?db=nuccore&id=NC_001416', '?db=nuccore&id=NC_001422', '?accession=GCF_000001405_GRCh38'];
+    const cut = ['?id=NC_001416&api_key=x', '?id=NC_001416_0123456789abcdef', `?${'a=1&'.repeat(300)}sig=x`];
+    const pasted = [...kept, ...cut].map((query) => site + query).join('\n');
+    const names = planLegacyUpload({ 'files_0|url_paste': pasted }, () => false).map(({ name }) => name);
+    expect(names).toEqual([...kept, ' (4)', ' (5)', ''].map((ending) => site + ending));
+  });
+
   it('keeps them out of names and messages', async () => {
     const pasted = SIGNED.replace('//', '//ada:TOPSECRET@');
     const [item] = planLegacyUpload({ 'files_0|url_paste': pasted }, () => false);

@@ -134,7 +134,7 @@ it.each([
   const view = await core.log.view(ana.account);
   const facts = (one: string) => datasets.get(view, one);
   const omissions = new ArchiveOmissions({ ignoresErrors: false });
-  const options = { includeFiles: true, includeDeleted: false, includeHidden: false, omissions };
+  const options = { includeFiles: true, includeDeleted: false, includeHidden: false, omissions, places: undefined };
   Array.from(
     buildHistoryArchiveMembers(
       view,

@@ -130,3 +130,16 @@ it('uploads a folder as a nested collection, and allows server paths only for ad
   expect((await fetch(admin, { ...byPath, path: join(root, 'private') })).status).toBeGreaterThanOrEqual(400);
   expect((await fetch(ana, { ...nested, src: 'server_dir', server_dir: 'runs/none' })).status).toBe(404);
 });
+
+it.each(['gxftp', 'gximport', 'gxuserimport', 'gxuserfiles'])(
+  'stores a pasted list of %s:// names as text, since no source serves them',
+  async (scheme) => {
+    const paste = (text: string) =>
+      ana.post('/api/tools', { tool_id: 'upload1', inputs: { 'files_0|url_paste': text } });
+    const text = `${scheme}://a.txt\n${scheme}://b.txt\n`;
+    expect((await paste(text)).status).toBe(200);
+    expect(api.jobs.fetched.at(-1)?.items).toMatchObject([{ source: { kind: 'text', text } }]);
+    // In a list of files to import, such a line is not skipped.
+    expect((await paste(`gxfiles://runs/a.fasta\n${text}`)).status).toBeGreaterThanOrEqual(400);
+  },
+);

@@ -33,7 +33,9 @@ async function buildOne(entry: string) {
 
 async function openCatalog(text: string, user: { roles?: string[]; groups?: string[]; isAdmin?: boolean }) {
   const membershipsOf = () => ({ roles: [], groups: [], isAdmin: false, ...user });
-  return Object.assign(new FileSourceCatalog({ membershipsOf }, { sources: [] }), { conf: await load(text) });
+  return Object.assign(new FileSourceCatalog({ membershipsOf, places: undefined }, { sources: [] }), {
+    conf: await load(text),
+  });
 }
 
 it.each([
@@ -265,4 +267,12 @@ it("translates Google Drive and OneDrive into rclone's settings", async () => {
   ).toMatchObject({
     ...{ root: 'A/B', connection: { options: { type: 'onedrive', token, drive_id: 'd', drive_type: 'business' } } },
   });
+});
+
+it('reads the first of several YAML documents, and warns of the others', async () => {
+  const { sources, problems } = await load(
+    '- {id: a, type: posix, root: /srv/a}\n---\n- {id: b, type: posix, root: /srv/b}',
+  );
+  expect(sources.map(({ identity }) => identity.id)).toEqual(['a']);
+  expect(problems).toMatchObject([{ line: 2, message: expect.stringContaining('is ignored') }]);
 });

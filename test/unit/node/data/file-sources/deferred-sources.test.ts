@@ -1,5 +1,6 @@
 /** Tests that a deferred file is not fetched from another institution's source with the same id. */
 import { expect, it } from 'vitest';
+import { FileSourceCatalog } from '../../../../../node/data/file-sources/catalog.js';
 import { parseFileSourceUri } from '../../../../../node/data/file-sources/file-sources.js';
 import { JobRouter, type JobRouterOptions } from '../../../../../node/jobs/dispatch/router.js';
 import type { UploadJobFileSpec } from '../../../../../node/jobs/run-spec.js';
@@ -11,7 +12,10 @@ const URI = 'gxfiles://runs/a.txt';
 const router = new JobRouter(
   {
     belongsTo: () => ({ roles: [], groups: [] }),
-    fileSourceCatalog: { sourcesFor: async () => [{ id: 'runs', label: 'Runs', doc: '', folder: '/srv/runs' }] },
+    fileSourceCatalog: new FileSourceCatalog(
+      { membershipsOf: () => ({ roles: [], groups: [], isAdmin: false }), places: undefined },
+      { sources: [{ id: 'runs', label: 'Runs', doc: '', folder: '/srv/runs' }] },
+    ),
     isInstitutionNode: (peer) => peer === 'sibling',
     executor: { slots: () => 1 },
   },

@@ -38,7 +38,7 @@ async function openCatalog(folderName = '$user.username', text = '') {
     ...{ clock: systemClock, logger: silentLogger },
   });
   const membershipsOf = () => ({ roles: [], groups: [], isAdmin: false });
-  const catalog = new FileSourceCatalog({ membershipsOf, personal }, { sources: [] });
+  const catalog = new FileSourceCatalog({ membershipsOf, personal, places: undefined }, { sources: [] });
   const base = join(root, 'incoming');
   const fixed = { takenIds: [], ownPaths: [], unprovenNames: [], environment: {} };
   catalog.conf = await loadFileSourceConf(
