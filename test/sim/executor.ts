@@ -88,6 +88,8 @@ export class SimExecutor implements JobExecutor {
     const { folder, work } = spec;
     mkdirSync(getJobRunFolderPaths(folder).outputs, { recursive: true });
     if (work.kind === 'fetch') {
+      if (work.items.some(({ remote }) => remote))
+        mkdirSync(getJobRunFolderPaths(folder).temporary, { recursive: true });
       const deps = { datatypes, clock: this.deps.clock, indexed: async <T>(result: T) => result, tell: () => {} };
       return runUploadJob(deps, spec, work, new AbortController().signal);
     }

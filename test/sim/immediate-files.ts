@@ -48,6 +48,11 @@ export function installSynchronousFileIo(): () => void {
   };
   functions.statfsSync = () => diskStats;
   promises.statfs = async () => diskStats;
+  // The project only iterates over a folder.
+  promises.opendir = async (path: PathLike) => fs.readdirSync(path, { withFileTypes: true });
+  const writeWhole = promises.writeFile as (...args: unknown[]) => unknown;
+  promises.writeFile = async (path: unknown, data: AsyncIterable<Uint8Array>, options: unknown) =>
+    writeWhole(path, data[Symbol.asyncIterator] === undefined ? data : await concatenate(data), options);
   promises.open = (async (path: PathLike, flags?: string | number, mode?: number) =>
     new Handle(fs.openSync(path, flags ?? 'r', mode))) as unknown as Call;
   syncBuiltinESMExports();
@@ -60,6 +65,12 @@ export function installSynchronousFileIo(): () => void {
     }
     syncBuiltinESMExports();
   };
+}
+
+async function concatenate(stream: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of stream) chunks.push(Buffer.from(chunk));
+  return Buffer.concat(chunks);
 }
 
 /** A synchronous implementation of the `FileHandle` methods that the project uses. */

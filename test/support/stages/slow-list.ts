@@ -16,6 +16,7 @@ export const SLOW_INTEGRATION_FILES = [
   // Long scenarios and sweeps.
   'sim/rights',
   'sim/courses',
+  'sim/same-id-sources',
   'sim/proxy-lapse',
   'sim/standby',
   'sim/task-failures',

@@ -1,0 +1,197 @@
+/** A stored URI of a file source resolves at one institution, although every institution has a source with its id. */
+import { copyFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { SimRandom } from '../../sim/random.js';
+import { SimResearcher } from '../../sim/researcher.js';
+import { SAME_ID_ROUTES, SameIdSources, STORED_URI_USES, type StoredUri } from '../../sim/same-id-sources.js';
+import { requireSuccessBody, SimHttpServers } from '../../sim/web.js';
+import { SimCluster } from '../../sim/world.js';
+
+const TRANSFER_MS = 10_000;
+const SAMPLE = 'gxfiles://results/sample.txt';
+
+interface Stage {
+  world: SimCluster;
+  scene: SimScenarioDriver;
+  sources: SameIdSources;
+  signUp(name: string, node: string): Promise<SimResearcher>;
+  /** Sends a request that must succeed, and allows time for its work. */
+  send<T = { id: string }>(user: SimResearcher, method: string, path: string, body?: object): Promise<T>;
+  folderOf(institution: string): string;
+}
+
+/** The third node, Lyon, belongs to Uppsala. Returns the digest of the trace. */
+async function play({ nodes, routes }: { nodes: number; routes?: RegExp }, script: (stage: Stage) => Promise<void>) {
+  const world = await SimCluster.create({ seed: 'one place', nodes, setups: { Lyon: { institution: 'Uppsala' } } });
+  try {
+    const web = new SimHttpServers(world, { ...(routes && { routes }), hasGateway: false });
+    const scene = new SimScenarioDriver(world, web);
+    const sources = new SameIdSources(world, new SimRandom('sources'));
+    for (const { options, name } of world.nodes)
+      options['uploads.userFolder'] = join(world.folder, `incoming-${name}`, `\${user.id}`);
+    await world.found();
+    await world.pass(5000);
+    await script({
+      ...{ world, scene, sources },
+      folderOf: (institution) => join(world.folder, 'sources', institution),
+      async signUp(name, node) {
+        const user = new SimResearcher(name, world, web, new SimRandom(name));
+        user.place = scene.node(node).place;
+        await world.until(user.getReady(scene.node(node)));
+        return user;
+      },
+      async send(user, method, path, body) {
+        const response = await world.until(user.call(method, path, body));
+        await world.pass(method === 'GET' ? 0 : TRANSFER_MS);
+        return requireSuccessBody(response);
+      },
+    });
+    return world.trace.digest();
+  } finally {
+    await world.end();
+  }
+}
+
+async function moveAround({ world, scene, sources, signUp }: Stage) {
+  const [uppsala, freiburg, sibling] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+  const [ada, lea] = [await signUp('ada', 'Uppsala'), await signUp('lea', 'Uppsala')];
+  await world.until(uppsala.command('user-local-only', { login: 'lea', localOnly: true }));
+  lea.isLocalOnly = true;
+  /** Uses a URI in each of the four ways, and returns how many transfers succeeded. */
+  const useAll = async (user: SimResearcher, stored: StoredUri) => {
+    const count = async () =>
+      sources.listExports(stored.institution).length + (await world.until(sources.listImports(user))).length;
+    await world.until(user.comeBack());
+    const before = await count();
+    for (const how of STORED_URI_USES) await world.until(sources.use(user, stored, how));
+    await world.pass(TRANSFER_MS);
+    await world.until(sources.check(user));
+    return (await count()) - before;
+  };
+  const [own, local] = [await world.until(sources.store(ada)), await world.until(sources.store(lea))];
+  await world.pass(TRANSFER_MS);
+  expect([own.root, await useAll(ada, own)]).toEqual(['gxfiles://results', 4]);
+
+  await scene.drain(uppsala);
+  await scene.rehome(ada, sibling);
+  expect([await useAll(ada, own), await useAll(lea, local)]).toEqual([4, 4]);
+
+  // The crash leaves an import unfinished, which the next home finds.
+  sibling.runMs = 600_000;
+  await world.until(sources.use(ada, own, 'import'));
+  await world.pass(TRANSFER_MS);
+  sibling.kill();
+  sibling.runMs = undefined;
+  await world.pass(120_000);
+  expect(await useAll(ada, own)).toBe(0);
+  expect(scene.homeOf(ada)).toBe(freiburg);
+  const hosted = await world.until(sources.store(ada));
+  await world.pass(TRANSFER_MS);
+  expect(await useAll(ada, hosted)).toBe(4);
+  expect(await world.until(sources.use(ada, own, 'import'))).toMatchObject({
+    status: 409,
+    body: { err_msg: expect.stringContaining(`use ${hosted.root}/sample.txt`) },
+  });
+
+  await scene.restart(sibling);
+  await world.pass(30_000);
+  await scene.rehome(ada, sibling);
+  await world.pass(TRANSFER_MS);
+  expect([await useAll(ada, hosted), await useAll(ada, own), await useAll(lea, local)]).toEqual([0, 4, 4]);
+  await world.until(sources.act(ada));
+}
+
+it('keeps its meaning through a drain, a crash and the return, with the same trace in every run', async () => {
+  const run = () => play({ nodes: 3, routes: SAME_ID_ROUTES }, moveAround);
+  expect(await run()).toBe(await run());
+});
+
+it("keeps its meaning in another user's copy of a history, a workflow or an archive", () =>
+  play({ nodes: 2 }, async ({ world, sources, signUp, send, folderOf }) => {
+    const ada = await signUp('ada', 'Uppsala');
+    const { history } = await world.until(sources.store(ada));
+    const reference = { type: 'data', default: { class: 'File', location: SAMPLE } };
+    const workflow = { class: 'GalaxyWorkflow', label: 'preset', inputs: { reference }, steps: {} };
+    const { id: shared } = await send(ada, 'POST', '/api/workflows', { workflow, publish: true });
+    const { id: run } = await send(ada, 'POST', `/api/workflows/${shared}/invocations`, {});
+    await send(ada, 'PUT', `/api/histories/${history}/publish`);
+    for (const [item, name] of [
+      [`histories/${history}`, 'history.tar'],
+      [`invocations/${run}`, 'run.tar'],
+    ] as const) {
+      const body = { target_uri: `gxfiles://results/${name}`, model_store_format: 'tar' };
+      await send(ada, 'POST', `/api/${item}/write_store`, body);
+      copyFileSync(join(folderOf('Uppsala'), name), join(folderOf('Freiburg'), name));
+    }
+    const fromArchive = (name: string) => ({
+      store_content_uri: `gxfiles://results/${name}`,
+      model_store_format: 'tar',
+    });
+
+    for (const [user, imports, status] of [
+      [await signUp('colleague', 'Uppsala'), 2, 200],
+      [await signUp('stranger', 'Freiburg'), 0, 409],
+    ] as const) {
+      const copy = await send(user, 'POST', '/api/histories', { history_id: history });
+      const imported = await send(user, 'POST', '/api/histories/from_store', fromArchive('history.tar'));
+      for (const { id } of [copy, imported]) {
+        const [dataset] = await send<[{ id: string }]>(user, 'GET', `/api/histories/${id}/contents`);
+        await send(user, 'POST', `/api/histories/${id}/materialize`, { source: 'hda', content: dataset.id });
+      }
+      expect(await world.until(sources.listImports(user))).toHaveLength(imports);
+
+      const body = { ...fromArchive('run.tar'), history_id: copy.id };
+      const [archived] = await send<[{ workflow_id: string }]>(user, 'POST', '/api/invocations/from_store', body);
+      const file = await send(user, 'GET', `/api/workflows/${shared}/download`);
+      const uploaded = await send(user, 'POST', '/api/workflows', { workflow: file });
+      const copied = await send(user, 'POST', '/api/workflows', { shared_workflow_id: shared });
+      for (const id of [shared, uploaded.id, copied.id, archived.workflow_id]) {
+        const request = { instance: id === archived.workflow_id };
+        expect(await world.until(user.call('POST', `/api/workflows/${id}/invocations`, request))).toMatchObject({
+          status,
+        });
+      }
+    }
+  }));
+
+it("lets a guest browse, link and archive in her host's source, and use her folder there", () =>
+  play({ nodes: 2 }, async ({ world, scene, sources, signUp, send }) => {
+    const ada = await signUp('ada', 'Uppsala');
+    await scene.rehome(ada, scene.node('Freiburg'));
+    const { root, history } = await world.until(sources.store(ada));
+    const list = (target: string) => send<[{ uri: string }]>(ada, 'GET', `/api/remote_files?target=${target}`);
+    const read = async (path: string, body: object) => {
+      const { outputs } = await send<{ outputs: [{ id: string }] }>(ada, 'POST', path, {
+        history_id: history,
+        ...body,
+      });
+      return (await scene.result(ada, outputs[0].id)).text;
+    };
+    const fetch = (element: object) =>
+      read('/api/tools/fetch', { targets: [{ destination: { type: 'hdas' }, elements: [element] }] });
+    const [sample] = await list(root);
+    expect(await fetch({ src: 'url', url: sample.uri, link_data_only: true })).toBe('meant-for-Freiburg\n');
+    for (const bare of ['gxfiles://results', 'gxftp://']) await expect(list(bare)).rejects.toThrow(/409.*~freiburg-/);
+    await expect(fetch({ src: 'server_dir', server_dir: 'results/sample.txt' })).rejects.toThrow(sample.uri);
+
+    writeFileSync(join(world.folder, 'incoming-Freiburg', `${ada.account}`, 'a.txt'), 'hers\n');
+    const [own] = await list('ftpdir');
+    expect(await fetch({ src: 'url', url: own.uri })).toBe('hers\n');
+    expect(await fetch({ src: 'ftp_import', ftp_path: 'a.txt' })).toBe('hers\n');
+    expect(await read('/api/tools', { tool_id: 'upload1', inputs: { 'files_0|ftp_files': 'a.txt' } })).toBe('hers\n');
+    // Her own institution may serve this scheme, so the list must not be stored as text.
+    const pasted = { tool_id: 'upload1', inputs: { 'files_0|url_paste': 'gximport://a.txt' } };
+    await expect(read('/api/tools', pasted)).rejects.toThrow('404');
+
+    const { uri } = await send<{ uri: string }>(ada, 'POST', '/api/remote_files', { target: root, name: 'old' });
+    const { id } = await send(ada, 'POST', '/api/histories', { name: 'finished' });
+    const target = { target_uri: `${uri}/h.tar`, model_store_format: 'tar' };
+    const task = await send(ada, 'POST', `/api/histories/${id}/write_store`, target);
+    const archiving = { archive_export_id: task.id, purge_history: true };
+    expect(await send(ada, 'POST', `/api/histories/${id}/archive`, archiving)).toMatchObject({
+      purged: true,
+      export_record_data: { target_uri: `${root}/old/h.tar` },
+    });
+  }));
