@@ -70,10 +70,12 @@ async function startStuckExports(name: string) {
     held.add(response.on('close', () => held.delete(response)));
     return true;
   };
+  // At another institution, the URI must name it.
+  const [lab] = await ada.api<[{ uri_root: string }]>('/api/remote_files/plugins');
   const { id: source } = await post('/api/histories', { name, history_id: history });
-  const sent = { target_uri: `gxfiles://lab/${name}/h.tar`, model_store_format: 'tar' };
+  const sent = { target_uri: `${lab.uri_root}/${name}/h.tar`, model_store_format: 'tar' };
   const { id: task } = await post(`/api/histories/${source}/write_store`, sent);
-  const inputs = { 'export_type|infiles': [reads], d_uri: `gxfiles://lab/${name}` };
+  const inputs = { 'export_type|infiles': [reads], d_uri: `${lab.uri_root}/${name}` };
   const { outputs, jobs } = await ada.runTool(history, 'export_remote', inputs);
   await eventually('both exports are writing', () => held.size === 2);
   front.fault = undefined;
