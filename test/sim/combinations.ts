@@ -13,10 +13,12 @@ import { FILE_INVARIANT_CHECKS } from './file-checks.js';
 import { returnLate } from './incidents/absence.js';
 import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
 import type { Incident, IncidentScene } from './incidents/incident.js';
+import { useUriElsewhere } from './incidents/moved-uri.js';
 import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import { SimRandom } from './random.js';
 import { SimResearcher } from './researcher.js';
+import { SAME_ID_ROUTES, SameIdSources } from './same-id-sources.js';
 import { COMMON_OPTIONS, type SimulationOptions, type SimulationReport } from './simulation.js';
 import { CoordinatorPair } from './standby/pair.js';
 import { requireSuccessBody, SimHttpServers } from './web.js';
@@ -38,6 +40,7 @@ const INCIDENTS = {
   'dead disks': abandonDisks({ isLocalOnly: false }),
   "a sibling's dead disks": abandonDisks({ isLocalOnly: true }),
   'refusing disks': refuseFiles,
+  'moved URI': useUriElsewhere,
   'weeks away': returnLate({ hasExpired: false }),
   'months away': returnLate({ hasExpired: true }),
 } satisfies Record<string, Incident>;
@@ -88,6 +91,7 @@ class CombinationRun implements IncidentScene {
   /** The time for which all machines were off. */
   offMs = 0;
   readonly web: SimHttpServers;
+  readonly sources: SameIdSources;
   private readonly pair: CoordinatorPair;
   private readonly users = new Set<SimResearcher>();
   private signUps = 0;
@@ -96,7 +100,11 @@ class CombinationRun implements IncidentScene {
     readonly world: SimCluster,
     readonly chance: SimRandom,
   ) {
-    this.web = new SimHttpServers(world, { routes: ROUTES, hasGateway: false });
+    this.web = new SimHttpServers(world, {
+      routes: new RegExp(`${ROUTES.source}|${SAME_ID_ROUTES.source}`),
+      hasGateway: false,
+    });
+    this.sources = new SameIdSources(world, chance);
     this.pair = new CoordinatorPair(world);
   }
 
@@ -293,6 +301,7 @@ class CombinationRun implements IncidentScene {
     await world.pass(45_000);
     for (const check of [...FILE_INVARIANT_CHECKS, checkNoDataLost])
       for (const user of users) await served(user, check(world, user));
+    for (const user of users) await served(user, this.sources.check(user));
     world.trace.step('all invariants were checked');
   }
 

@@ -2,6 +2,7 @@
 import type { NodeMachine } from '../node-machine.js';
 import type { SimRandom } from '../random.js';
 import type { SimResearcher } from '../researcher.js';
+import type { SameIdSources } from '../same-id-sources.js';
 import type { SimHttpServers } from '../web.js';
 import type { SimCluster } from '../world.js';
 
@@ -9,6 +10,7 @@ export interface IncidentScene {
   readonly world: SimCluster;
   readonly chance: SimRandom;
   readonly web: SimHttpServers;
+  readonly sources: SameIdSources;
   signUp(node: NodeMachine): Promise<SimResearcher | undefined>;
   setLocalOnly(user: SimResearcher, localOnly: boolean): Promise<void>;
   erase(user: SimResearcher, at: NodeMachine): Promise<void>;

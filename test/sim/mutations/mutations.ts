@@ -214,6 +214,14 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     edits: [['protocol/blobs/write-refusal.ts', 'this.reason = reason;', '']],
   },
   {
+    name: 'same-id',
+    incident: 'moved URI',
+    breaks: 'a name means one place',
+    edits: [
+      ['node/data/file-sources/source-places.ts', "this.isGuest(account) ? 'own institution' : 'here'", "'here'"],
+    ],
+  },
+  {
     name: 'clock-jump',
     test: {
       file: 'test/unit/protocol/runtime/p2p/long-run.test.ts',
