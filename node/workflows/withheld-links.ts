@@ -3,11 +3,9 @@
  * data is often selected by one. The whole link is replaced: without its secret, it could deliver another file. Pure.
  */
 import type { JsonValue } from '../../protocol/account/entry.js';
-import { listSelectedTexts, mapSelectedTexts } from '../../protocol/account/url-secrets.js';
+import { listSelectedTexts, mapSelectedTexts, WITHHELD_LINK_MARK } from '../../protocol/account/url-secrets.js';
 import { mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
 
-/** Replaces a link's scheme, so that no version can download it. */
-const MARK = 'withheld-link:';
 const LINK = /\b(?:https?|s?ftps?|s3|zip):\/\/[^\s'"<>]+/gi;
 const LOGIN = /:\/\/(?!(?:anonymous|ftp)[:@])[^/?#]+@/i;
 const PARAMETER = /[?&;#]([\w.-]{1,100})=([\w+/=.~:-]{4,})/g;
@@ -29,12 +27,13 @@ function hasCredential(link: string): boolean {
 }
 
 function toWithheldLink(link: string): string {
-  return MARK + (/^\w+:\/\/(?:[^/?#]*@)?([\w.~:/-]*)/.exec(link)?.[1] ?? '');
+  return WITHHELD_LINK_MARK + (/^\w+:\/\/(?:[^/?#]*@)?([\w.~:/-]*)/.exec(link)?.[1] ?? '');
 }
 
 function withholdLinks<T>(value: T): T {
   return mapSelectedTexts(value, true, (text, isRequest) => {
-    if (isRequest && !text.startsWith(MARK)) return /^(?:https?|ftp):/i.test(text) ? toWithheldLink(text) : MARK;
+    if (isRequest && !text.startsWith(WITHHELD_LINK_MARK))
+      return /^(?:https?|ftp):/i.test(text) ? toWithheldLink(text) : WITHHELD_LINK_MARK;
     return text.includes('://')
       ? text.replace(LINK, (link) => (hasCredential(link) ? toWithheldLink(link) : link))
       : text;
@@ -52,8 +51,8 @@ export function withholdWorkflowLinks(definition: WorkflowDefinition): WorkflowD
 
 /** Returns the host and path of the first withheld link in a value, if it has one. */
 export function findWithheldLink(value: JsonValue | undefined): string | undefined {
-  const places = listSelectedTexts(value, true, (text) => text.includes(MARK)).map((text) =>
-    text.slice(text.indexOf(MARK) + MARK.length).replace(/[^\w.~:/-].*/s, ''),
+  const places = listSelectedTexts(value, true, (text) => text.includes(WITHHELD_LINK_MARK)).map((text) =>
+    text.slice(text.indexOf(WITHHELD_LINK_MARK) + WITHHELD_LINK_MARK.length).replace(/[^\w.~:/-].*/s, ''),
   );
   return places.length === 0 ? undefined : (places.find((place) => place !== '') ?? 'a site').slice(0, 200);
 }

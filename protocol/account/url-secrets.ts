@@ -11,6 +11,8 @@ const URL_USER = /:\/\/[^\s/?#]*(?:@|__at__)/;
 /** A whole query that data repositories add to public links. */
 const PUBLIC_QUERY = /\?(?:download|dl|raw)=(?:1|true)(?![^\s'"])/g;
 const PLACEHOLDER = /^sealed:([0-9a-f]{16})\//;
+/** Replaces the scheme of a link that is withheld, so that no version can download it. */
+export const WITHHELD_LINK_MARK = 'withheld-link:';
 
 /** Whether the text has a URL with a password or a query. Any query may be a signature. */
 export function hasUrlSecret(text: string): boolean {

@@ -4,8 +4,11 @@ import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/acc
 import { WORKFLOW_DEFINITION_PART_CHARS } from '../../../protocol/account/kinds/workflow.js';
 import {
   getPlaceholderSecretId,
+  isClearSecret,
+  listSelectedTexts,
   mapSelectedTexts,
   type SecretTextMapper,
+  WITHHELD_LINK_MARK,
 } from '../../../protocol/account/url-secrets.js';
 
 /** Matches a default file in a workflow's JSON, or in a step's state, which is JSON within it. */
@@ -44,11 +47,21 @@ export function sealWorkflowDefaults(
   });
 }
 
+/**
+ * Also opens a version without `hasSecrets`, because 0.3.0 saves placeholders without that mark. `open` knows only the
+ * secrets of the version's own account.
+ */
 export function openWorkflowDefaults(record: JsonObject, open: SecretTextMapper): JsonObject {
   const { hasSecrets, ...rest } = record;
   const parts = (record.definition ?? []) as string[];
-  if (!hasSecrets || parts.length < Number(record.parts)) return record;
-  return { ...rest, parts: 1, definition: [mapDefinition(parts, open)] };
+  if (parts.length === 0 || parts.length < Number(record.parts)) return record;
+  try {
+    const opened = mapDefinition(parts, open);
+    return hasSecrets || opened !== parts.join('') ? { ...rest, parts: 1, definition: [opened] } : record;
+  } catch {
+    // A damaged definition fails when it is loaded, and must not keep the other versions from being listed.
+    return record;
+  }
 }
 
 function buildVersionDrafts(revised: JsonObject, definition: string): DraftLogEntry[] {
@@ -77,13 +90,25 @@ function mapDefinition(parts: readonly string[], map: SecretTextMapper): string 
 
 function mapDefaultFiles(value: JsonValue, map: SecretTextMapper): JsonValue {
   if (typeof value !== 'object' || value === null) return value;
-  if (!Array.isArray(value) && value.class === 'File') return mapSelectedTexts(value, true, map);
+  if (!Array.isArray(value) && value.class === 'File') return mapSelectedTexts(withholdMovedSecrets(value), true, map);
   const entries = Object.entries(value);
   const mapped = entries.map(([name, inner]) =>
     name === 'tool_state' && typeof inner === 'string' ? mapStepState(inner, map) : mapDefaultFiles(inner, map),
   );
   if (mapped.every((inner, index) => inner === entries[index]?.[1])) return value;
   return Array.isArray(value) ? mapped : Object.fromEntries(entries.map(([name], at) => [name, mapped[at] ?? null]));
+}
+
+/**
+ * A request is sealed as a whole. Placeholders beside a clear URL were therefore put there later, perhaps by the author
+ * of an imported workflow, and opening them would send the owner's headers to another site.
+ */
+function withholdMovedSecrets(file: JsonObject): JsonObject {
+  const clear = listSelectedTexts(file, true, (text, isRequest) => isRequest && isClearSecret(text, isRequest));
+  if (clear.length === 0) return file;
+  return mapSelectedTexts(file, true, (text, isRequest) =>
+    isRequest && getPlaceholderSecretId(text) ? WITHHELD_LINK_MARK : text,
+  );
 }
 
 function mapStepState(json: string, map: SecretTextMapper): string {

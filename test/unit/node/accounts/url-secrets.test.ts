@@ -248,6 +248,42 @@ describe('sealing', () => {
     expect(loadWorkflowDefinition(view, VERSION).steps[0]?.state.default).toEqual({ class: 'File', location: SIGNED });
   });
 
+  describe('a workflow that 0.3.0 saved with a placeholder', () => {
+    const buildVersion = (version: string, file: object) => {
+      const tool_state = JSON.stringify({ default: { class: 'File', ...file } });
+      const definition = parseGaWorkflow({ name: 'w', steps: { 0: { id: 0, type: 'data_input', tool_state } } });
+      return buildWorkflowVersionDrafts({ id: version, workflow: id(8), createdAt: 1 }, definition);
+    };
+
+    /** Saves a default file that uses the owner's placeholder, and returns it as it is then read. */
+    async function save(account: string, fileOf: (placeholder: string) => object, isOlder = true) {
+      const { log, secrets } = await openNode('a', true);
+      await log.append(ACCOUNT, () => buildVersion(VERSION, { location: SIGNED }));
+      await log.append(OTHER, () => buildVersion(id(10), { location: `${PLAIN}?token=other` }));
+      if (isOlder) secrets.sealDrafts = (_view, drafts) => drafts;
+      const { view } = await log.append(account, () =>
+        buildVersion(id(9), fileOf(secrets.placeholderOf(ACCOUNT, SIGNED))),
+      );
+      return loadWorkflowDefinition(view, id(9)).steps[0]?.state.default;
+    }
+
+    it('has its link again', async () => {
+      expect(await save(ACCOUNT, (location) => ({ location }))).toMatchObject({ location: SIGNED });
+    });
+
+    it.each([true, false])('opens nothing for another user or another site (saved there: %s)', async (isOlder) => {
+      expect(await save(OTHER, (location) => ({ location }), isOlder)).toMatchObject({
+        location: expect.stringMatching(/^sealed:/),
+      });
+      const moved = await save(
+        ACCOUNT,
+        (key) => ({ location: 'https://other.example.org/', headers: { key } }),
+        isOlder,
+      );
+      expect(moved).toMatchObject({ headers: { key: 'withheld-link:' } });
+    });
+  });
+
   it('seals the rows of a standalone node, and opens them after it has joined', async () => {
     const { secrets, join } = await openNode('a', false);
     const sources = [{ url: 'ftp://ada:TOPSECRET@example.org/a' }, { url: PLAIN, form: 'key=TOPSECRET' }];
