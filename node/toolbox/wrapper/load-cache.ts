@@ -27,7 +27,13 @@ const RECORDS_MAX = 20_000;
 
 const text = z.string();
 const hash = z.string().length(43);
-const note = z.strictObject({ file: text, line: z.number(), message: text, mend: text.optional() });
+const note = z.strictObject({
+  file: text,
+  line: z.number(),
+  message: text,
+  mend: text.optional(),
+  changesResults: z.boolean().optional(),
+});
 
 const headFields = z.looseObject({
   id: text.min(1),
