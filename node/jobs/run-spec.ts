@@ -125,6 +125,8 @@ export type JobRunWorkload =
       setUp?: string;
       /** Whether the job gets the locale and the Python settings that wrappers expect. Bundled tools do not. */
       hasWrapperEnvironment?: boolean;
+      /** The inputs whose encoding may matter to such a job. */
+      textInputs?: string[];
       /** Programs that PATH has under another name, by the name that the wrapper calls. */
       renamedPrograms?: Record<string, string>;
       /** Environment variables set by the administrator. The tool's own variables override them. */
@@ -474,6 +476,8 @@ export function getJobRunFolderPaths(folder: string) {
     entered: `${folder}/tmp/.entered`,
     /** Marker file that is created if the `setUp` script fails. */
     setUpFailed: `${folder}/tmp/.set_up_failed`,
+    /** Marker file that is created if a wrapper's locale does not use UTF-8. */
+    byteLocale: `${folder}/tmp/.byte_locale`,
     /** Marker file that is created if the job's machine lacks a storage folder. */
     storageMissing: `${folder}/tmp/.storage_missing`,
     /**

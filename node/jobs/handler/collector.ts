@@ -20,6 +20,7 @@ import {
   isAutoDetectExtension,
 } from '../outputs/collect.js';
 import { type DiscoveredOutputs, discoverDatasets } from '../outputs/discover.js';
+import { addNoteToResult, findEncodingNote } from '../outputs/encoding-note.js';
 import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from '../outputs/failure-detection.js';
 import type { JobOutputFileIndexer } from '../outputs/index-files.js';
 import { checkLinkedInputsUnchanged } from '../outputs/linked-inputs.js';
@@ -165,6 +166,9 @@ export class JobRunResultCollector {
       const judged = await this.assessAndCollect(run, work, end, logs, context);
       if ('lost' in judged) return judged;
       result = { ...base, ...judged };
+      const stderr = () => `${logs.stderr.head}\n${readJobLogTail(logs.stderr)}`;
+      const note = result.state === 'ok' && (await findEncodingNote(spec, stderr, context.signal));
+      if (note) result = addNoteToResult(result, note);
     } catch (error) {
       if (context.signal.aborted || isOutOfSpaceError(error)) throw error;
       this.deps.log.warn(

@@ -185,6 +185,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
     setUp: z.string().optional(),
     storageProbes: texts.optional(),
     hasWrapperEnvironment: z.boolean().optional(),
+    textInputs: texts.optional(),
     renamedPrograms: textsByName.optional(),
     environment: textsByName.optional(),
     place: place.optional(),

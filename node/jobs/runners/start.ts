@@ -21,7 +21,7 @@ import { buildIsolatedCommand } from './isolated-start.js';
 import { buildContainerOomCheck } from './resource-limits.js';
 import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
-import { buildWrapperPrelude } from './wrapper-environment.js';
+import { buildLocaleReport, buildWrapperPrelude } from './wrapper-environment.js';
 
 export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
 
@@ -163,6 +163,7 @@ function writeSetUp(spec: JobRunSpec, work: ToolCommandWorkload, { script, purpo
   }
   if (work.hasWrapperEnvironment && purpose !== 'index')
     lines.push(buildWrapperPrelude(paths.commands, work.renamedPrograms !== undefined));
+  if (work.textInputs && purpose === 'tool') lines.push(buildLocaleReport(paths.byteLocale));
   if (lines.length === 0) return script;
   const first = `${paths.setUp}.first`;
   writeFileWithoutFollowingLink(first, [...lines, `exec /bin/sh ${quoteForShell(script)}`, ''].join('\n'));

@@ -38,3 +38,8 @@ export function buildWrapperPrelude(commandsFolder: string, hasRenamedPrograms: 
   return `${CHOOSE_LOCALE}
 if ${isNeeded}; then export PATH="$PATH":${quoteForShell(commandsFolder)}; fi >/dev/null 2>&1`;
 }
+
+/** Builds the shell code that creates `marker` unless the locale that was finally chosen uses UTF-8. */
+export function buildLocaleReport(marker: string): string {
+  return `case \${LC_ALL:-\${LC_CTYPE:-\${LANG:-}}} in *[Uu][Tt][Ff]*) ;; *) true 2>/dev/null >${quoteForShell(marker)} || : ;; esac`;
+}

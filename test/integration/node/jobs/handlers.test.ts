@@ -102,6 +102,24 @@ describe('a job', () => {
     expect(existsSync(folder)).toBe(false);
   });
 
+  it.each([
+    ['Latin-1', "printf 'caf\\351\\n'", 'grep caf $in', true],
+    ['Latin-1 after much ASCII', "{ seq 100000; printf '\\351'; }", 'sed s/.$// $in', true],
+    ['compressed Latin-1', "printf 'caf\\351\\n' | gzip", 'zcat < $in | sed s/.$//', true],
+    ['Latin-1', "printf 'caf\\351\\n'", 'p=gr; "$p"ep caf $in', true],
+    ['Latin-1', "printf 'caf\\351\\n'", 'cat --version | grep cat; cat $in', false],
+    ['Latin-1', "printf 'caf\\351\\n'", 'LC_ALL=C grep caf $in', false],
+    ['UTF-8', 'yes é | head -n 100000', 'grep é $in', false],
+    ['binary data', "printf 'caf\\351\\0'", 'grep -a caf $in', false],
+  ])('that reads %s (%s) with `%s` has a note on the encoding: %s', async (_name, write, read, hasNote) => {
+    const { output } = await fixture.submit(`${write} > $out_out`);
+    const { job } = await fixture.submit(`${read} > $out_out; echo said`, { input: output });
+    const { state, message = '', outputs } = await fixture.ended(job);
+    const notes = [message, outputs.out?.info].map((info) => info?.startsWith('An input is not UTF-8'));
+    expect([state, ...notes]).toEqual(['ok', hasNote, hasNote]);
+    expect(outputs.out?.info).toContain('said');
+  });
+
   it('reads the output of another job', async () => {
     const { output } = await fixture.submit('printf "b\\na\\n" > $out_out');
     const { job, output: sorted } = await fixture.submit('sort $in > $out_out', { input: output });

@@ -28,6 +28,7 @@ const rule: Required<DatasetDiscoveryRule> = {
 const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credentials'>> = {
   validates: true,
   hasWrapperEnvironment: true,
+  textInputs: ['/a'],
   storageProbes: ['/disk/blobs-1/ab/blob'],
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
   renamedPrograms: { picard: 'PicardCommandLine' },
