@@ -96,6 +96,7 @@ export async function createToolServices(core: NodeCore) {
     {
       peerId: key.peerId,
       dataFolder: folder.path,
+      sharedFolder: options['storage.sharedFolder'] ?? undefined,
       toolData: tablesPlace.folder,
       folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_PATHS_IN_DATA_FOLDER.managed),
     },

@@ -25,8 +25,11 @@ export class OneMachineSlurm {
   readonly conf = join(this.folder, 'slurm.conf');
   private readonly daemons = new Map<Daemon, ChildProcess>();
 
-  /** `invisible` is a folder that appears empty on the cluster's machine. */
-  constructor(private readonly invisible?: string) {}
+  /** `invisible` is a folder that appears empty on the cluster's machine, and `readOnly` one that it cannot write to. */
+  constructor(
+    private readonly invisible?: string,
+    private readonly readOnly?: string,
+  ) {}
 
   async start(): Promise<void> {
     const at = (name: string) => join(this.folder, name);
@@ -65,6 +68,8 @@ export class OneMachineSlurm {
     const options = { env: this.environment, stdio: 'ignore' } as const;
     const hiding = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs -o ro none "$0" && exec "$@"'];
     const before = daemon === 'slurmd' && this.invisible !== undefined ? [...hiding, this.invisible] : [];
+    if (daemon === 'slurmd' && this.readOnly !== undefined)
+      before.push('unshare', '--mount', 'sh', '-c', 'mount --bind -o ro "$0" "$0" && exec "$@"', this.readOnly);
     const [program = '', ...words] = [...before, `/usr/sbin/${daemon}`, ...(daemon === 'munged' ? ofMunge : ['-D'])];
     this.daemons.set(daemon, spawn(program, words, options));
   }

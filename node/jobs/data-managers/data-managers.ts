@@ -33,6 +33,7 @@ export interface DataManagersDeps {
 export interface DataManagersOptions {
   peerId: string;
   dataFolder: string;
+  sharedFolder: string | undefined;
   /** Path of `tool-data` in the data folder. */
   toolData: string;
   /** Folder in which reference data is stored. */
@@ -74,7 +75,7 @@ export class DataManagers {
    * Updates the data tables after a successful data manager run. Ignores other runs.
    * @throws `data-manager/bad-output`, or a file system error
    */
-  async fillTables({ job, folder: run, localPath, work }: JobRunSpec, result: JobRunResult): Promise<void> {
+  async fillTables({ job, folder: run, localPath, batch, work }: JobRunSpec, result: JobRunResult): Promise<void> {
     if (work.kind !== 'command' || work.command.dataManager === undefined || result.state !== 'ok') return;
     const { tables, log } = this.deps;
     const files = work.outputs.filter(({ extension }) => extension === OUTPUT_FORMAT).map(({ file }) => file);
@@ -98,7 +99,7 @@ export class DataManagers {
     }
     const linked = work.links?.map(({ target }) => target) ?? [];
     const isolation = work.isolation ?? work.batchIsolation;
-    const shared = localPath && getSharedFolderOfRun(run);
+    const shared = localPath ? getSharedFolderOfRun(run) : batch && this.options.sharedFolder;
     const isTransient = await this.transientFilePredicate(isolation && [run, ...isolation.blobs, ...linked], shared);
     // Serialise the updates, because two jobs may move files to the same paths.
     await this.mutex.take('tables', async () => {
@@ -116,7 +117,7 @@ export class DataManagers {
    * Returns a predicate for whether a link's target may disappear and must be copied. In the data folder, only
    * reference data is permanent: runs are removed and datasets can be purged. For an isolated job, the predicate throws
    * for a file in the data folder that is not among the `visible` paths. Visible files in the shared folder and in file
-   * sources are copied too, because they are hidden from later jobs. If the run is in the `shared` folder, that is treated
+   * sources are copied too, because they are hidden from later jobs. For a batch run, the `shared` folder is treated
    * like the data folder.
    */
   private async transientFilePredicate(

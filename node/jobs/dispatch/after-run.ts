@@ -21,7 +21,9 @@ import type { JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import type { JobResubmission } from '../routing/routing.js';
 import { getLentJobAccountView } from '../rules/loan.js';
+import { UNWRITABLE_RUN_FOLDER_REASON } from '../run-folder/shared-run.js';
 import type { JobRunCallbacks, JobRunResult } from '../run-spec.js';
+import { BatchFolderChooser } from './batch-folders.js';
 import type { DispatchedJobs } from './held-jobs.js';
 import { decideNextDispatchStep, type JobDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
 import type { JobRouter } from './router.js';
@@ -89,6 +91,7 @@ function markReturnedForSpace(item: TrackedJob): boolean {
 }
 
 export class JobRunCompletionHandler {
+  readonly batchFolders: BatchFolderChooser;
   private readonly reservations: DiskSpaceReservations<TrackedJob>;
 
   constructor(
@@ -97,9 +100,12 @@ export class JobRunCompletionHandler {
     private readonly starter: QueuedJobStarter,
     private readonly events: DispatchedJobCallbacks,
   ) {
+    this.batchFolders = new BatchFolderChooser(deps, options);
     this.reservations = new DiskSpaceReservations(
-      ({ lane }) =>
-        (deps.freeBytes ?? getFreeDiskBytes)((lane === 'batch' && options.sharedJobsFolder) || options.jobsFolder),
+      (item) =>
+        (deps.freeBytes ?? getFreeDiskBytes)(
+          (item.lane === 'batch' && this.batchFolders.choose(item)) || options.jobsFolder,
+        ),
       (job) => deps.held.has(job) || deps.queue.has(job),
     );
   }
@@ -115,7 +121,9 @@ export class JobRunCompletionHandler {
         if (isCurrent()) this.events.moved(item, 'starting', why);
       },
       started: () => {
-        if (isCurrent()) this.events.moved(item, 'running', 'running');
+        if (!isCurrent()) return;
+        this.batchFolders.noteStart(item, spec);
+        this.events.moved(item, 'running', 'running');
       },
       waiting: () => {
         if (!isCurrent()) return;
@@ -128,6 +136,8 @@ export class JobRunCompletionHandler {
       finished: (result) => {
         if (!isCurrent()) return;
         hasEnded = true;
+        // A short run can end before its start is seen.
+        if (result.state === 'ok') this.batchFolders.noteStart(item, spec);
         this.retryWhileHeld('finishing a job', item, () => this.finish(item, ready, result));
       },
       lost: (reason) => {
@@ -356,6 +366,13 @@ export class JobRunCompletionHandler {
 
   private handleLostRun(item: TrackedJob, ready: PreparedJobRunWithEpoch, reason: string): void {
     const { leases, logger, blobs, clock } = this.deps;
+    if (reason === UNWRITABLE_RUN_FOLDER_REASON && this.batchFolders.tryOther(item, ready.spec)) {
+      this.retryWhileHeld('requeueing a job for another folder', item, async () => {
+        await this.forgive(item);
+        await this.retry(item, "the cluster could not write to the job's folder, so another one is tried");
+      });
+      return;
+    }
     item.crashes += 1;
     logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
     this.retryWhileHeld('handling a lost run', item, async () => {

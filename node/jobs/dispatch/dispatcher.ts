@@ -368,7 +368,7 @@ export class JobDispatcher {
         return decideNextDispatchStep(item, { is: 'noted', start: 'refused' });
       const run = relocateBatchRun(
         { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) },
-        this.options.sharedJobsFolder,
+        this.afterRun.batchFolders.choose(item),
       );
       if (fileSources) run.limits = { ...run.limits, fileSources };
       const sharedHome = join(dirname(run.folder), 'home');

@@ -5,6 +5,7 @@
 import { constants } from 'node:os';
 import type { JobFailureReason } from '../destination.js';
 import type { JobRunMarkerFileState } from '../run-folder/run-state.js';
+import { UNWRITABLE_RUN_FOLDER_REASON } from '../run-folder/shared-run.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { formatTimeLimit } from '../runners/local.js';
 import type { JobProcessState } from '../runners/runner.js';
@@ -41,6 +42,9 @@ export function determineToolExit(spec: JobRunSpec, evidence: ToolExitEvidence):
   if (stopped !== undefined) return { ...end, stopped };
   if (marks.stopped === 'signal' || marks.stopped === 'cancel')
     return { lost: gone?.why ?? 'the run was stopped by an external signal' };
+  const hasStarted = marks.group !== undefined || code !== undefined;
+  if (spec.batch?.system === 'slurm' && gone?.isUnsuccessful && !hasStarted)
+    return { lost: UNWRITABLE_RUN_FOLDER_REASON };
   if (gone && (gone.isInterrupted || (code === 0 && gone.isUnsuccessful))) return { lost: gone.why };
   return code === undefined || !marks.isDone ? { lost: gone?.why ?? 'the run ended without reporting a result' } : end;
 }

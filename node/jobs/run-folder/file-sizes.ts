@@ -21,11 +21,33 @@ const LIST = 'sizes';
 /** Marks a run whose files are unchecked. Runs that an earlier release started have no list, and no such marker. */
 const UNCHECKED = 'unchecked';
 
+/** Writes the same list as GNU `find`, more slowly, with only the shell and `stat`. */
+const PORTABLE_LISTING = `print_sizes() {
+  [ $# -gt 0 ] || return 0
+  sizes=$(stat -c %s "$@") || exit 1
+  for size in $sizes; do printf '%s %s\\0' "$size" "\${1#./}" || exit 1; shift; done
+}
+walk() {
+  folder=$1
+  shift
+  for path in "$folder"/* "$folder"/.[!.]* "$folder"/..?*; do
+    case $path in ./private-* | */.nfs[0-9a-f]*) continue ;; esac
+    if [ -L "$path" ] || [ -f "$path" ]; then set -- "$@" "$path"
+    elif [ -d "$path" ] && [ -r "$path" ] && [ -x "$path" ]; then walk "$path"
+    fi
+    [ $# -lt 100 ] || { print_sizes "$@"; set --; }
+  done
+  print_sizes "$@"
+}
+walk .`;
+const HAS_GNU_FIND = "find . -ignore_readdir_race -prune -readable -printf '' 2>/dev/null";
+
 /** Builds the shell code that writes the list. It runs in the state folder, and names the list's size in a marker. */
 export function buildFileSizesScript(quotedFolder: string): string {
   const skipped = `-path './private-*' -o -name '.nfs[0-9a-f]*' -o -type d \\( ! -readable -o ! -executable \\)`;
   const find = `find . -ignore_readdir_race \\( ${skipped} \\) -prune -o \\( -type f -o -type l \\) -printf '%s %P\\0'`;
-  return `(cd ${quotedFolder} && ${find}) >${LIST} && true >"${LIST}.$(($(wc -c <${LIST})))"`;
+  const listing = `if ${HAS_GNU_FIND}; then ${find}; else ${PORTABLE_LISTING}; fi`;
+  return `(cd ${quotedFolder} && ${listing}) >${LIST} && true >"${LIST}.$(($(wc -c <${LIST})))"`;
 }
 
 export function expectFileSizes(spec: JobRunSpec): void {

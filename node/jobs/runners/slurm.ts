@@ -111,6 +111,9 @@ export function buildSbatchArguments(job: BatchSystemJobSpec): string[] {
 }
 
 function stateOf(state: string, reason: string): JobProcessState {
+  // Slurm could not open the file for its messages, so there are no markers to wait for.
+  if (state === 'FAILED' && /^(JobLaunchFailure|RaisedSignal:53)/.test(reason))
+    return { ...ended(state), isInterrupted: true };
   if (ENDED.test(state)) return ended(state);
   return WAITING.test(state) ? { is: 'queued', why: reason === 'None' ? 'just submitted' : reason } : { is: 'running' };
 }

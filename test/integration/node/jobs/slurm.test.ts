@@ -33,9 +33,9 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
 
   beforeAll(async () => {
     site = mkdtempSync(join(tmpdir(), 'galaxy-site-'));
-    for (const name of ['node-only', 'everywhere', 'real-share', 'scratch', 'bin']) mkdirSync(at(name));
+    for (const name of ['node-only', 'everywhere', 'real-share', 'scratch', 'bin', 'read-only']) mkdirSync(at(name));
     symlinkSync(at('real-share'), at('share'));
-    slurm = new OneMachineSlurm(at('node-only'));
+    slurm = new OneMachineSlurm(at('node-only'), at('read-only'));
     await slurm.start();
     vi.stubEnv('SLURM_CONF', slurm.conf);
   });
@@ -84,7 +84,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
           fileSources: [],
           libraryFolders: [],
         },
-        defaults: { ...none, read: [slurm.conf], hidden: [at('share')] },
+        defaults: { ...none, read: [slurm.conf], hidden: [at('share'), at('read-only')] },
         added: { ...none, write: [at('scratch'), '/only/on/other/machines'] },
       },
     );
@@ -304,6 +304,44 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     expect(
       slurm.ask('squeue', '-h', '-t', 'all', '-j', `${(outcome as JobOutcome).metrics?.external_id}`, '-O', 'nice'),
     ).toBe('1000000000');
+  });
+
+  describe('whose cluster cannot write to the shared folder', () => {
+    function useReadOnlyFolder(): void {
+      fixture.blobFolder = mkdtempSync(at('read-only/node-'));
+      fixture.options.sharedJobsFolder = getSharedJobsFolder(at('read-only'), 'node-a');
+    }
+
+    it('runs isolated in the data folder, where later jobs go at once', async () => {
+      useReadOnlyFolder();
+      isolate('required');
+      await start('--partition=main');
+      const hidden = [node.file('key'), at('read-only/private')];
+      for (const file of hidden) writeFileSync(file, 'secret');
+      const first = await fixture.submit('echo given > $out_out');
+      expect(await fixture.ended(first.job)).toMatchObject({ state: 'ok', attempt: 2 });
+      const { job, output } = await fixture.submit(`{ cat $in ${hidden.join(' ')}; pwd; } > $out_out 2>/dev/null`, {
+        input: first.output,
+      });
+      expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+      expect(await node.text(output)).toBe(`given\n${node.file('jobs')}/${job}-1/working\n`);
+    });
+
+    it('runs if it is borrowed', async () => {
+      useReadOnlyFolder();
+      expect(await borrow('echo x > $out_out')).toMatchObject({ state: 'ok' });
+    });
+
+    it('fails with the remedy if the cluster lacks the data folder too', async () => {
+      await createNode('node-only');
+      useReadOnlyFolder();
+      await start('--partition=main');
+      const { job } = await fixture.submit('true');
+      expect(await fixture.ended(job)).toMatchObject({
+        state: 'error',
+        message: expect.stringContaining('must mount'),
+      });
+    });
   });
 
   describe('on a machine where bubblewrap does not work', () => {

@@ -1,6 +1,6 @@
 /** Tests what a batch run does on its machine, and what the node accepts of it, without a batch system. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -65,6 +65,25 @@ describe('the files of a finished run', () => {
     expect(await wait(spec, () => writeFileSync(output, 'complete'))).toBeUndefined();
     rmSync(output);
     expect(await wait(spec)).toBeUndefined();
+  });
+
+  it('are listed in the same way on a machine without GNU find', () => {
+    const { spec, at, list } = finishRun();
+    for (const name of ['private-tmp', 'working/private-a', 'working/..b *']) mkdirSync(join(spec.folder, name));
+    const names = ['private-tmp/a', 'working/private-a/.b', 'working/..b */-c\\n\n', 'working/.nfs01'];
+    for (const name of [...names, ...Array.from({ length: 250 }, (_, n) => `working/${n}`)])
+      writeFileSync(join(spec.folder, name), name);
+    symlinkSync('..', join(spec.folder, 'working/loop'));
+    mkdirSync(at('bin'));
+    writeFileSync(at('bin/find'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+    const listWith = (PATH: string) => {
+      execFileSync('/bin/sh', ['-c', buildFileSizesScript(quoteForShell(spec.folder))], {
+        cwd: getJobRunStateFolder(spec.folder),
+        env: { PATH },
+      });
+      return readFileSync(list, 'latin1').split('\0').sort();
+    };
+    expect(listWith(`${at('bin')}:/usr/bin:/bin`)).toEqual(listWith('/usr/bin:/bin'));
   });
 
   it.each<[string, (run: ReturnType<typeof finishRun>) => void]>([

@@ -49,7 +49,13 @@ describe('a data manager', () => {
   const managers = (peerId = 'here', admins = ['ada']) =>
     new DataManagers(
       { tables: tables(), isAdmin: (account) => admins.includes(account), log: silentLogger },
-      { peerId, dataFolder: at('node'), toolData: at('node/tool-data'), folder: at('node/tool-data/managed') },
+      {
+        peerId,
+        dataFolder: at('node'),
+        sharedFolder: at('share'),
+        toolData: at('node/tool-data'),
+        folder: at('node/tool-data/managed'),
+      },
     );
   const finishRun = (lines: unknown, dataManager: DataManagerConfig = declared, state = 'ok', isolation?: object) => {
     write('node/jobs/j-1/outputs/out.dat', typeof lines === 'string' ? lines : JSON.stringify({ data_tables: lines }));
