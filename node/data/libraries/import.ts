@@ -5,6 +5,7 @@
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { ModelStoreLibraryFolder } from '../model-store/attributes.js';
+import { ClippedFields } from '../model-store/clipped-fields.js';
 import {
   buildDatasetImportDrafts,
   groupExtraFilesByFolder,
@@ -45,8 +46,9 @@ export function buildLibraryImportDrafts(
   };
   const created = libraries.map((one) => {
     const [id, root] = [nextId(), nextId()];
-    const { name, ...texts } = getCommonFields(one, 'Unnamed library');
-    const synopsis = one.synopsis ? { synopsis: one.synopsis.slice(0, TEXT_CHARS_MAX) } : {};
+    const clipped = new ClippedFields();
+    const synopsis = one.synopsis ? { synopsis: clipped.text('synopsis', one.synopsis, TEXT_CHARS_MAX) } : {};
+    const { name, ...texts } = getCommonFields(one, 'Unnamed library', clipped);
     drafts.push(
       createDraftEntry('library.created', { id, root, createdAt: now, name, ...texts, ...synopsis }),
       createDraftEntry('library_folder.created', { id: root, library: id, createdAt: now, name }),
@@ -57,10 +59,8 @@ export function buildLibraryImportDrafts(
   return { drafts, libraries: created };
 }
 
-function getCommonFields({ name, description, deleted }: ModelStoreLibraryFolder, otherwise: string) {
-  return {
-    name: (name?.trim() || otherwise).slice(0, NAME_CHARS_MAX),
-    ...(description ? { description: description.slice(0, TEXT_CHARS_MAX) } : {}),
-    ...(deleted ? { deleted: true } : {}),
-  };
+function getCommonFields(one: ModelStoreLibraryFolder, otherwise: string, clipped = new ClippedFields()) {
+  const name = clipped.text('name', one.name?.trim() || otherwise, NAME_CHARS_MAX);
+  const description = clipped.withNote('description', one.description, TEXT_CHARS_MAX);
+  return { name, ...(description ? { description } : {}), ...(one.deleted ? { deleted: true } : {}) };
 }

@@ -11,9 +11,11 @@ import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { getUrlIfSafeToStore } from '../datasets/origin-uri.js';
+import { hasOutdatedMetadata } from '../datasets/outdated-metadata.js';
 import { parseTimestampToMs } from '../histories/query.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
 import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } from './attributes.js';
+import { ClippedFields, dropLargestValues } from './clipped-fields.js';
 import { findImportedImplicitCollections, generateCollectionImport } from './import-collections.js';
 import {
   type ArchiveJobImportContext,
@@ -65,14 +67,20 @@ export function* generateHistoryImport(
   const { history } = store;
   if (history === undefined) throw createInvalidModelStoreError(`it has no ${MODEL_STORE_FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
+  const clipped = new ClippedFields();
   const payload: JsonObject = {
     id: target.history,
-    name: (name || 'Unnamed history').slice(0, 1024),
+    name: clipped.text('name', name || 'Unnamed history', 1024),
     createdAt: parseTimeOrDefault(history.create_time, target.now),
-    ...(annotation ? { annotation: annotation.slice(0, 65_535) } : {}),
-    ...(genomeBuild ? { genomeBuild: genomeBuild.slice(0, 255) } : {}),
-    ...tagsOf(history.tags),
+    ...(genomeBuild ? { genomeBuild: clipped.text('genome build', genomeBuild, 255) } : {}),
+    ...tagsOf(history.tags, clipped),
   };
+  // A collection has no text that could carry a note.
+  const ofCollections = new ClippedFields();
+  for (const one of store.collections) labelsOf(one, ofCollections);
+  if (ofCollections.hasAny) clipped.add('names or tags of collections');
+  const noted = clipped.withNote('annotation', annotation, 65_535);
+  if (noted) payload.annotation = noted;
   yield { type: 'history.created', payload };
   yield* lazyItemDrafts(store, target);
 }
@@ -140,15 +148,18 @@ function* lazyItemDrafts(
       history: target.history,
       hid: hidOf(one),
       createdAt: now,
-      name: (one.display_name || 'Unnamed collection').slice(0, 1024),
+      ...labelsOf(one, new ClippedFields()),
       ...(one.visible === false ? { visible: false } : {}),
-      ...tagsOf(one.tags),
       ...(mapped.has(id) ? { implicit: true } : findProducer(getCollectionArchiveKeys(one), ids.collections)),
     };
     yield* generateCollectionImport(one.collection, fields, ids.datasets, producers);
     if (one.deleted) yield { type: 'collection.updated', payload: { id, deleted: true } };
   }
   return { datasets: datasetIds, collections: collectionIds.filter((_, index) => lists[index]?.collection), ids };
+}
+
+function labelsOf({ display_name: name, tags }: ParsedModelStore['collections'][number], clipped: ClippedFields) {
+  return { name: clipped.text('name', name || 'Unnamed collection', 1024), ...tagsOf(tags, clipped) };
 }
 
 export function isLibraryDatasetModel({ model_class: model }: Pick<ModelStoreDataset, 'model_class'>): boolean {
@@ -182,8 +193,10 @@ export function buildDatasetImportDrafts(
   target: Pick<ModelStoreImportTarget, 'history' | 'now' | 'discarded'>,
   producer?: { job: string; output?: string },
 ): DraftLogEntry[] {
-  const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders);
-  const payload = buildImportedDatasetPayload(one, held, { id, hid, into: target });
+  const clipped = new ClippedFields();
+  const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders, clipped);
+  const payload = buildImportedDatasetPayload(one, held, { id, hid, into: target }, clipped);
+  payload.content.info = clipped.withNote('Info', one.info, 4096);
   const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
   const drafts = splitLongFileLists([
     createDraftEntry('dataset.created', { ...payload, ...producer, ...(isLost ? { deleted: true } : {}) }),
@@ -207,18 +220,19 @@ export function buildImportedDatasetPayload(
   one: ModelStoreDataset,
   held: Pick<DatasetContent, 'files' | 'size' | 'state'>,
   { id, hid, into, mayDefer = true }: ImportedDatasetPlace,
+  clipped = new ClippedFields(),
 ): LogEntryPayload<'dataset.created'> & { content: DatasetContent } {
   const { dbkey, ...metadata } = one.metadata ?? {};
   const build = Array.isArray(dbkey) ? dbkey[0] : dbkey;
-  const extension = (one.extension || 'data').slice(0, 255);
+  const extension = clipped.text('datatype', one.extension || 'data', 255);
   const content: DatasetContent = {
     ...held,
     extension,
     peek: (one.peek ?? '').slice(0, 8192),
     blurb: (one.blurb ?? '').slice(0, 1024),
     info: (one.info ?? '').slice(0, 4096),
-    metadata: plainMetadata(metadata),
-    ...knownOrigin(one, held, mayDefer),
+    metadata: plainMetadata(metadata, extension, clipped),
+    ...knownOrigin(one, held, mayDefer, clipped),
   };
   return {
     id,
@@ -226,14 +240,14 @@ export function buildImportedDatasetPayload(
     hid,
     uuid: deriveDatasetUuid(id),
     createdAt: parseTimeOrDefault(one.create_time, into.now),
-    name: (one.name || 'Unnamed dataset').slice(0, 1024),
+    name: clipped.text('name', one.name || 'Unnamed dataset', 1024),
     extension,
     content,
-    ...(typeof build === 'string' && build !== '?' ? { genomeBuild: build.slice(0, 255) } : {}),
-    ...(one.annotation ? { annotation: one.annotation.slice(0, 65_535) } : {}),
+    ...(typeof build === 'string' && build !== '?' ? { genomeBuild: clipped.text('genome build', build, 255) } : {}),
+    ...(one.annotation ? { annotation: clipped.text('annotation', one.annotation, 65_535) } : {}),
     ...(one.visible === false ? { visible: false } : {}),
     ...(one.deleted ? { deleted: true } : {}),
-    ...tagsOf(one.tags),
+    ...tagsOf(one.tags, clipped),
   };
 }
 
@@ -242,6 +256,7 @@ function knownOrigin(
   { file_metadata: declared, extension }: ModelStoreDataset,
   { files, state }: Pick<DatasetContent, 'files' | 'state'>,
   mayDefer: boolean,
+  clipped: ClippedFields,
 ): Partial<DatasetContent> {
   const source = declared?.sources?.find((one) => !one.extra_files_path);
   const uri = source?.source_uri ? getUrlIfSafeToStore(source.source_uri) : undefined;
@@ -259,12 +274,14 @@ function knownOrigin(
   const isDeferred = mayDefer && state === 'discarded' && uri !== undefined && files.length === 0;
   const place = source?.source_node ? { sourceNode: source.source_node } : {};
   return {
-    ...(declared?.created_from_basename ? { createdFrom: declared.created_from_basename.slice(0, 1024) } : {}),
+    ...(declared?.created_from_basename
+      ? { createdFrom: clipped.text('file name', declared.created_from_basename, 1024) }
+      : {}),
     ...(uri || hashes.length > 0
       ? {
           origin: {
             ...(uri ? { uri, ...(!isDeferred && place) } : {}),
-            ...(hashes.length > 0 ? { hashes: hashes.slice(0, 10) } : {}),
+            ...(hashes.length > 0 ? { hashes: clipped.list('checksums', hashes, 10) } : {}),
           },
         }
       : {}),
@@ -296,6 +313,7 @@ function collectDatasetFiles(
   one: ModelStoreDataset,
   files: ParsedModelStore['files'],
   folders: Map<string, DatasetContentFile[]>,
+  clipped: ClippedFields,
 ): Pick<DatasetContent, 'files' | 'size' | 'state'> {
   const primary = one.file_name ? files.get(one.file_name) : undefined;
   const declared = one.state && KEPT_STATES.has(one.state) ? (one.state as DatasetContent['state']) : 'ok';
@@ -310,26 +328,32 @@ function collectDatasetFiles(
     return file ? [{ role: 'metadata', path: name, ...file }] : [];
   });
   return {
-    files: [{ role: 'primary', path: '', ...primary }, ...indexes.slice(0, INDEXES_MAX), ...extra],
+    files: [{ role: 'primary', path: '', ...primary }, ...clipped.list('indexes', indexes, INDEXES_MAX), ...extra],
     size: primary.size,
     state,
   };
 }
 
 /** Leaves out Galaxy's references to metadata files, which its archives do not contain. */
-function plainMetadata(given: Record<string, unknown>): JsonObject {
+function plainMetadata(given: Record<string, unknown>, extension: string, clipped: ClippedFields): JsonObject {
   const plain = Object.entries(given).filter(
     ([, value]) => value !== null && value !== undefined && (typeof value !== 'object' || Array.isArray(value)),
   );
   const metadata = Object.fromEntries(plain) as JsonObject;
-  return JSON.stringify(metadata).length > METADATA_BYTES_MAX ? {} : metadata;
+  if (JSON.stringify(metadata).length <= METADATA_BYTES_MAX) return metadata;
+  const { kept, dropped } = dropLargestValues(metadata, METADATA_BYTES_MAX);
+  // Some datatypes read missing metadata from the file again, which a kept part must not prevent.
+  const isReadAgain = (stored: JsonObject) => hasOutdatedMetadata(extension, { metadata: stored, peek: '' });
+  const dropsAll = isReadAgain({}) && !isReadAgain(kept);
+  clipped.add(dropsAll ? 'metadata' : `metadata (${dropped.join(', ').slice(0, 255)})`);
+  return dropsAll ? {} : kept;
 }
 
-function tagsOf(given: ModelStoreHistory['tags']): { tags?: string[] } {
+function tagsOf(given: ModelStoreHistory['tags'], clipped: ClippedFields): { tags?: string[] } {
   const list = Array.isArray(given)
     ? given
     : Object.entries(given ?? {}).map(([name, value]) => (value ? `${name}:${value}` : name));
-  return list.length > 0 ? { tags: list.slice(0, 200).map((tag) => tag.slice(0, 255)) } : {};
+  return list.length > 0 ? { tags: clipped.list('tags', list, 200).map((tag) => clipped.text('tags', tag, 255)) } : {};
 }
 
 export function parseTimeOrDefault(written: string | null | undefined, otherwise: number): number {

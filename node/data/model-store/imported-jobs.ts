@@ -11,6 +11,7 @@ import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/out
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
 import type { ImportedCollectionElement, ImportedIdsByModelStoreKey } from './archive-ids.js';
 import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
+import { ClippedFields } from './clipped-fields.js';
 
 /** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
 const JOB_BYTES_MAX = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
@@ -61,10 +62,27 @@ export function buildImportedJobs(
   for (const one of jobs) {
     if (!one.tool_id) continue;
     const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();
-    const { submitted, outcome } = buildImportedJob(one, id, context, producers);
-    imported.drafts.push(createDraftEntry('job.submitted', submitted), createDraftEntry('job.outcome', outcome));
+    const job = buildImportedJob(one, id, context, producers);
+    imported.drafts.push(
+      createDraftEntry('job.submitted', job.submitted),
+      createDraftEntry('job.outcome', noteOmissions(one, job)),
+    );
   }
   return imported;
+}
+
+const FIELD_NAMES = { outputs: 'outputs', outputCollections: 'outputs', params: 'parameters', inputs: 'inputs' };
+
+/** Returns the job's outcome, whose Info names what the archive has and the job lacks. */
+function noteOmissions(one: ModelStoreJob, { outcome, omitted }: ImportedJob): JobOutcome {
+  const clipped = new ClippedFields();
+  for (const field of omitted) clipped.add(FIELD_NAMES[field]);
+  if (outcome.commandLine !== (one.command_line ?? '')) clipped.add('command line');
+  if (outcome.stdout !== (one.tool_stdout ?? one.stdout ?? '')) clipped.add('standard output');
+  if (outcome.stderr !== (one.tool_stderr ?? one.stderr ?? '')) clipped.add('standard error');
+  return clipped.hasAny
+    ? shrinkOutcomeToFit({ ...outcome, message: clipped.withNote('Info', outcome.message, 4096) })
+    : outcome;
 }
 
 export interface ImportedJob {

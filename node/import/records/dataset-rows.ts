@@ -5,6 +5,7 @@ import { type AccountView, getOriginalDatasetContent } from '../../../protocol/a
 import { splitLongFileLists } from '../../data/datasets/content-files.js';
 import { clipText, clipTextToBytes, getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import type { ModelStoreDataset } from '../../data/model-store/attributes.js';
+import { dropLargestValues } from '../../data/model-store/clipped-fields.js';
 import { buildImportedDatasetPayload } from '../../data/model-store/import.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { DatasetFileResult, GalaxyImportContext, ImportFinding } from '../context.js';
@@ -362,20 +363,9 @@ function describeContent({ row, dataset, sources, hashes }: GalaxyDatasetItem, n
   };
 }
 
-/** Keeps as many values as fit. An archive's metadata is dropped whole, but tools need the small values most. */
 function fitMetadata(given: JsonObject, indexes: GalaxyDatasetItem['indexes'], note: Note): JsonObject {
   const entries = Object.entries(given).filter(([name, value]) => value !== null && !Object.hasOwn(indexes, name));
-  const metadata = Object.fromEntries(entries);
-  let bytes = getJsonByteLength(metadata);
-  if (bytes <= METADATA_BYTES_MAX) return metadata;
-  const sizes = entries.map(([name, value]) => ({ name, size: getJsonByteLength({ [name]: value }) - 1 }));
-  const dropped: string[] = [];
-  for (const { name, size } of sizes.sort((a, b) => b.size - a.size)) {
-    if (bytes <= METADATA_BYTES_MAX) break;
-    delete metadata[name];
-    dropped.push(name);
-    bytes -= size;
-  }
-  note('dataset-clipped', clipText(`metadata: ${dropped.join(', ')}`, 255));
+  const { kept: metadata, dropped } = dropLargestValues(Object.fromEntries(entries), METADATA_BYTES_MAX);
+  if (dropped.length > 0) note('dataset-clipped', clipText(`metadata: ${dropped.join(', ')}`, 255));
   return metadata;
 }
