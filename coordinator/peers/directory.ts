@@ -2,7 +2,6 @@
 
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
 import { IMPORTED_SERVERS_INDEX_KEY } from '../../protocol/account/kinds/imported.js';
-import { type AccountRecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import {
   ACCOUNT_LEASES_PER_PAGE_MAX,
   type AccountDirectoryWireRecord,
@@ -13,7 +12,7 @@ import {
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { listSharingOwners } from '../../protocol/log/shareable.js';
+import { listSharingSections, readOwnerPage } from '../../protocol/log/owner-pages.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -174,33 +173,26 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
     defineRpcHandler(accountDirectoryCalls.ownerOf, async ({ id }) => ({
       account: (await deps.logs().ownerOf(id)) ?? null,
     })),
-    defineRpcHandler(accountDirectoryCalls.sharedWith, async ({ account }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.sharedWith, async ({ account, kind, after }, { peer }) => {
       await requireHome(account, peer);
-      return { owners: await listOwnersSharingWith(deps.logs(), account, SHAREABLE_ITEM_KINDS) };
+      return readOwnerPage(deps.logs(), listSharingSections(account, kind), SHARING_OWNERS_LISTED_MAX, after);
     }),
-    defineRpcHandler(accountDirectoryCalls.published, async () => ({
-      // List libraries first, because there are few and they are widely used.
-      owners: await listOwnersSharingWith(deps.logs(), PUBLISHED_RECORDS_INDEX_KEY, [
-        'library',
-        ...SHAREABLE_ITEM_KINDS,
-      ]),
+    defineRpcHandler(accountDirectoryCalls.published, ({ kind, after }) => {
+      const sections = listSharingSections(PUBLISHED_RECORDS_INDEX_KEY, kind);
+      return readOwnerPage(deps.logs(), sections, SHARING_OWNERS_LISTED_MAX, after);
+    }),
+    defineRpcHandler(accountDirectoryCalls.homes, async ({ accounts }) => ({
+      homes: await Promise.all(accounts.map(async (id) => (await directory.byId(id))?.home ?? null)),
     })),
-    defineRpcHandler(accountDirectoryCalls.importLogs, async () => ({
-      logs: await listSharingOwners(
-        deps.logs(),
-        IMPORTED_SERVERS_INDEX_KEY,
-        ['importedServer'],
-        DIRECTORY_ACCOUNTS_PER_CALL_MAX,
-      ),
-    })),
-    defineRpcHandler(accountDirectoryCalls.libraryLogs, async ({ libraries }) => {
-      const logs = new Set<string>();
-      for (const library of libraries) {
-        for await (const { account } of deps.logs().listedFor(library, 'libraryLink')) {
-          if (logs.add(account).size === DIRECTORY_ACCOUNTS_PER_CALL_MAX) return { logs: [...logs] };
-        }
-      }
-      return { logs: [...logs] };
+    defineRpcHandler(accountDirectoryCalls.importLogs, async ({ after }) => {
+      const sections = [[IMPORTED_SERVERS_INDEX_KEY, 'importedServer']] as const;
+      const { owners, next } = await readOwnerPage(deps.logs(), sections, DIRECTORY_ACCOUNTS_PER_CALL_MAX, after);
+      return { logs: owners, next };
+    }),
+    defineRpcHandler(accountDirectoryCalls.libraryLogs, async ({ libraries, after }) => {
+      const sections = libraries.map((library) => [library, 'libraryLink'] as const);
+      const { owners, next } = await readOwnerPage(deps.logs(), sections, DIRECTORY_ACCOUNTS_PER_CALL_MAX, after);
+      return { logs: owners, next };
     }),
     defineRpcHandler(accountDirectoryCalls.remoteUsers, async ({ after }, { peer }) => {
       const { members } = deps;
@@ -274,15 +266,6 @@ async function recall({ directory, members, registry, homes }: AccountDirectoryR
     throw dataPlacementErrors('forbidden', { reason: 'this node is leaving and cannot accept accounts' });
   }
   await homes.move(account, peer, 'its institution recalled it');
-}
-
-/** Returns up to `SHARING_OWNERS_LISTED_MAX` accounts that share items of these kinds with `whom`. */
-export async function listOwnersSharingWith(
-  log: Pick<AccountLog, 'listedFor'>,
-  whom: string,
-  kinds: readonly AccountRecordKind[],
-): Promise<string[]> {
-  return listSharingOwners(log, whom, kinds, SHARING_OWNERS_LISTED_MAX);
 }
 
 function assertHash(passwordHash: string): void {

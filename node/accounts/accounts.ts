@@ -484,8 +484,8 @@ export class Accounts implements LifecycleService {
     return this.homed.views(filter);
   }
 
-  list(filter: UserFilter): Promise<AccountRecord[]> {
-    return this.administration.list(filter);
+  list(filter: UserFilter, onIncomplete?: () => void): Promise<AccountRecord[]> {
+    return this.administration.list(filter, onIncomplete);
   }
 
   /** Returns the names of a user's roles and groups. Most courses give their role only for the use `routing`. */

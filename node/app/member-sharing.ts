@@ -9,6 +9,7 @@ import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { SharedItemOwnerLogRefresher } from '../network/sharing/copy-check.js';
 import { NetworkSharedItemOwnerSearch } from '../network/sharing/owner-search.js';
+import { confirmUnchangedLogs } from '../network/sharing/unchanged-logs.js';
 import type { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { SharedItemLookupRpcEndpoint } from '../peers/sharing-calls.js';
@@ -34,7 +35,16 @@ export function createRemoteSharingServices(
   const { placement } = core;
   const { clock, logger } = core.runtime;
   const base = { self: core.key.peerId, coordinator, registration, directory, holders, courier, clock, logger };
-  const calls = new SharedItemLookupRpcEndpoint({ host, coordinator, accountLog: core.log, clock, log: logger });
+  const isInDoubt = (account: string) => router.ownLeases.isInDoubt(account) || core.neighbours.now.isOutdated(account);
+  const isServing = (account: string) => core.guests.current(account) !== undefined && !isInDoubt(account);
+  const calls = new SharedItemLookupRpcEndpoint({
+    host,
+    coordinator,
+    accountLog: core.log,
+    isServing,
+    clock,
+    log: logger,
+  });
   const followersOf = (home: string) => detection.get(home)?.announcement?.followers;
   const queryLocation = detours.ask.bind(detours);
   const searchMembers = (query: AccountIdOrLogin, signal = new AbortController().signal) =>
@@ -58,12 +68,14 @@ export function createRemoteSharingServices(
     ...base,
     leases: core.guests,
     formerLeases: {
-      isInDoubt: (account) => router.ownLeases.isInDoubt(account) || core.neighbours.now.isOutdated(account),
+      isInDoubt,
       verify: async (account) => (await router.verifyLease(account)) && !core.neighbours.now.isOutdated(account),
     },
     placement,
     directory: owners,
     check: (id) => (isRoleGroupQuotaLogId(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
+    confirmUnchanged: (accounts, confirm) =>
+      confirmUnchangedLogs({ ...base, log: core.log, askHome: calls.unchanged.bind(calls) }, accounts, confirm),
     named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,
   });
   return { calls, copies, owners, otherHomes };

@@ -4,8 +4,10 @@
  */
 
 import type { z } from 'zod';
-import { accountDirectoryCalls } from '../../protocol/calls/directory.js';
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
+import { accountDirectoryCalls, DIRECTORY_ACCOUNTS_PER_CALL_MAX } from '../../protocol/calls/directory.js';
 import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
+import { collectOwnerPages, type OwnerPage } from '../../protocol/log/owner-pages.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
@@ -131,22 +133,33 @@ export class AccountDirectoryClient implements UserDirectory {
     return (await this.callDirectory(accountDirectoryCalls.ownerOf, { id })).account ?? undefined;
   }
 
-  /** Returns the accounts that share items with the given account, whose home must be this node. */
+  /** Returns a page of the accounts that publish items, or that share them with an account whose home is this node. */
+  ownerPage(audience: string, search: { kind?: string | undefined; after: string | undefined }): Promise<OwnerPage> {
+    return audience === PUBLISHED_RECORDS_INDEX_KEY
+      ? this.callDirectory(accountDirectoryCalls.published, search)
+      : this.callDirectory(accountDirectoryCalls.sharedWith, { account: audience, ...search });
+  }
+
+  /** @deprecated Kept for programs written against 0.2.0. Use `ownerPage`. */
   async sharedWith(account: string): Promise<string[]> {
     return (await this.callDirectory(accountDirectoryCalls.sharedWith, { account })).owners;
   }
 
-  /** Returns the accounts that have published items. */
+  /** @deprecated Kept for programs written against 0.2.0. Use `ownerPage`. */
   async published(): Promise<string[]> {
     return (await this.callDirectory(accountDirectoryCalls.published, {})).owners;
   }
 
-  async importLogs(): Promise<string[]> {
-    return (await this.callDirectory(accountDirectoryCalls.importLogs, {})).logs;
+  async homes(accounts: string[]): Promise<(string | null)[]> {
+    return (await this.callDirectory(accountDirectoryCalls.homes, { accounts })).homes;
   }
 
-  async libraryLogs(libraries: string[]): Promise<string[]> {
-    return (await this.callDirectory(accountDirectoryCalls.libraryLogs, { libraries })).logs;
+  importLogs(): Promise<string[]> {
+    return collectLogs((after) => this.callDirectory(accountDirectoryCalls.importLogs, { after }));
+  }
+
+  libraryLogs(libraries: string[]): Promise<string[]> {
+    return collectLogs((after) => this.callDirectory(accountDirectoryCalls.libraryLogs, { libraries, after }));
   }
 
   /** Lists the users of this node's institution whose home is another node. */
@@ -197,4 +210,11 @@ export class AccountDirectoryClient implements UserDirectory {
 /** Whether a request matches its schema. Malformed user input means "no such account", not a directory failure. */
 function isValidRequest(def: { request: z.ZodType }, request: unknown): boolean {
   return def.request.safeParse(request).success;
+}
+
+async function collectLogs(
+  call: (after: string | undefined) => Promise<{ logs: string[] } & Pick<OwnerPage, 'next'>>,
+): Promise<string[]> {
+  const readPage = (after: string | undefined) => call(after).then(({ logs, next }) => ({ owners: logs, next }));
+  return (await collectOwnerPages(readPage, DIRECTORY_ACCOUNTS_PER_CALL_MAX)).owners;
 }

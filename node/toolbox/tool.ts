@@ -246,6 +246,8 @@ export interface ToolParameterDataLookup {
   collection(id: string): ToolInputCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */
   choices(): ToolInputDataset[];
+  /** Called when a form offers only some of its choices. */
+  markIncomplete?: ((cause: 'limit') => void) | undefined;
   /** The target history's visible collections, offered as choices in the form. */
   collections?(): ToolInputCollection[];
   /** Looks up a collection element by the id that the client sends (`dce`). */

@@ -302,6 +302,12 @@ const SOURCE_CHARS_MAX = 4096;
 const TAGS_MAX = 200;
 const TAG_CHARS_MAX = 255;
 
+/** Whether the record of a new workflow holds only a part of its name, annotation or tags. */
+export function exceedsRecordLimits({ name, annotation, tags }: WorkflowDefinition): boolean {
+  const hasLongText = name.length > NAME_CHARS_MAX || annotation.length > ANNOTATION_CHARS_MAX;
+  return hasLongText || new Set(tags).size > TAGS_MAX || tags.some((tag) => tag.length > TAG_CHARS_MAX);
+}
+
 function tagsFrom(tags: readonly string[]): string[] {
   const normalized = tags.map((tag) => normalizeTag(tag).slice(0, TAG_CHARS_MAX)).filter((tag) => tag !== '');
   return [...new Set(normalized)].slice(0, TAGS_MAX);

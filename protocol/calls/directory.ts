@@ -15,8 +15,17 @@ const protocol = 'directory';
 /** Maximum number of API key hashes in one `revocations` request. */
 export const REVOCATION_CHECK_API_KEYS_MAX = 200;
 
-/** Maximum number of accounts in a `sharedWith` or `published` response. */
+/** Maximum number of accounts in one page of `sharedWith` or `published`. */
 export const SHARING_OWNERS_LISTED_MAX = 200;
+
+const ownerCursor = z.string().max(64);
+/** Continues a search for owners. Peers before 0.5.0 ignore it. */
+const after = ownerCursor.optional();
+/** The `after` of the next page, or null on the last one. Peers before 0.5.0 omit it. */
+const next = ownerCursor.nullable().optional();
+/** `kind` narrows a search to one kind of record. Peers before 0.5.0 ignore it. */
+export const ownerSearchFields = { after, kind: z.string().max(64).optional() };
+export const ownerPageSchema = z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX), next });
 
 export const accountDirectoryWireRecordSchema = z.object({
   account: entityId,
@@ -224,29 +233,36 @@ export const accountDirectoryCalls = {
   sharedWith: defineCall({
     protocol,
     name: 'sharedWith',
-    request: z.object({ account: entityId }),
-    response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
+    request: z.object({ account: entityId, ...ownerSearchFields }),
+    response: ownerPageSchema,
   }),
   /** Lists the accounts that have a library or a published item. */
   published: defineCall({
     protocol,
     name: 'published',
-    request: z.object({}),
-    response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
+    request: z.object(ownerSearchFields),
+    response: ownerPageSchema,
+  }),
+  /** Returns the home of each account, in the same order. Since 0.5.0. */
+  homes: defineCall({
+    protocol,
+    name: 'homes',
+    request: z.object({ accounts: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
+    response: z.object({ homes: z.array(peerId.nullable()).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
   }),
   /** Lists the institutions' logs that record an imported Galaxy server. Since 0.4.0. */
   importLogs: defineCall({
     protocol,
     name: 'importLogs',
-    request: z.object({}),
-    response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
+    request: z.object({ after }),
+    response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX), next }),
   }),
   /** The logs in the repository that hold parts of these libraries. */
   libraryLogs: defineCall({
     protocol,
     name: 'libraryLogs',
-    request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_DIRECTORY_CALL) }),
-    response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
+    request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_DIRECTORY_CALL), after }),
+    response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX), next }),
   }),
   /** Lists the users of the caller's institution whose home is another node, by id. `next` is the paging cursor. */
   remoteUsers: defineCall({

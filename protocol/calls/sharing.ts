@@ -4,17 +4,19 @@
  */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
-import { SHARING_OWNERS_LISTED_MAX } from './directory.js';
-import { entityId } from './shapes.js';
+import { ownerPageSchema, ownerSearchFields } from './directory.js';
+import { entityId, sha256HexSchema } from './shapes.js';
 
 const protocol = 'sharing';
 
+export const COMPARED_LOGS_PER_CALL_MAX = 500;
+
 const ownerQuery = z.discriminatedUnion('of', [
   z.object({ of: z.literal('item'), id: entityId }),
-  z.object({ of: z.literal('shared'), with: entityId }),
-  z.object({ of: z.literal('published') }),
+  z.object({ of: z.literal('shared'), with: entityId, ...ownerSearchFields }),
+  z.object({ of: z.literal('published'), ...ownerSearchFields }),
   /** Since 0.4.0. */
-  z.object({ of: z.literal('imported') }),
+  z.object({ of: z.literal('imported'), after: ownerSearchFields.after }),
 ]);
 export type SharedItemOwnerQuery = z.output<typeof ownerQuery>;
 
@@ -32,7 +34,16 @@ export const sharedItemFailoverCalls = {
     protocol,
     name: 'owners',
     request: ownerQuery,
-    response: z.object({ owners: z.array(entityId).max(SHARING_OWNERS_LISTED_MAX) }),
+    response: ownerPageSchema,
+  }),
+  /** Returns those of the accounts that the called node serves, and whose log has the given digest. Since 0.5.0. */
+  unchanged: defineCall({
+    protocol,
+    name: 'unchanged',
+    request: z.object({
+      logs: z.array(z.object({ account: entityId, digest: sha256HexSchema })).max(COMPARED_LOGS_PER_CALL_MAX),
+    }),
+    response: z.object({ accounts: z.array(entityId).max(COMPARED_LOGS_PER_CALL_MAX) }),
   }),
   /** Asks the coordinator which entries an up-to-date copy of the account log must contain. */
   extent: defineCall({ protocol, name: 'extent', request: z.object({ account: entityId }), response: logExtent }),

@@ -103,9 +103,10 @@ export interface AccountLog extends LifecycleService {
   ownerOf(id: string): Promise<string | undefined>;
   /**
    * Lists the records of a kind that are shared with an account, or published (`PUBLISHED_RECORDS_INDEX_KEY`), in id
-   * order. Those that are published to a limited audience come last.
+   * order. Those that are published to a limited audience come last. With `after`, which may be empty, it lists only
+   * the later ids, and only under that one index key.
    */
-  listedFor(audience: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef>;
+  listedFor(audience: string, kind: AccountRecordKind, after?: string): AsyncIterable<UserSharedItemRef>;
   vector(account: string): Promise<VersionVector>;
   /** The nodes that have written to the account, the one with the highest epoch first. */
   writingNodes?(account: string): Promise<string[]>;

@@ -59,36 +59,16 @@ export class OwnerAndSharingIndex {
     return decodeText(await this.deps.store.get(ACCOUNT_LOG_DB_NAMESPACES.owner, id));
   }
 
-  async *listedFor(audience: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef> {
+  async *listedFor(audience: string, kind: AccountRecordKind, after?: string): AsyncIterable<UserSharedItemRef> {
     await this.deps.refolding.whenDone();
     const range = keyRangeUnder(`${audience}/${kind}`);
-    for await (const [key, account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, range)) {
+    const rest = after ? { gt: range.gte + after, lt: range.lt } : range;
+    for await (const [key, account] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, rest)) {
       yield { kind, id: key.slice(range.gte.length), account: decodeText(account) ?? '' };
     }
-    if (audience === PUBLISHED_RECORDS_INDEX_KEY) yield* this.listedFor(LIMITED_RECORDS_INDEX_KEY, kind);
+    if (audience === PUBLISHED_RECORDS_INDEX_KEY && after === undefined)
+      yield* this.listedFor(LIMITED_RECORDS_INDEX_KEY, kind);
   }
-}
-
-/** Maximum number of index rows that one owner query scans. */
-const SCANNED_ROWS_MAX = 10_000;
-
-/** Returns up to `max` accounts that share records of these kinds with the given audience. */
-export async function listSharingOwners(
-  log: Pick<OwnerAndSharingIndex, 'listedFor'>,
-  audience: string,
-  kinds: readonly AccountRecordKind[],
-  max: number,
-): Promise<string[]> {
-  const owners = new Set<string>();
-  let scanned = 0;
-  for (const kind of kinds) {
-    for await (const { account } of log.listedFor(audience, kind)) {
-      owners.add(account);
-      scanned += 1;
-      if (owners.size >= max || scanned >= SCANNED_ROWS_MAX) return [...owners];
-    }
-  }
-  return [...owners];
 }
 
 function decodeText(bytes: Uint8Array | undefined): string | undefined {

@@ -232,8 +232,8 @@ export class StoreAccountLog implements AccountLog {
     return this.shareable.ownerOf(id);
   }
 
-  listedFor(whom: string, kind: AccountRecordKind): AsyncIterable<UserSharedItemRef> {
-    return this.shareable.listedFor(whom, kind);
+  listedFor(whom: string, kind: AccountRecordKind, after?: string): AsyncIterable<UserSharedItemRef> {
+    return this.shareable.listedFor(whom, kind, after);
   }
 
   vector(account: string): Promise<VersionVector> {

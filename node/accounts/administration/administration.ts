@@ -24,8 +24,6 @@ export interface UserFilter {
   any?: string;
 }
 
-const LISTED_MAX = 1000;
-
 export class UserAdministration {
   constructor(private readonly deps: UserAdministrationDeps) {}
 
@@ -55,15 +53,14 @@ export class UserAdministration {
     return records;
   }
 
-  /** Lists the institution's users and the users hosted on this node, oldest first, at most 1000. */
-  async list(filter: UserFilter): Promise<AccountRecord[]> {
+  /** Lists the institution's users and the users hosted on this node, oldest first. */
+  async list(filter: UserFilter, onIncomplete?: () => void): Promise<AccountRecord[]> {
     const { accounts } = this.deps;
     const found: AccountRecord[] = [];
-    for await (const user of accounts.homed.users(await accounts.remote.fetchAll())) {
+    for await (const user of accounts.homed.users(await accounts.remote.fetchAll(onIncomplete))) {
       const record = redactIfPurged(user.record);
       if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
       found.push(record);
-      if (found.length >= LISTED_MAX) break;
     }
     return found;
   }

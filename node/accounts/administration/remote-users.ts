@@ -17,7 +17,7 @@ export interface RemoteUserAdministrationClient {
   /** Updates the local copy of an account log. Returns false if no holder has confirmed that the copy is current. */
   fetch(account: string): Promise<boolean>;
   /** Updates the log copies of all the institution's remote users, and returns a predicate that identifies them. */
-  fetchAll(): Promise<(account: string) => boolean>;
+  fetchAll(onIncomplete?: () => void): Promise<(account: string) => boolean>;
   /** Sends an action to the user's home node, and resolves with the result after updating the local log copy. */
   send(account: string, action: AdminActionOnUser): Promise<unknown>;
   /** Moves the account to this node, and resolves once this node serves it. */
@@ -49,8 +49,8 @@ export class RemoteUserAdministration {
     return this.deps.accountLog.view(account);
   }
 
-  async fetchAll(): Promise<(account: string) => boolean> {
-    return this.deps.userHomes?.()?.fetchAll() ?? (() => false);
+  async fetchAll(onIncomplete?: () => void): Promise<(account: string) => boolean> {
+    return this.deps.userHomes?.()?.fetchAll(onIncomplete) ?? (() => false);
   }
 
   send(account: string, action: AdminActionOnUser): Promise<unknown> {

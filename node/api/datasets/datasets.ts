@@ -217,7 +217,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
 
   app.get('/api/datasets/:id/inheritance_chain', async (request) => {
     const { view, facts: found } = await facts(request);
-    return getDatasetCopyChain(histories.items.visibleTo(request.caller, view), found);
+    return getDatasetCopyChain(histories.items.visibleTo(request.caller, view), found, request.caller.markIncomplete);
   });
 
   app.get('/api/datasets/:id/get_content_as_text', async (request) => {

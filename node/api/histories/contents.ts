@@ -337,6 +337,7 @@ export const historyContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       await histories.items.provenanceFor(request.caller, view, dataset),
       id,
       follow ?? false,
+      request.caller.markIncomplete,
     );
   });
 

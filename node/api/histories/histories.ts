@@ -143,7 +143,8 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
   app.get('/api/histories/shared_with_me', async (request, reply) => {
     const { account } = requireSignedInUser(request);
     const query = parseRequestInput(listQuery, request.query);
-    const found = await histories.sharedWith(account, { ...coreQuery(query), includesArchived: true });
+    const { markIncomplete } = request.caller;
+    const found = await histories.sharedWith(account, { ...coreQuery(query), includesArchived: true }, markIncomplete);
     reply.header('total_matches', found.total);
     return serializeAll(request, found.histories, query);
   });

@@ -26,6 +26,7 @@ import { isAdministrationRequest, isDirectClientRequest } from './administration
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { createIdTranslator } from './id-translator.js';
+import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
 import { authenticateViewer } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
@@ -108,7 +109,8 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     if (admin && account !== undefined && !deps.accounts.isHome(account)) request.caller.isAway = true;
     if (request.caller !== ANONYMOUS) await deps.accounts.refreshRights(request.caller.account);
     const links = deps.accounts.links.of(request.cookies[SHARING_LINKS_COOKIE], scriptOf(request.caller));
-    request.caller = { ...request.caller, request: request.id, ...(links ? { links } : {}) };
+    const markIncomplete = createIncompleteMarker(reply);
+    request.caller = { ...request.caller, request: request.id, markIncomplete, ...(links ? { links } : {}) };
   });
 }
 
@@ -445,7 +447,15 @@ async function setAnonymousCaller(
   const isClientCall = request.url.startsWith('/api/') && isWebClient(request) && accounts.visitors.mayCome;
   if (!exists && !needsHistory && !isClientCall) return;
   const view = exists ? known : await accounts.visitors.open(account);
-  request.caller = { account, view, admin: false, via: 'visitor', request: request.id };
+  const { markIncomplete } = request.caller;
+  request.caller = {
+    account,
+    view,
+    admin: false,
+    via: 'visitor',
+    request: request.id,
+    ...(markIncomplete && { markIncomplete }),
+  };
 }
 
 /** Whether the request fetches a page of the web client, from a browser or a script. */

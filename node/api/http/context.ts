@@ -39,6 +39,7 @@ import type { ImportedIdResolver } from '../../data/imported/id-resolver.js';
 import type { LandingRequests } from '../../data/landings/landings.js';
 import type { DataLibraryService } from '../../data/libraries/libraries.js';
 import type { GalaxyPageService } from '../../data/pages/pages.js';
+import type { IncompleteAnswerMarker } from '../../data/sharing/access.js';
 import type { Tours } from '../../data/tours/tours.js';
 import type { Uploads } from '../../data/uploads/uploads.js';
 import type { SavedVisualizations } from '../../data/visualizations/saved.js';
@@ -153,6 +154,8 @@ export interface ApiCaller {
   links?: ReadonlySet<string> | undefined;
   /** Set if an external viewer sent the request. It may read only these files. */
   viewerGrant?: ViewerGrant;
+  /** Marks the response as incomplete. Absent on public routes and viewer links. */
+  markIncomplete?: IncompleteAnswerMarker;
 }
 
 export type ApiRouteRegistrar<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;

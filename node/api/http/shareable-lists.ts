@@ -34,7 +34,10 @@ export async function listVisibleShareables<K extends ShareableItemKind>(
   const others: ShareableItemWithOwner<K>[] = [
     ...(show_published ? await items.published(caller, { isPart }) : []),
     ...(show_shared && caller.account !== undefined
-      ? await items.sharedWith(caller.account, { isPart: isPart || show_published })
+      ? await items.sharedWith(caller.account, {
+          isPart: isPart || show_published,
+          markIncomplete: caller.markIncomplete,
+        })
       : []),
   ];
   const found = new Map<string, { view: AccountView; ids: Set<string> }>();

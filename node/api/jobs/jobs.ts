@@ -32,6 +32,7 @@ import { requireAccountOrMasterKey, requireUserOrAnonymousAccount } from '../htt
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField } from '../http/form-body.js';
+import { limitList } from '../http/incomplete.js';
 import { buildMissingToolAdvice, describeNodesThatHaveTool, failBackIfToolsMissing } from '../http/seek-tools.js';
 import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -171,9 +172,9 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
       return fits && areAllJobOutputsUndeleted(view, record) && hasMatchingUnchangedInputs(view, record, wanted);
     });
-    return same
-      .slice(0, SEARCH_HITS_MAX)
-      .map((record) => serializeJobDetails({ view, record, local: jobs.local(record.id) }));
+    return limitList(request.caller, same, SEARCH_HITS_MAX).map((record) =>
+      serializeJobDetails({ view, record, local: jobs.local(record.id) }),
+    );
   });
 
   app.get('/api/jobs/:id', async (request) => {
@@ -332,7 +333,7 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     await toolbox.loadChoices?.(tool);
     const state = await buildRerunParams(owner, record, view, id);
     await deps.datasets.refreshMetadata(view, state);
-    const form = toolbox.form(tool, createToolParameterDataLookup(view, id, deps), state);
+    const form = toolbox.form(tool, createToolParameterDataLookup(view, id, deps, request.caller), state);
     const remap = id === record.history && getJobRemapOption(view, record);
     if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
       const where = await describeNodesThatHaveTool(deps, used, createDisconnectSignal(reply));

@@ -15,6 +15,7 @@ import { requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { limitList } from '../http/incomplete.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { tagListOrTextSchema } from '../http/tag-texts.js';
 import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
@@ -79,10 +80,10 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       found.push({ type: 'folder', id: toApiLibraryFolderId(folder), path, name });
       const inside = folder === library.root ? '' : `${path}/${name}`;
       for (const inner of listSubfolders(view, folder)) {
-        if (!inner.deleted && found.length < ITEMS_MAX) yield* walk(inner.id, inside, inner.name);
+        if (!inner.deleted && found.length <= ITEMS_MAX) yield* walk(inner.id, inside, inner.name);
       }
       for (const id of view.itemIds(folder, 'dataset')) {
-        if (found.length >= ITEMS_MAX) return;
+        if (found.length > ITEMS_MAX) return;
         const dataset = shown.get('dataset', id);
         if (dataset && !dataset.deleted && libraries.mayRead(caller, view, dataset)) {
           found.push({ type: 'file', id, path: inside, name: dataset.name });
@@ -93,7 +94,7 @@ export const libraryContentsRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     }
     await new EventLoopYielder('listing a library').run(walk(library.root, '', ''));
     // A path can have 50 long names, so each is joined only when it is sent.
-    return new LazyJsonList(found, ({ id, type, path, name }) => ({
+    return new LazyJsonList(limitList(caller, found, ITEMS_MAX), ({ id, type, path, name }) => ({
       id,
       type,
       name: `${path}/${name}`,

@@ -5,6 +5,7 @@ import { GALAXY_HASH_ALGORITHM_NAMES, type LinkedFile } from '../../../protocol/
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
+import type { IncompleteAnswerMarker } from '../../data/sharing/access.js';
 import type { ShownOrigin } from '../../data/sharing/url-secrets.js';
 import type { Datatype } from '../../formats/datatypes/datatypes.js';
 import { findDisplayApplications, formatDisplayPath } from '../../formats/datatypes/display-applications.js';
@@ -75,13 +76,18 @@ function storageOfLink({ nodeName, uri }: LinkedFile) {
 export function getDatasetCopyChain(
   view: Pick<AccountView, 'account' | 'get'>,
   facts: ComputedDatasetState,
+  markIncomplete?: IncompleteAnswerMarker,
 ): ChainEntry[] {
   const chain: ChainEntry[] = [];
   let from = facts.record.copiedFrom;
-  while (from !== undefined && chain.length < CHAIN_MAX) {
+  while (from !== undefined) {
     const source = view.get('dataset', from);
     const history = source && view.get('history', source.history);
     if (source === undefined) break;
+    if (chain.length === CHAIN_MAX) {
+      markIncomplete?.('limit');
+      break;
+    }
     chain.push({ id: source.id, name: source.name, dep: history?.name ?? '', user_id: view.account });
     from = source.copiedFrom;
   }

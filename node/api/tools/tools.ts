@@ -21,6 +21,7 @@ import { requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
+import { limitList } from '../http/incomplete.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { matchesIfNoneMatch } from '../http/ranges.js';
 import { TAGS_PER_ITEM_MAX, tagListOrTextSchema } from '../http/tag-texts.js';
@@ -127,7 +128,10 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/api/tools', async (request) => {
     const query = parseRequestInput(listQuery, request.query);
     if (query.q !== undefined)
-      return searchFavoriteTools(request.caller, query.q) ?? search(deps, query.q, request.caller.admin);
+      return (
+        searchFavoriteTools(request.caller, query.q) ??
+        limitList(request.caller, search(deps, query.q, request.caller.admin), HITS_MAX)
+      );
     const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
     if (query.tool_id !== undefined) {
       const wanted = [shortToolId(query.tool_id), stripToolIdVersion(query.tool_id)];
@@ -363,7 +367,8 @@ async function buildForm(
   if (history) await preloadToolFormDataOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
   const state = parseRequestInput(inputsSchema, inputs);
-  const build = () => toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps), state);
+  const build = () =>
+    toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps, request.caller), state);
   let form = build();
   if (await deps.datasets.refreshMetadata(view, form.inputs ?? null)) form = build();
   return tool.dataSource ? withAbsoluteReturnUrls(deps, request, tool, form) : form;
@@ -428,5 +433,5 @@ function search({ toolbox }: Pick<ApiDeps, 'toolbox'>, query: string, isAdmin: b
       return { id: tool.id, score: 1 + words.filter((word) => name.includes(word)).length };
     })
     .filter(({ score }) => score > 0);
-  return [...new Set(scored.sort((a, b) => b.score - a.score).map(({ id }) => id))].slice(0, HITS_MAX);
+  return [...new Set(scored.sort((a, b) => b.score - a.score).map(({ id }) => id))];
 }

@@ -64,7 +64,7 @@ export const unprivilegedToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     const history = history_id === undefined ? histories.pickCurrent(view) : histories.own(view, history_id);
     if (history) await histories.catchUp(view, [history]);
-    return toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps), {});
+    return toolbox.form(tool, createToolParameterDataLookup(view, history?.id ?? '', deps, request.caller), {});
   });
 
   app.post('/api/unprivileged_tools/runtime_model', async (request) => {

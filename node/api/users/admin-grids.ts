@@ -58,7 +58,11 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
 
   app.get('/admin/users_list', async (request) => {
     requireAdmin(request);
-    const all = [...(await accounts.list({ deleted: false })), ...(await accounts.list({ deleted: true }))];
+    const onIncomplete = () => request.caller.markIncomplete?.('unconfirmed');
+    const all = [
+      ...(await accounts.list({ deleted: false }, onIncomplete)),
+      ...(await accounts.list({ deleted: true })),
+    ];
     const { rows, rows_total } = paged(request, all.map(userRow));
     // Disk usage needs the account's view, so compute it only for the rows on this page.
     for (const row of rows) {

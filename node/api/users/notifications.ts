@@ -17,6 +17,7 @@ import {
 import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { limitList } from '../http/incomplete.js';
 import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
@@ -70,11 +71,13 @@ export const notificationRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   const { accounts, notifications, broadcasts, mail, clock } = deps;
 
   app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {
-    const { offset = 0, limit = SHOWN_MAX } = parseRequestInput(listQuery, request.query);
+    const { offset = 0, limit } = parseRequestInput(listQuery, request.query);
     // The client also polls this route before sign-in.
     const { view } = request.caller;
     const shown = view === undefined ? [] : notifications.shown(view);
-    return shown.slice(offset, offset + limit).map(serializeNotification);
+    const rest = shown.slice(offset);
+    const page = limit === undefined ? limitList(request.caller, rest, SHOWN_MAX) : rest.slice(0, limit);
+    return page.map(serializeNotification);
   });
 
   app.get('/api/notifications/status', async (request): Promise<Schemas['NotificationStatusSummary']> => {

@@ -65,7 +65,9 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     };
     if (filter.deleted) requireAdmin(request);
     // E-mail addresses are private, so a non-administrator sees only their own record.
-    const found = caller.admin ? await accounts.list(filter) : ownRecord(caller.view, filter);
+    const found = caller.admin
+      ? await accounts.list(filter, () => caller.markIncomplete?.('unconfirmed'))
+      : ownRecord(caller.view, filter);
     request.usesAdminRights = caller.admin;
     const offset = query.offset ?? 0;
     return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(serializeBasicUser);

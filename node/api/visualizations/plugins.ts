@@ -41,13 +41,14 @@ export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (app, deps) =>
     if (history === undefined) return serialize(plugin);
     const { view } = requireUserOrAnonymousAccount(request);
     await histories.catchUp(view, [histories.own(view, history)]);
-    const { items } = datasets.list(view, history, {
+    const { items, total } = datasets.list(view, history, {
       q: ['deleted', 'visible', 'history_content_type'],
       qv: ['false', 'true', 'dataset'],
       limit: DATASETS_MAX,
       offset: 0,
       order: 'hid-dsc',
     });
+    if (total > items.length) request.caller.markIncomplete?.('limit');
     const shown = items
       .filter((item): item is ComputedDatasetState => item.kind === 'dataset')
       .filter((facts) => isReadable(facts) && canPluginShowDatatype(plugin, facts.extension));

@@ -23,7 +23,7 @@ import {
 } from '../../workflows/registries.js';
 import { findMissingWorkflowTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
-import type { WorkflowWithVersions } from '../../workflows/workflows.js';
+import { exceedsRecordLimits, type WorkflowWithVersions } from '../../workflows/workflows.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
@@ -298,6 +298,7 @@ async function add(
       ...(typeof fields.source === 'string' ? { source: fields.source } : {}),
     },
   );
+  if (exceedsRecordLimits(definition)) request.caller.markIncomplete?.('limit');
   return failures.size > 0 ? { ...created, installErrors: Object.fromEntries(failures) } : created;
 }
 

@@ -215,7 +215,7 @@ export function createEditorStepModelDeps(
   return {
     toolbox,
     datatypes,
-    context: view ? createToolParameterDataLookup(view, history, deps) : NO_CONTEXT,
+    context: view ? createToolParameterDataLookup(view, history, deps, caller) : NO_CONTEXT,
     ownTool: (uuid) => view && userTools.tool(view, caller, uuid),
   };
 }

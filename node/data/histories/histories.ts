@@ -14,7 +14,7 @@ import { type BulkAccountLogWriter, getBulkAccountLogWriter } from '../bulk/chan
 import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExportJobRecorder } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
-import type { UserDataAccessSettings, UserRequestingDataAccess } from '../sharing/access.js';
+import type { IncompleteAnswerMarker, UserDataAccessSettings, UserRequestingDataAccess } from '../sharing/access.js';
 import type { LibraryDatasetCopyRestrictor } from '../sharing/copy-restrictions.js';
 import { AccessCheckedItemLookup } from '../sharing/item-access.js';
 import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
@@ -349,8 +349,9 @@ export class Histories {
   async sharedWith(
     account: string,
     query: HistoryListQuery,
+    markIncomplete?: IncompleteAnswerMarker,
   ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
-    return this.refreshAndSelect(await this.shareables.sharedWith(account), query);
+    return this.refreshAndSelect(await this.shareables.sharedWith(account, { markIncomplete }), query);
   }
 
   /** Lists the reader's own, published and shared histories together, each once. */
@@ -363,7 +364,10 @@ export class Histories {
     const all = [
       ...(show.published ? await this.shareables.published(reader, { isPart: show.own }) : []),
       ...(show.shared && view
-        ? await this.shareables.sharedWith(view.account, { isPart: show.own || show.published })
+        ? await this.shareables.sharedWith(view.account, {
+            isPart: show.own || show.published,
+            markIncomplete: reader.markIncomplete,
+          })
         : []),
       ...(show.own && view
         ? Array.from(view.list('history'), (record) => ({ account: view.account, view, record }))

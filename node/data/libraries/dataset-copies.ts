@@ -43,7 +43,7 @@ export function getNewLibraryDatasetFields({ modify, manage }: LibraryFolderReco
 /**
  * Copies datasets into a history or library folder. A large copy is checked as a whole, and then written in several
  * appends. Each has its own jobs and numbers, so the copies that a crash leaves behind are complete.
- * @throws `libraries/not-ready`, `libraries/too-many`
+ * @throws `libraries/not-ready`, `libraries/partly-copied`, `libraries/too-many`
  */
 export async function appendDatasetCopies(
   deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
@@ -55,6 +55,7 @@ export async function appendDatasetCopies(
   if (sources.length > LIBRARY_DATASETS_PER_COPY_MAX)
     throw dataLibraryErrors('too-many', { what: 'datasets per request', max: LIBRARY_DATASETS_PER_COPY_MAX });
   const ids = sources.map(() => deps.ids.next());
+  const copies: DatasetRecord[] = [];
   const buildDrafts = (now: AccountView, from: number) => {
     const first = now.nextHid(history);
     const derivation = { kind, user, defaults: now.get('history', history)?.newAccess };
@@ -69,6 +70,8 @@ export async function appendDatasetCopies(
         record.purged || shown.get('dataset', record.id)?.purged
           ? undefined
           : buildDatasetCopyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
+      if (draft === undefined && copies.length > 0)
+        throw dataLibraryErrors('partly-copied', { name: record.name, copied: copies.length, total: sources.length });
       if (draft === undefined) throw dataLibraryErrors('not-ready', { name: record.name });
       // The copy of a hidden or deleted dataset is visible.
       const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
@@ -81,7 +84,6 @@ export async function appendDatasetCopies(
     buildDrafts(await log.view(account), from);
     await slices.pause();
   }
-  const copies: DatasetRecord[] = [];
   for (let from = 0; from === 0 || from < sources.length; from += COPIES_PER_APPEND) {
     const { view } = await log.append(account, (now) => buildDrafts(now, from));
     copies.push(...ids.slice(from, from + COPIES_PER_APPEND).flatMap((id) => view.get('dataset', id) ?? []));

@@ -54,6 +54,11 @@ export const dataLibraryErrors = defineErrors('libraries', {
     say: 'Data libraries are limited to {max} {what}.',
     mend: 'Reduce the number, or use another library.',
   },
+  'partly-copied': {
+    kind: 'conflict',
+    say: 'Only the first {copied} of {total} datasets were copied, because "{name}" was purged meanwhile.',
+    mend: 'Copy the remaining datasets separately.',
+  },
   'not-ready': {
     kind: 'conflict',
     say: 'The dataset "{name}" is unfinished or was purged, so it cannot be copied.',

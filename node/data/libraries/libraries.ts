@@ -19,6 +19,7 @@ import type { ParsedModelStore } from '../model-store/read.js';
 import {
   createReadPermissionCheck,
   hasRole,
+  isReadBlockedByDataPlacement,
   mayAccessLibrary,
   mayReadDataset,
   type UserDataAccessSettings,
@@ -27,12 +28,7 @@ import {
 import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { getReaderView } from '../sharing/reader-view.js';
-import {
-  appendDatasetCopies,
-  type DatasetCopySource,
-  getNewLibraryDatasetFields,
-  LIBRARY_DATASETS_PER_COPY_MAX,
-} from './dataset-copies.js';
+import { appendDatasetCopies, type DatasetCopySource, getNewLibraryDatasetFields } from './dataset-copies.js';
 import { dataLibraryErrors } from './errors.js';
 import { countLibraryFolders, listSubfolders, preloadLibraryFolders } from './folder-tree.js';
 import { buildLibraryImportDrafts } from './import.js';
@@ -88,7 +84,13 @@ export class DataLibraryService {
   /** Lists the libraries that the reader may access. Deleted ones are only included for users who may undelete them. */
   async list(reader: UserRequestingDataAccess, deleted: boolean | undefined): Promise<LibraryWithAccountView[]> {
     const found: LibraryWithAccountView[] = [];
-    for (const view of await this.owners.libraries(reader)) {
+    const views = await this.owners.libraries(reader, (owner, view) => {
+      const library = view?.get('library', view.library);
+      return view && library
+        ? mayAccessLibrary(reader, view, library, this.deps.community)
+        : !isReadBlockedByDataPlacement(reader, owner, this.deps.community);
+    });
+    for (const view of views) {
       const library = view.get('library', view.library);
       if (library === undefined || !mayAccessLibrary(reader, view, library, this.deps.community)) continue;
       if (deleted === undefined || deleted === (library.deleted ?? false)) found.push({ view, library });
@@ -413,7 +415,7 @@ export class DataLibraryService {
   ): { dataset: DatasetRecord; folders: string[] }[] {
     const found: { dataset: DatasetRecord; folders: string[] }[] = [];
     const walk = ({ id, name, deleted }: LibraryFolderRecord, above: string[]) => {
-      if (deleted || found.length > LIBRARY_DATASETS_PER_COPY_MAX) return;
+      if (deleted) return;
       const folders = [...above, name];
       for (const dataset of this.viewFor(reader, view).items(id).datasets) {
         if (!dataset.deleted && this.mayRead(reader, view, dataset)) found.push({ dataset, folders });

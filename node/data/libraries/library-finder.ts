@@ -29,8 +29,6 @@ export interface DataLibraryFinderDeps {
   libraryHost?: MultiAccountLibraryServices | undefined;
 }
 
-const LISTED_MAX = 10_000;
-
 export class DataLibraryFinder {
   constructor(private readonly deps: DataLibraryFinderDeps) {}
 
@@ -55,7 +53,7 @@ export class DataLibraryFinder {
   private async listed(): Promise<{ id: string; account: string }[]> {
     const listed = [];
     for await (const one of this.deps.log.listedFor?.(PUBLISHED_RECORDS_INDEX_KEY, 'library') ?? []) {
-      if (listed.push(one) >= LISTED_MAX) break;
+      listed.push(one);
     }
     return listed;
   }

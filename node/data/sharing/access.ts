@@ -44,7 +44,12 @@ export interface UserRequestingDataAccess {
    * Request id, set if this object is used for only one request. It enables caching of expensive intermediate results.
    */
   request?: string;
+  /** Tells the reader that the answer may lack something that they may see. */
+  markIncomplete?: IncompleteAnswerMarker;
 }
+
+/** `limit`: a fixed limit cut the answer. `unconfirmed`: other nodes did not supply or confirm a part of it in time. */
+export type IncompleteAnswerMarker = (cause: 'limit' | 'unconfirmed') => void;
 
 /**
  * The node-level roles and settings that access decisions need in addition to the owner's account log. Programs written

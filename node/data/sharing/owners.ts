@@ -14,6 +14,7 @@ import {
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { UserSharedItemRef } from '../../../protocol/log/shareable.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import {
   DataLibraryFinder,
@@ -21,11 +22,13 @@ import {
   type MultiAccountLibraryServices,
 } from '../libraries/library-finder.js';
 import type { MultiLogDataLibraryView } from '../libraries/library-view.js';
-import { isItemUnaffectedByUserPurge, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
+import {
+  type IncompleteAnswerMarker,
+  isItemUnaffectedByUserPurge,
+  type UserDataAccessSettings,
+  type UserRequestingDataAccess,
+} from './access.js';
 import { remoteAccountReadErrors } from './errors.js';
-
-/** Maximum number of other users' items considered for one list. */
-const LISTED_MAX = 10_000;
 
 export interface ShareableItemWithOwner<K extends ShareableItemKind> {
   account: string;
@@ -36,6 +39,13 @@ export type HistoryWithOwner = ShareableItemWithOwner<'history'>;
 
 /** Lookups of each purpose have their own rate limit, so that the search for old ids cannot hide shared items. */
 export type OwnerLookupBudget = 'items' | 'old-ids' | 'anonymous-old-ids';
+
+export interface OwnerSearchOptions {
+  /** The kind of item whose owners are needed. The result may include others. */
+  kind?: AccountRecordKind | undefined;
+  /** Called if the search may have missed owners. */
+  onIncomplete?: () => void;
+}
 
 /**
  * Access to the items of accounts whose home is another node. Programs written against 0.2.0 omit `confirm`,
@@ -65,18 +75,21 @@ export interface OtherNodeSharedItemAccess {
    * Returns the accounts that share items with an account or with `PUBLISHED_RECORDS_INDEX_KEY`. Undefined if no peer
    * responds.
    */
-  ownersShowing?(audience: string): Promise<string[] | undefined>;
+  ownersShowing?(audience: string, search?: OwnerSearchOptions): Promise<string[] | undefined>;
   /** Queries the member nodes for the account with a public name. */
   named?(username: string): Promise<string | undefined>;
 }
 
-type ItemReader = Pick<UserRequestingDataAccess, 'view' | 'admin'>;
+type ItemReader = Pick<UserRequestingDataAccess, 'view' | 'admin' | 'markIncomplete'>;
 
 export interface SharedItemListOptions {
   /**
    * Whether the list of shared items is only one part of a response, and so must not fail when other nodes are down.
    */
   isPart?: boolean;
+  markIncomplete?: IncompleteAnswerMarker | undefined;
+  /** Whether the reader could see an item that is omitted. Without `id`, only its owner is known. */
+  maySee?: (omitted: { account: string; id?: string }) => Promise<boolean> | boolean;
 }
 
 export interface SharedItemOwnerLookupDeps {
@@ -123,22 +136,35 @@ export class SharedItemOwnerLookup {
     return isItemUnaffectedByUserPurge(view, id) ? view : undefined;
   }
 
-  /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
-  async libraries(reader?: ItemReader): Promise<MultiLogDataLibraryView[]> {
+  /**
+   * Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. If the
+   * reader `maySee` one of those, the answer is marked as incomplete.
+   */
+  async libraries(
+    reader?: ItemReader,
+    maySee: (owner: string, library?: MultiLogDataLibraryView) => boolean = () => true,
+  ): Promise<MultiLogDataLibraryView[]> {
+    const { libraryHost } = this.deps;
     const others = this.deps.otherHomes?.();
-    const publishers = (await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY)) ?? [];
-    await Promise.all([
-      this.refreshPublished(),
-      this.deps.libraryHost?.refresh(publishers.filter(isRoleGroupQuotaLogId)),
+    const onIncomplete = () => reader?.markIncomplete?.('unconfirmed');
+    const named = await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY, { kind: 'library', onIncomplete });
+    if (others?.ownersShowing && named === undefined) onIncomplete();
+    const publishers = (named ?? []).filter((id) => !isRoleGroupQuotaLogId(id));
+    const [fetched] = await Promise.all([
+      named && others?.currentAmong?.(publishers),
+      named ? libraryHost?.refresh(named.filter(isRoleGroupQuotaLogId)) : this.refreshPublished(),
     ]);
     const all = await new DataLibraryFinder(this.deps).all();
-    const current = await others?.currentAmong?.(
-      all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)),
-    );
+    const owners = new Set(all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)));
+    const current = await others?.currentAmong?.([...owners]);
     if (reader?.view) current?.add(reader.view.account);
-    return all
-      .filter(({ institution }) => !this.deps.libraryHost?.isUnconfirmed(institution))
-      .filter(({ account }) => isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
+    const isConfirmed = ({ account, institution }: MultiLogDataLibraryView) =>
+      !libraryHost?.isUnconfirmed(institution) && (isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
+    const isMissed = (owner: string, library?: MultiLogDataLibraryView) =>
+      !others?.isForbidden?.(owner) && maySee(owner, library);
+    if (all.some((one) => !isConfirmed(one) && isMissed(one.account, one))) onIncomplete();
+    if (publishers.some((id) => !owners.has(id) && !fetched?.has(id) && isMissed(id))) onIncomplete();
+    return all.filter(isConfirmed);
   }
 
   /**
@@ -191,7 +217,7 @@ export class SharedItemOwnerLookup {
   async listed(
     kind: AccountRecordKind,
     audience: string,
-    { isPart = false }: SharedItemListOptions = {},
+    { isPart = false, markIncomplete, maySee = () => true }: SharedItemListOptions = {},
   ): Promise<UserSharedItemRef[]> {
     const others = this.deps.otherHomes?.();
     if (others?.ownersShowing === undefined || others.currentAmong === undefined) {
@@ -200,7 +226,8 @@ export class SharedItemOwnerLookup {
         : others?.refreshSharedWith(audience));
       return this.listLocally(kind, audience);
     }
-    const named = await others.ownersShowing(audience);
+    const onIncomplete = () => markIncomplete?.('unconfirmed');
+    const named = await others.ownersShowing(audience, { kind, onIncomplete });
     // Also check the owners known locally: peers do not report one who stopped sharing, but a stale copy still lists
     // the items.
     const known = (await this.listLocally(kind, audience)).map(({ account }) => account);
@@ -210,12 +237,20 @@ export class SharedItemOwnerLookup {
     const isInDoubt =
       named === undefined || all.some(({ account }) => !current.has(account) && !others.isForbidden?.(account));
     if (isInDoubt && listed.length === 0 && !isPart) throw remoteAccountReadErrors('unconfirmed');
+    if (named === undefined) onIncomplete();
+    const held = new Set(all.map(({ account }) => account));
+    const unfetched = (named ?? []).filter((account) => !held.has(account)).map((account) => ({ account }));
+    for (const one of [...unfetched, ...all]) {
+      if (current.has(one.account) || others.isForbidden?.(one.account) || !(await maySee(one))) continue;
+      onIncomplete();
+      break;
+    }
     return listed;
   }
 
   private async listLocally(kind: AccountRecordKind, audience: string): Promise<UserSharedItemRef[]> {
     const listed: UserSharedItemRef[] = [];
-    for await (const one of this.deps.log.listedFor(audience, kind)) if (listed.push(one) >= LISTED_MAX) break;
+    for await (const one of this.deps.log.listedFor(audience, kind)) listed.push(one);
     return listed;
   }
 
@@ -225,8 +260,13 @@ export class SharedItemOwnerLookup {
     options?: SharedItemListOptions,
   ): Promise<ShareableItemWithOwner<K>[]> {
     const found: ShareableItemWithOwner<K>[] = [];
-    for (const { id, account } of await this.listed(kind, audience, options)) {
-      const view = await this.deps.log.view(account, { inPassing: true });
+    const views = new Map<string, AccountView>();
+    const listed = await this.listed(kind, audience, options);
+    const slices = new EventLoopYielder('listing shared items');
+    for (const { id, account } of listed) {
+      if (slices.isDue()) await slices.pause();
+      const view = views.get(account) ?? (await this.deps.log.view(account, { inPassing: true }));
+      views.set(account, view);
       const record = view.get(kind, id);
       if (record && !isAccountPurged(view)) found.push({ account, view, record });
     }

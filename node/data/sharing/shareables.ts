@@ -122,22 +122,33 @@ export class ItemSharingService<K extends ShareableItemKind> {
     options?: SharedItemListOptions,
   ): Promise<ShareableItemWithOwner<K>[]> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
-    const found = await this.owners.published(this.kind, options);
-    if (reader === undefined) return this.filterLocalOnly(found, undefined).filter(({ record }) => !record.audience);
+    if (reader === undefined) {
+      const all = await this.owners.published(this.kind, options);
+      return this.filterLocalOnly(all, undefined).filter(({ record }) => !record.audience);
+    }
+    const { community, log } = this.deps;
+    const isAdmitted = (account: string, record: ShareableItemWithOwner<K>['record'] | undefined) =>
+      !isReadBlockedByDataPlacement(reader, account, community) &&
+      (!record || reader.admin || reader.view?.account === account || isInAudience(reader, account, record, community));
+    const found = await this.owners.published(this.kind, {
+      ...options,
+      markIncomplete: reader.markIncomplete,
+      maySee: async ({ account, id }) =>
+        isAdmitted(account, id ? (await log.view(account, { inPassing: true })).get(this.kind, id) : undefined),
+    });
     // An audience depends on the owner's institution, which the id of an imported account does not reveal.
     const limiting = new Set(found.filter(({ record }) => record.audience).map(({ account }) => account));
     await Promise.all([...limiting].map((account) => this.deps.refreshRights?.(account)));
-    const isAdmitted = ({ account, record }: ShareableItemWithOwner<K>) =>
-      reader.admin || reader.view?.account === account || isInAudience(reader, account, record, this.deps.community);
-    return found
-      .filter(isAdmitted)
-      .filter(({ account }) => !isReadBlockedByDataPlacement(reader, account, this.deps.community))
-      .map((one) => this.showTo(reader, one));
+    return found.filter(({ account, record }) => isAdmitted(account, record)).map((one) => this.showTo(reader, one));
   }
 
   /** Lists the items that other users have shared directly with the account. */
   async sharedWith(account: string, options?: SharedItemListOptions): Promise<ShareableItemWithOwner<K>[]> {
-    const found = this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
+    const maySee = (one: { account: string }) => this.filterLocalOnly([one], account).length > 0;
+    const found = this.filterLocalOnly(
+      await this.owners.sharedWith(this.kind, account, { ...options, maySee }),
+      account,
+    );
     const reader = { view: await this.deps.log.view(account), admin: false, request: '' };
     return found.map((one) => this.showTo(reader, one));
   }
@@ -147,7 +158,7 @@ export class ItemSharingService<K extends ShareableItemKind> {
   }
 
   /** Removes the local-only items that the reader cannot open, because a list reveals names, annotations and tags. */
-  private filterLocalOnly(found: ShareableItemWithOwner<K>[], reader: string | undefined): ShareableItemWithOwner<K>[] {
+  private filterLocalOnly<T extends { account: string }>(found: T[], reader: string | undefined): T[] {
     const { community } = this.deps;
     if (reader !== undefined && community.isLocalOnly?.(reader)) return found;
     return found.filter(({ account }) => !community.isLocalOnly?.(account));

@@ -60,7 +60,7 @@ async function* iterateSharingAccounts(
   for (const key of reader.links ?? []) yield* await open(key.slice(0, 16));
   for (const audience of [getSignedInAccount(reader) ?? [], PUBLISHED_RECORDS_INDEX_KEY].flat())
     for (const { id, account } of await owners.listed('history', audience, { isPart: true })) {
-      if (seen.size > OWNERS_MAX) return;
+      if (seen.size > OWNERS_MAX) return reader.markIncomplete?.('limit');
       if (!seen.has(account)) yield* await open(id);
       seen.add(account);
     }

@@ -80,7 +80,10 @@ export function createToolParameterDataLookup(
   view: AccountView,
   historyId: string,
   deps: ToolParameterDataLookupDeps,
-  { pausesOnFailedInputs = false } = {},
+  {
+    pausesOnFailedInputs = false,
+    markIncomplete,
+  }: { pausesOnFailedInputs?: boolean } & Pick<ToolParameterDataLookup, 'markIncomplete'> = {},
 ): ToolParameterDataLookup {
   const { blobs, tables } = deps;
   const describe = (record: DatasetRecord): ToolInputDataset => ({
@@ -185,20 +188,22 @@ export function createToolParameterDataLookup(
       const found = findCollectionElementById(view, id);
       return found && elementAt(found.place, 0);
     },
+    markIncomplete,
     choices() {
-      const { items } =
+      const { items, total } =
         deps.datasets?.list(view, historyId, CHOICES) ??
         listHistoryItems(view, [historyId], CHOICES, NO_LIVE_JOB_STATES);
+      if (total > items.length) markIncomplete?.('limit');
       return items.flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : []));
     },
     collections() {
-      return view
+      const offered = view
         .items(historyId)
         .collections.filter(isOffered)
         .filter((record) => getPopulatedState(view, record).is === 'ok')
-        .sort((a, b) => getHistoryItemNumber(b) - getHistoryItemNumber(a))
-        .slice(0, CHOICES_MAX)
-        .map(collectionOf);
+        .sort((a, b) => getHistoryItemNumber(b) - getHistoryItemNumber(a));
+      if (offered.length > CHOICES_MAX) markIncomplete?.('limit');
+      return offered.slice(0, CHOICES_MAX).map(collectionOf);
     },
     lines: (id) => readLines(id),
     metadataLines: readLines,

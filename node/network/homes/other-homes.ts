@@ -7,13 +7,14 @@
 
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
+import type { OwnerList } from '../../../protocol/log/owner-pages.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserDirectoryAccount } from '../../accounts/directory.js';
 import { remoteAccountReadErrors } from '../../data/sharing/errors.js';
-import type { OtherNodeSharedItemAccess, OwnerLookupBudget } from '../../data/sharing/owners.js';
+import type { OtherNodeSharedItemAccess, OwnerLookupBudget, OwnerSearchOptions } from '../../data/sharing/owners.js';
 import type { AccountLogTransport } from './log-collector.js';
 
 export interface RemoteAccountReaderDeps {
@@ -21,8 +22,8 @@ export interface RemoteAccountReaderDeps {
   directory: {
     byId(account: string): Promise<UserDirectoryAccount | undefined>;
     ownerOf(id: string): Promise<string | undefined>;
-    sharedWith(account: string): Promise<string[]>;
-    published(): Promise<string[]>;
+    sharedWith(account: string, search?: OwnerSearchOptions): Promise<string[]>;
+    published(search?: OwnerSearchOptions): Promise<string[]>;
   };
   leases: AccountLogWriteLeaseSource;
   /** Checks a lease that this node held before it started. Programs written against 0.3.0 may omit it. */
@@ -37,6 +38,8 @@ export interface RemoteAccountReaderDeps {
    * Programs written against 0.2.0 may omit it.
    */
   check: (account: string) => Promise<boolean>;
+  /** Reports, at little cost, the copies that need no update. Programs written against 0.4.0 may omit it. */
+  confirmUnchanged: (accounts: readonly string[], confirm: (account: string) => void) => Promise<void>;
   /** Queries the members for the account that has this public name. */
   named?: (username: string) => Promise<string | undefined>;
   /** Programs written against 0.2.0 may omit it. */
@@ -53,7 +56,11 @@ const AGE_MAX_MS = 10_000;
 /** How long a listing waits for its freshness checks. Leaves time to query the log partners of a hung home node. */
 const LIST_WAIT_MS = 5000;
 const REFRESH_WAIT_MS = 3000;
-const CACHED_CHECKS_MAX = 10_000;
+/** How often a listing waits, if there are more logs to fetch than one wait allows. */
+const LIST_ROUNDS_MAX = 4;
+/** How long a listing waits for `confirmUnchanged` before it also checks logs singly. */
+const UNCHANGED_WAIT_MS = 1000;
+const CACHED_CHECKS_MAX = 100_000;
 /** Rate limit of owner lookups, so that requests for nonexistent ids cannot overload the directory. */
 const LOOKUPS_PER_MINUTE = 6000;
 const CONCURRENT_CHECKS_MAX = 32;
@@ -62,12 +69,14 @@ interface Check {
   /** Monotonic time at which this node started checking that its copy of the account log is current. */
   at: number;
   isRunning: boolean;
+  hasFailed: boolean;
   isCurrent: Promise<boolean>;
 }
 
 export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   private readonly checks = new LruCache<string, Check>(CACHED_CHECKS_MAX);
-  private publishers: { at: number; owners: Promise<string[]> } | undefined;
+  /** The latest search for publishers, by kind of item. */
+  private readonly publishers = new Map<string | undefined, { at: number; list: Promise<OwnerList> }>();
   private readonly lookups = new Map<OwnerLookupBudget, { since: number; count: number }>();
 
   constructor(private readonly deps: RemoteAccountReaderDeps) {}
@@ -91,14 +100,16 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   /**
    * Returns the accounts that share items with the given account or with everybody, or undefined if the lookup fails.
    */
-  async ownersShowing(audience: string): Promise<string[] | undefined> {
+  async ownersShowing(audience: string, search: OwnerSearchOptions = {}): Promise<string[] | undefined> {
     const owners =
-      audience === PUBLISHED_RECORDS_INDEX_KEY ? this.published() : this.deps.directory.sharedWith(audience);
+      audience === PUBLISHED_RECORDS_INDEX_KEY
+        ? this.published(search)
+        : this.deps.directory.sharedWith(audience, search);
     return owners.catch(() => undefined);
   }
 
   async refreshSharedWith(account: string): Promise<void> {
-    await this.currentAmong((await this.ownersShowing(account)) ?? [], REFRESH_WAIT_MS);
+    await this.checkAll((await this.ownersShowing(account)) ?? [], REFRESH_WAIT_MS);
   }
 
   refreshPublished(): Promise<void> {
@@ -120,29 +131,90 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   }
 
   /**
-   * Returns the given accounts whose local copy is confirmed to be current. All checks share the one deadline `waitMs`.
+   * Returns the given accounts whose local copy is confirmed to be current. If `waitMs` is too short to reach them all,
+   * it starts again for as long as that confirms more. One longer wait would leave the first checks too old.
    */
   async currentAmong(accounts: readonly string[], waitMs = LIST_WAIT_MS): Promise<Set<string>> {
+    let confirmed = accounts.filter((account) => this.isServedHere(account)).length;
+    for (let round = 1; ; round++) {
+      const { current, isBehind } = await this.checkAll(accounts, waitMs);
+      if (!isBehind || current.size <= confirmed || round === LIST_ROUNDS_MAX) return current;
+      confirmed = current.size;
+    }
+  }
+
+  /** Checks the accounts within one deadline. `isBehind` says that some waited for more than half of it to begin. */
+  private async checkAll(
+    accounts: readonly string[],
+    waitMs: number,
+  ): Promise<{ current: Set<string>; isBehind: boolean }> {
     const { clock } = this.deps;
     const until = clock.monotonic() + waitMs;
     const current = new Set(accounts.filter((account) => this.isServedHere(account) && !this.isInDoubt(account)));
-    const left = accounts.filter((account) => !current.has(account)).values();
+    const remote = accounts.filter((account) => !current.has(account));
+    if (remote.length > CONCURRENT_CHECKS_MAX) await this.confirmUnchanged(remote);
+    const left = this.sortByCost(remote).values();
+    const postponed = new Set(remote);
     const work = async () => {
       for (const account of left) {
-        if (clock.monotonic() >= until) return;
+        const leftMs = until - clock.monotonic();
+        if (leftMs <= 0) return;
+        if (leftMs > waitMs / 2) postponed.delete(account);
         if (await this.mayShow(account, LIST_FRESH_MS)) current.add(account);
+        postponed.delete(account);
       }
     };
-    await waitAtMost(clock, waitMs, Promise.all(Array.from({ length: CONCURRENT_CHECKS_MAX }, work)));
-    return new Set(current);
+    await waitAtMost(
+      clock,
+      Math.max(0, until - clock.monotonic()),
+      Promise.all(Array.from({ length: CONCURRENT_CHECKS_MAX }, work)),
+    );
+    return { current: new Set(current), isBehind: postponed.size > 0 };
   }
 
-  private published(): Promise<string[]> {
+  /** Records a successful check for each copy that equals the log at its home. */
+  private async confirmUnchanged(accounts: readonly string[]): Promise<void> {
+    const { clock } = this.deps;
+    const at = clock.monotonic();
+    const checkedAt = (account: string) => this.checks.get(account)?.at ?? Number.NEGATIVE_INFINITY;
+    const due = accounts.filter((account) => at - checkedAt(account) >= FRESH_MS && !this.isForbidden(account));
+    const check = { at, isRunning: false, hasFailed: false, isCurrent: Promise.resolve(true) };
+    const compared = this.deps.confirmUnchanged?.(due, (account) => {
+      if (checkedAt(account) < at) this.checks.set(account, check);
+    });
+    await waitAtMost(clock, UNCHANGED_WAIT_MS, compared);
+  }
+
+  /** Puts known results first and slow or failed checks last, so that an absent home does not hide the others' users. */
+  private sortByCost(accounts: readonly string[]): string[] {
     const now = this.deps.clock.monotonic();
-    if (this.publishers === undefined || now - this.publishers.at >= LIST_FRESH_MS) {
-      this.publishers = { at: now, owners: this.deps.directory.published() };
+    const costOf = (account: string) => {
+      const check = this.checks.get(account);
+      if (check?.isRunning || check?.hasFailed) return 2;
+      return check && now - check.at < LIST_FRESH_MS ? 0 : 1;
+    };
+    return [0, 1, 2].flatMap((cost) => accounts.filter((account) => costOf(account) === cost));
+  }
+
+  private async published({ kind, onIncomplete }: OwnerSearchOptions): Promise<string[]> {
+    const now = this.deps.clock.monotonic();
+    let known = this.publishers.get(kind);
+    if (known === undefined || now - known.at >= LIST_FRESH_MS) {
+      known = { at: now, list: this.searchPublishers(kind) };
+      this.publishers.set(kind, known);
     }
-    return this.publishers.owners;
+    const { owners, isComplete } = await known.list;
+    if (!isComplete) onIncomplete?.();
+    return owners;
+  }
+
+  private async searchPublishers(kind: OwnerSearchOptions['kind']): Promise<OwnerList> {
+    let isComplete = true;
+    const onIncomplete = () => {
+      isComplete = false;
+    };
+    const owners = await this.deps.directory.published({ kind, onIncomplete });
+    return { owners, isComplete };
   }
 
   private isServedHere(account: string): boolean {
@@ -169,9 +241,9 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
     const known = this.checks.get(account);
     if (known && now - known.at < (known.isRunning && freshMs > 0 ? AGE_MAX_MS : freshMs)) return known.isCurrent;
     const isCurrent = (this.deps.check?.(account) ?? this.pullFromHome(account)).catch(() => false);
-    const check = { at: now, isRunning: true, isCurrent };
+    const check = { at: now, isRunning: true, hasFailed: false, isCurrent };
     this.checks.set(account, check);
-    await isCurrent;
+    check.hasFailed = !(await isCurrent);
     check.isRunning = false;
     return isCurrent;
   }

@@ -51,15 +51,17 @@ export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
     return (await otherHomes.currentAmong([account])).has(account);
   }
 
-  async fetchAll(): Promise<(account: string) => boolean> {
+  async fetchAll(onIncomplete?: () => void): Promise<(account: string) => boolean> {
     const users = new Set<string>();
     try {
       for await (const account of this.deps.listedUsers()) users.add(account);
     } catch (error) {
       if (!isDomainError(error, 'directory/away')) throw error;
+      onIncomplete?.();
       for await (const account of this.deps.heldUsers()) users.add(account);
     }
-    await this.deps.otherHomes.currentAmong([...users]);
+    const current = await this.deps.otherHomes.currentAmong([...users]);
+    if (current.size < users.size) onIncomplete?.();
     return (account) => users.has(account);
   }
 

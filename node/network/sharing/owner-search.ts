@@ -3,12 +3,16 @@
  * lack.
  */
 
+import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
+import { SHARING_OWNERS_LISTED_MAX } from '../../../protocol/calls/directory.js';
 import { accountDirectoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { entityId } from '../../../protocol/calls/shapes.js';
 import type { SharedItemOwnerQuery } from '../../../protocol/calls/sharing.js';
+import { collectOwnerPages, type OwnerList, type OwnerPage } from '../../../protocol/log/owner-pages.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
+import type { OwnerSearchOptions } from '../../data/sharing/owners.js';
 import type { RemoteAccountReaderDeps } from '../homes/other-homes.js';
 import { isHolderReachable, listConnectedNodeIds, type ReplicaHolderList } from '../replication/holders.js';
 import { NEXT_ACCOUNT_LOG_SOURCE_DELAY_MS } from './copy-check.js';
@@ -18,8 +22,11 @@ type OwnerDirectory = RemoteAccountReaderDeps['directory'];
 export interface NetworkSharedItemOwnerSearchDeps {
   self: string;
   registration: { readonly registered: boolean };
-  directory: OwnerDirectory & { importLogs?(): Promise<string[]> };
-  ask(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<string[]>;
+  directory: Pick<OwnerDirectory, 'byId' | 'ownerOf'> & {
+    ownerPage(audience: string, search: { kind: string | undefined; after: string | undefined }): Promise<OwnerPage>;
+    importLogs?(): Promise<string[]>;
+  };
+  ask(peer: string, query: SharedItemOwnerQuery, signal: AbortSignal): Promise<OwnerPage>;
   holders: ReplicaHolderList;
   followersOf(home: string): readonly string[] | undefined;
   /** Returns the PeerId of the member with the given node number. */
@@ -28,6 +35,8 @@ export interface NetworkSharedItemOwnerSearchDeps {
 }
 
 const EXTRA_PEERS_MAX = 16;
+/** How long a search asks one peer for further pages. */
+const PAGING_MS = 10_000;
 
 /**
  * Looks up the owners of shared items. Each method throws `directory/away` if no peer that could know has responded.
@@ -47,34 +56,62 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
     // Most ids contain the number of the node that created them.
     const creator = member(getNodeNumberFromId(id));
     const informed = creator === undefined ? [] : [creator, ...(followersOf(creator) ?? [])];
-    const responses = await this.askMembers({ of: 'item', id }, listed !== undefined, informed);
-    const [owner] = [...responses.values()].flat();
+    const { responses } = await this.askMembers({ of: 'item', id }, listed !== undefined, informed);
+    const [owner] = mergeOwners(responses.values());
     if (owner !== undefined || listed !== undefined || creator === self || !this.hasOtherNodes()) return owner;
     const isDenied = creator === undefined || informed.some((peer) => peer === self || responses.has(peer));
     if (responses.size === 0 || !isDenied) throw accountDirectoryErrors('away');
     return undefined;
   }
 
-  sharedWith(account: string): Promise<string[]> {
-    return this.list({ of: 'shared', with: account }, () => this.deps.directory.sharedWith(account));
+  sharedWith(account: string, search: OwnerSearchOptions = {}): Promise<string[]> {
+    return this.list({ of: 'shared', with: account, kind: search.kind }, account, search);
   }
 
-  published(): Promise<string[]> {
-    return this.list({ of: 'published' }, () => this.deps.directory.published());
+  published(search: OwnerSearchOptions = {}): Promise<string[]> {
+    return this.list({ of: 'published', kind: search.kind }, PUBLISHED_RECORDS_INDEX_KEY, search);
   }
 
   /** Returns the logs that record an imported Galaxy server. Unlike the other lookups, it accepts having no response. */
   async importLogs(): Promise<string[]> {
     const listed = await this.askDirectory(async () => this.deps.directory.importLogs?.());
     // Every institution's log is in the repository, so members know no more than the coordinator.
-    return listed ?? [...(await this.askMembers({ of: 'imported' }, false)).values()].flat();
+    return listed ?? mergeOwners((await this.askMembers({ of: 'imported' }, false)).responses.values());
   }
 
-  private async list(query: SharedItemOwnerQuery, atDirectory: () => Promise<string[]>): Promise<string[]> {
-    const listed = await this.askDirectory(atDirectory);
-    const responses = await this.askMembers(query, listed !== undefined);
+  private async list(
+    query: SharedItemOwnerQuery,
+    audience: string,
+    { kind, onIncomplete }: OwnerSearchOptions,
+  ): Promise<string[]> {
+    const { registration, directory, holders } = this.deps;
+    const listed = registration.registered
+      ? await this.readPages((after, limit) =>
+          raceWithAbortSignal(directory.ownerPage(audience, { kind, after }), limit),
+        )
+      : undefined;
+    // The members also supply what a coordinator before 0.5.0 leaves out.
+    const { responses, isCut } = await this.askMembers(query, listed?.isComplete ?? false);
     if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw accountDirectoryErrors('away');
-    return [...new Set([listed ?? [], ...responses.values()].flat())];
+    const isComplete = listed?.isComplete
+      ? !isCut && [...responses.values()].every((one) => one.isComplete)
+      : holders.list().every((one) => one.kind !== 'node' || !one.serving || responses.get(one.peer)?.isComplete);
+    if (!isComplete) onIncomplete?.();
+    return mergeOwners([listed, ...responses.values()]);
+  }
+
+  /** Reads the pages of one peer. Returns undefined if it does not respond. */
+  private readPages(
+    read: (after: string | undefined, limit: AbortSignal) => Promise<OwnerPage>,
+  ): Promise<OwnerList | undefined> {
+    const { clock } = this.deps;
+    const until = clock.monotonic() + PAGING_MS;
+    const readPage = async (after: string | undefined) => {
+      const page = clock.monotonic() < until ? await this.withShortTimeout((limit) => read(after, limit)) : undefined;
+      if (page === undefined) throw accountDirectoryErrors('away');
+      return page;
+    };
+    return collectOwnerPages(readPage, SHARING_OWNERS_LISTED_MAX).catch(() => undefined);
   }
 
   private hasOtherNodes(): boolean {
@@ -86,7 +123,7 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
     return this.withShortTimeout((limit) => raceWithAbortSignal(query(), limit));
   }
 
-  /** Sends an owner query to the relevant members, and returns their responses by peer. */
+  /** Sends an owner query to the relevant members, and returns their responses by peer. `isCut` says that some were not asked. */
   private async askMembers(query: SharedItemOwnerQuery, hasDirectoryAnswered: boolean, also: string[] = []) {
     const { holders, ask, followersOf } = this.deps;
     const nodes = holders.list().filter(({ kind }) => kind === 'node');
@@ -96,15 +133,17 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
     const forAbsent = nodes.flatMap((node) =>
       node.serving && !isHolderReachable(node) ? (followersOf(node.peer) ?? []) : [],
     );
-    const beside = [...new Set([...also, ...siblings, ...forAbsent])].slice(0, EXTRA_PEERS_MAX);
+    const informed = [...new Set([...also, ...siblings, ...forAbsent])];
+    // A list needs every sibling, since each may be the only one with a local-only account.
+    const beside = informed.slice(0, EXTRA_PEERS_MAX + (query.of === 'item' ? 0 : siblings.length));
     const wanted = new Set(hasDirectoryAnswered ? beside : [...beside, ...listConnectedNodeIds(nodes)]);
-    const responses = new Map<string, string[]>();
+    const responses = new Map<string, OwnerList>();
     const askOne = async ({ peer }: { peer: string }) => {
-      const owners = await this.withShortTimeout((limit) => ask(peer, query, limit));
+      const owners = await this.readPages((after, limit) => ask(peer, { ...query, ...(after && { after }) }, limit));
       if (owners !== undefined) responses.set(peer, owners);
     };
     await Promise.all(nodes.filter((node) => wanted.has(node.peer) && isHolderReachable(node)).map(askOne));
-    return responses;
+    return { responses, isCut: beside.length < informed.length };
   }
 
   private withShortTimeout<T>(query: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {
@@ -112,4 +151,8 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
       () => undefined,
     );
   }
+}
+
+function mergeOwners(lists: Iterable<OwnerList | undefined>): string[] {
+  return [...new Set([...lists].flatMap((list) => list?.owners ?? []))];
 }

@@ -8,7 +8,7 @@ import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputCollection, ToolInputDataset } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import { type DynamicOptionsContext, getDatasetAttributeValues, getSelectChoices } from './dynamic-options.js';
-import { FORM_DATASET_CHOICES_MAX } from './option-model.js';
+import { FORM_DATASET_CHOICES_MAX, limitChoices } from './option-model.js';
 
 /** Dependencies for checking whether a parameter accepts a datatype, directly or after conversion. */
 export interface DatatypeMatchDeps {
@@ -44,7 +44,7 @@ export function listCompatibleDatasets(
   const options: JsonObject[] = [];
   const converters = new Map<string, ReturnType<FindConverter>>();
   for (const dataset of all) {
-    if (options.length >= FORM_DATASET_CHOICES_MAX) break;
+    if (options.length > FORM_DATASET_CHOICES_MAX) break;
     if (values && !getDatasetAttributeValues(dataset, attribute).some((text) => values.has(text))) continue;
     const extension = getEffectiveExtension(dataset);
     if (datatypes.accepts(formats, extension)) options.push(toDatasetFormOption(dataset));
@@ -54,7 +54,7 @@ export function listCompatibleDatasets(
       if (converter) options.push(toDatasetFormOption(dataset, converter.to));
     }
   }
-  return options;
+  return limitChoices(options, FORM_DATASET_CHOICES_MAX, source);
 }
 
 /** Lists the collections that a parameter accepts, either whole or by mapping over them. */
@@ -83,8 +83,7 @@ export function listCompatibleCollections(
       if (accepted.length === 0 || isWhole) return [{ collection, mapOver: null }];
       const part = accepted.find((one) => type.endsWith(`:${one}`));
       return part === undefined ? [] : [{ collection, mapOver: part }];
-    })
-    .slice(0, FORM_DATASET_CHOICES_MAX);
+    });
 }
 
 const extensionsByElements = new WeakMap<ToolInputCollection['elements'], string[]>();

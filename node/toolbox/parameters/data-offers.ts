@@ -12,6 +12,7 @@ import {
   toCollectionFormOption,
 } from './data-model.js';
 import type { DynamicOptionsContext } from './dynamic-options.js';
+import { FORM_DATASET_CHOICES_MAX, limitChoices } from './option-model.js';
 import { describeColumnMismatch } from './sheet-columns.js';
 
 export interface DataOffer {
@@ -54,7 +55,8 @@ export class DataOfferFinder {
     const fitting = this.history.collections.filter(
       ({ sheetType, sheet }) => !sheetType || !describeColumnMismatch(parameter.sheetColumns, sheet?.columns),
     );
-    const collections = listCompatibleCollections(parameter, fitting, deps).map(({ collection, mapOver }) =>
+    const compatible = listCompatibleCollections(parameter, fitting, deps);
+    const collections = limitChoices(compatible, FORM_DATASET_CHOICES_MAX, source).map(({ collection, mapOver }) =>
       toCollectionFormOption(collection, mapOver),
     );
     return { datasets, collections, ids: new Set([...datasets, ...collections].map(({ id }) => id)) };

@@ -35,14 +35,26 @@ export function buildSelectOptionsModel(
         ? { options: genomeBuilds(value, source), missing: undefined }
         : getSelectChoices(parameter, source);
   const dynamic = parameter.dynamic !== undefined || parameter.type === 'group_tag';
-  return { model: { ...buildSelectBaseModel(parameter), options: listed(options, value, dynamic) }, missing };
+  return {
+    model: {
+      ...buildSelectBaseModel(parameter),
+      options: listed(limitChoices(options, OPTIONS_MAX, source), value, dynamic),
+    },
+    missing,
+  };
+}
+
+/** Returns the choices that fit into a form, and marks the form if there are more. */
+export function limitChoices<T>(choices: readonly T[], max: number, { context }: DynamicOptionsContext): T[] {
+  if (choices.length > max) context?.markIncomplete?.('limit');
+  return choices.slice(0, max);
 }
 
 function listed(options: readonly ToolSelectOption[], value: JsonValue, dynamic: boolean): JsonValue[] {
   const chosen = new Set((Array.isArray(value) ? value : [value]).map(String));
-  return options
-    .slice(0, OPTIONS_MAX)
-    .map((option): JsonValue => [option.label, option.value, dynamic ? chosen.has(option.value) : option.selected]);
+  return options.map(
+    (option): JsonValue => [option.label, option.value, dynamic ? chosen.has(option.value) : option.selected],
+  );
 }
 
 /** Lists the genome build options: "?", the user's custom builds, the node's builds, and any other selected value. */

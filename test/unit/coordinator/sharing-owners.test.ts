@@ -1,6 +1,6 @@
 /** Tests the listing of owners who share items with an account or publish them. */
 import { expect, it } from 'vitest';
-import { listOwnersSharingWith } from '../../../coordinator/peers/directory.js';
+import { listOwnersSharingWith } from '../../../coordinator/legacy.js';
 import type { AccountRecordKind } from '../../../protocol/account/kinds.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');

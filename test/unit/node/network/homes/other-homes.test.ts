@@ -7,6 +7,7 @@ import { omitGuards } from '../../../../support/omitted-guards.js';
 let owners: string[];
 let clock: ManualClock;
 let pulled: string[];
+let unchanged: Set<string>;
 let queries: number;
 let sharing: string[];
 let respond: (account: string) => Promise<void>;
@@ -16,12 +17,16 @@ beforeEach(() => {
   clock = new ManualClock();
   pulled = [];
   queries = 0;
+  unchanged = new Set();
   owners = ['00000000000000a1', '00000000000000a2'];
   sharing = [];
   respond = async () => {};
   homes = new RemoteAccountReader({
     ...omitGuards('check', 'placement', 'formerLeases'),
     self: 'here',
+    confirmUnchanged: async (accounts, confirm) => {
+      for (const account of accounts) if (unchanged.has(account)) confirm(account);
+    },
     directory: {
       byId: async (account) => ({ account, home: 'there' }) as UserDirectoryAccount,
       ownerOf: async () => owners[0],
@@ -83,4 +88,19 @@ it('unresponsive home nodes delay a list of shared histories once, not once each
   await homes.refreshSharedWith('someone');
   // Only the first batch of concurrent checks has begun.
   expect(pulled).toEqual(sharing.slice(0, 32));
+});
+
+it('confirms more owners than one wait can fetch, and later fetches only the logs that changed', async () => {
+  const many = Array.from({ length: 600 }, (_, at) => `owner ${at}`);
+  respond = async (account) => {
+    clock.advance(20);
+    unchanged.add(account);
+  };
+  expect((await homes.currentAmong(many)).size).toBe(600);
+  clock.advance(5000);
+  pulled = [];
+  unchanged.delete('owner 7');
+  respond = () => Promise.reject(new Error('unreachable'));
+  const current = await homes.currentAmong(many);
+  expect([current.size, current.has('owner 7'), pulled]).toEqual([599, false, ['owner 7']]);
 });

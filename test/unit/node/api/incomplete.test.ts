@@ -1,0 +1,107 @@
+/** Tests that an answer is either whole, or says that it is not. */
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { appendDatasetCopies } from '../../../../node/data/libraries/dataset-copies.js';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import type { DatasetRecord } from '../../../../protocol/account/records.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { createTestToolbox } from '../../../fixtures/node/toolbox/run-tool.js';
+
+let api: Awaited<ReturnType<typeof openTestApi>>;
+let ada: TestUser;
+let ben: TestUser;
+
+beforeAll(async () => {
+  api = await openTestApi({}, createDatatypes(), await createTestToolbox([], true));
+  [ada, ben] = [await api.user('ada', { admin: true }), await api.user('ben')];
+});
+afterEach(() => void vi.restoreAllMocks());
+afterAll(closeTestApis);
+
+const markOf = async (user: TestUser, path: string) => {
+  const { status, headers } = await user.get(path);
+  expect(status).toBe(200);
+  return headers['x-galaxy-incomplete'];
+};
+
+/** Makes the node behave like a member that cannot confirm any other user's log. */
+function loseOtherHomes(): void {
+  const { now } = api.core.neighbours;
+  const otherHomes = {
+    ...now.otherHomes,
+    ownersShowing: async () => [],
+    currentAmong: async () => new Set([ben.account]),
+  };
+  vi.spyOn(api.core.neighbours, 'now', 'get').mockReturnValue({ ...now, otherHomes });
+}
+
+async function createDataset() {
+  const history: string = (await ada.post('/api/histories', { name: 'Reads' })).body.id;
+  const { id } = (await ada.paste(history, 'a\n', { file_type: 'txt' })).body.outputs[0];
+  const view = await api.core.log.view(ada.account);
+  const record = { ...view.get('dataset', id) } as DatasetRecord;
+  const target = { log: api.core.log, account: ada.account, sharesJobs: true };
+  const copy = (count: number, into = history) =>
+    appendDatasetCopies(
+      { ids: api.core.ids, clock: systemClock },
+      target,
+      into,
+      Array(count).fill({ view, record }),
+      {},
+    );
+  return { history, record, copy };
+}
+
+it('a published list is marked while it lacks an owner', async () => {
+  for (const user of [ada, ben]) {
+    const { id } = (await user.post('/api/histories', { name: 'Public' })).body;
+    await user.request('PUT', `/api/histories/${id}/publish`, {});
+  }
+  expect(await markOf(ben, '/api/histories/published')).toBeUndefined();
+  loseOtherHomes();
+  expect(await markOf(ben, '/api/histories/published')).toBe('unconfirmed');
+});
+
+it('a missing library counts only for those who may see it', async () => {
+  const { id } = (await ada.post('/api/libraries', { name: 'Genomes' })).body;
+  loseOtherHomes();
+  expect(await markOf(ben, '/api/libraries')).toBe('unconfirmed');
+  await ada.post(`/api/libraries/${id}/permissions`, { action: 'set_permissions', 'access_ids[]': [ada.account] });
+  expect(await markOf(ben, '/api/libraries')).toBeUndefined();
+});
+
+it('a form is marked from its 501st choice on', async () => {
+  const { history, copy } = await createDataset();
+  const form = `/api/tools/cat1/build?history_id=${history}`;
+  await copy(499);
+  expect(await markOf(ada, form)).toBeUndefined();
+  await copy(1);
+  expect(await markOf(ada, form)).toBe('limit');
+});
+
+it('a library copy that a purge interrupts says how far it got', async () => {
+  const { record, copy } = await createDataset();
+  const stop = api.core.log.onApplied(() => void Object.assign(record, { purged: true }));
+  await expect(copy(1001)).rejects.toThrow('Only the first 1000 of 1001 datasets');
+  stop();
+});
+
+it('an import keeps the metadata that fits, and names what does not', async () => {
+  const tags = Array.from({ length: 201 }, (_, n) => `t${n}`);
+  const metadata = { columns: 5000, column_names: Array(5000).fill('sample') };
+  const store_dict = {
+    history: { name: 'Wide', annotation: 'Mine', tags },
+    datasets: [{ encoded_id: 'a', hid: 1, name: 'wide', extension: 'tabular', info: 'uploaded', metadata }],
+    jobs: [
+      { tool_id: 'wide', state: 'ok', params: { text: 'x'.repeat(70_000) }, output_dataset_mapping: { out: ['a'] } },
+    ],
+  };
+  const { body } = await ben.post('/api/histories/from_store', { store_dict });
+  expect(body).toHaveProperty('annotation', 'Too large to import in full: tags.\nMine');
+  const view = await api.core.log.view(ben.account);
+  expect(view.items(body.id).datasets[0]?.content).toMatchObject({
+    info: 'Too large to import in full: metadata (column_names).\nuploaded',
+    metadata: { columns: 5000 },
+  });
+  expect([...view.list('job')][0]?.outcome?.message).toBe('Too large to import in full: parameters.');
+});
