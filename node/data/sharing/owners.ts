@@ -152,7 +152,8 @@ export class SharedItemOwnerLookup {
     const publishers = (named ?? []).filter((id) => !isRoleGroupQuotaLogId(id));
     const [fetched] = await Promise.all([
       named && others?.currentAmong?.(publishers),
-      named ? libraryHost?.refresh(named.filter(isRoleGroupQuotaLogId)) : this.refreshPublished(),
+      named && libraryHost?.refresh(named.filter(isRoleGroupQuotaLogId)),
+      others?.ownersShowing ? undefined : this.refreshPublished(),
     ]);
     const all = await new DataLibraryFinder(this.deps).all();
     const owners = new Set(all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)));

@@ -1,6 +1,7 @@
 /** Tests that an answer is either whole, or says that it is not. */
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { appendDatasetCopies } from '../../../../node/data/libraries/dataset-copies.js';
+import { DataLibraryService } from '../../../../node/data/libraries/libraries.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
@@ -104,4 +105,20 @@ it('an import keeps the metadata that fits, and names what does not', async () =
     metadata: { columns: 5000 },
   });
   expect([...view.list('job')][0]?.outcome?.message).toBe('Too large to import in full: parameters.');
+});
+
+it('the download of a library folder also considers the subfolders beyond 10,000 datasets', async () => {
+  const { root_folder_id: root } = (await ada.post('/api/libraries', { name: 'Large' })).body;
+  const inner = (await ada.post(`/api/folders/${root}`, { name: 'Last' })).body.id;
+  const { copy } = await createDataset();
+  const [first] = await copy(1, root.slice(1));
+  await copy(1, inner.slice(1));
+  const opened = vi.spyOn(DataLibraryService.prototype, 'folder');
+  await ada.get(`/api/folders/${root}`);
+  const libraries = opened.mock.contexts[0] as DataLibraryService;
+  const reader = { view: await api.core.log.view(ada.account), admin: true };
+  const place = await libraries.folder(reader, root.slice(1));
+  const items = () => ({ datasets: Array(10_001).fill(first), collections: [] });
+  vi.spyOn(libraries, 'viewFor').mockReturnValueOnce({ ...place.view, items });
+  expect(libraries.readableIn(reader, place).at(-1)?.folders).toEqual(['Large', 'Last']);
 });
