@@ -18,7 +18,8 @@ export const REVOCATION_CHECK_API_KEYS_MAX = 200;
 /** Maximum number of accounts in one page of `sharedWith` or `published`. */
 export const SHARING_OWNERS_LISTED_MAX = 200;
 
-const ownerCursor = z.string().max(64);
+/** A part of the sharing index, and the last id that was read in it. */
+const ownerCursor = z.string().regex(/^\d{1,3}\/[0-9a-f]{16}$/);
 /** Continues a search for owners. Peers before 0.5.0 ignore it. */
 const after = ownerCursor.optional();
 /** The `after` of the next page, or null on the last one. Peers before 0.5.0 omit it. */
