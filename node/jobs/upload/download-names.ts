@@ -5,6 +5,11 @@ import type { PlannedUploadItem, PlannedUploadSource } from './planned-item.js';
 
 const URL_USER = /:\/\/[^\s/?#]*@/;
 const SECRET_PARAMETER = /[?&;][^=&;]*(?:sig|token|key|secret|pass|pwd|auth|cred|sess|code|ticket|access(?!ion))/i;
+/** These count only as whole words, because ordinary names such as `mapping` and `rsid` contain them. */
+const SHORT_SECRET_PARAMETER = /[?&;_.-](?:pw|psk|pin|[ht]?otp|tan|sid|hash|h?mac|jwt|nonce)=/i;
+/** A parameter whose value names data, even if it mixes letters and digits. */
+const SELECTOR =
+  /[?&;][\w.-]*(?:ids?|acc|accession|name|file|path|ref|commit|version|db|genome|assembly|gene|sample|run|lane|target|track|table|region|term|query|format|type)=[^&;]*/gi;
 /** The start of a value such as `GCF_000001405_GRCh38` or `ENSMUSG00000017167`. What follows it may still be a token. */
 const ACCESSION = /(?<=[=,])(?:[A-Z]{2}_)?[A-Z]{1,7}_?\d{5,11}(?![A-Za-z\d])/g;
 const TOKEN_LIKE_VALUE = /[\w%+/-]{16}/;
@@ -22,8 +27,16 @@ export function removeSourceSecrets(name: string, source: PlannedUploadSource): 
     query.length > QUERY_CHARS_MAX ||
     URL_USER.test(name) ||
     SECRET_PARAMETER.test(query) ||
+    SHORT_SECRET_PARAMETER.test(query) ||
+    hasRandomValue(query.replace(SELECTOR, '')) ||
     TOKEN_LIKE_VALUE.test(query.replace(ACCESSION, ''));
   return hasSecret ? removeUrlSecrets(at > 0 ? name.slice(0, at) : name) : name;
+}
+
+/** Whether a value has a word that keeps changing between digits, capitals and small letters, as `Ab3dE9xQ` does. */
+function hasRandomValue(query: string): boolean {
+  const words = query.replace(/[?&;][\w.-]*=(?=[^=&;])|%[\da-f]{2}/gi, ' ').match(/[a-z\d]{8,}/gi) ?? [];
+  return words.some((word) => [...word.matchAll(/[A-Z]?[a-z]+|[A-Z]+|\d+/g)].length >= 4);
 }
 
 /** Returns the items' names without secrets. Names that differed still do, as the identifiers of one list must. */

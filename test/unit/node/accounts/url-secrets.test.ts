@@ -134,6 +134,29 @@ describe('recognising secrets', () => {
     expect(names).toEqual([...kept, ' (4)', ' (5)', ''].map((ending) => site + ending));
   });
 
+  it('withholds short secrets from the name of a pasted URL', () => {
+    const site = 'https://example.org/get';
+    const nameOf = (query: string) => planLegacyUpload({ 'files_0|url_paste': site + query }, () => false)[0]?.name;
+    for (const query of [
+      '?pw=hunter2',
+      '?pin=483920',
+      '?otp=1',
+      '?sid=a81f03c2d9',
+      '?hash=3fa9c1d27b10',
+      '?id=1&t=Ab3dE9xQ',
+      '?a81f03c2d9',
+    ])
+      expect(nameOf(query)).toBe(site);
+    for (const query of [
+      '?sample=A&lane=2',
+      '?sample=H3K27me3',
+      '?rsid=rs429358&mapping=1',
+      '?id=A0A024R161&rettype=gbwithparts',
+      '?q=SRR1234567',
+    ])
+      expect(nameOf(query)).toBe(site + query);
+  });
+
   it('keeps them out of names and messages', async () => {
     const pasted = SIGNED.replace('//', '//ada:TOPSECRET@');
     const [item] = planLegacyUpload({ 'files_0|url_paste': pasted }, () => false);
