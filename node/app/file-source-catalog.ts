@@ -32,6 +32,8 @@ export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
   });
   const places = new SourcePlaces({
     self: core.key.peerId,
+    name: options.name,
+    listMembers: () => core.membership.members?.list() ?? [],
     affiliations: core.institutions.affiliations,
     isOwnUser,
     findNode: (shortHash) => findNodeByHash(core, shortHash),

@@ -222,6 +222,8 @@ export interface UploadJobItem {
   isDeferred?: boolean | undefined;
   /** PeerId of the node at which a file of an administrator's source was chosen. */
   sourceNode?: string | undefined;
+  /** Whose deferred dataset it was, if that has no `sourceNode`. */
+  sourceOwner?: { account: string; original?: string | undefined } | undefined;
   /** Whether the dataset is hidden from the user. */
   isHidden?: boolean | undefined;
   /** The name of the uploaded file, or else the dataset's original name. */

@@ -4,7 +4,7 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 export const fileSourceErrors = defineErrors('file-sources', {
   unknown: {
     kind: 'not-found',
-    say: 'This node has no file source "{id}".',
+    say: 'This node has no file source "{id}"{note}.',
     mend: 'Pick a file source under "Choose from repository". Each node has its own, and some are restricted to a group.',
   },
   unavailable: { kind: 'conflict', say: 'The file source "{label}" cannot be used: {reason}.', mend: '' },

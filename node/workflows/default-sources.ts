@@ -10,7 +10,7 @@ import { mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
 
 type Places = Pick<SourcePlaces, 'findUserInstitution'> | undefined;
 
-/** A top-level field of the workflow in a run's archive. */
+/** A top-level field of a downloaded workflow, and of the one in a run's archive. */
 const INSTITUTION_MARK = 'source_institution';
 
 /** Records the institution of a workflow's owner, if the workflow has bare URIs. */

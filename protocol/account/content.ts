@@ -40,8 +40,6 @@ export const GALAXY_HASH_ALGORITHM_NAMES = { md5: 'MD5', sha1: 'SHA-1', sha256: 
 export const uploadSourceAndHashesSchema = z.object({
   uri: z.string().max(1024).optional(),
   hashes: z.array(fileHashSchema).max(10).optional(),
-  /** Like `sourceNode` of a deferred dataset, for one that an archive brought with its content. Absent up to 0.4.0. */
-  sourceNode: z.string().max(128).optional(),
 });
 
 /** Upload options for a deferred dataset, applied when its content is fetched. */
@@ -53,6 +51,11 @@ export const deferredDatasetUploadOptionsSchema = z.object({
   autoDecompress: z.boolean(),
   /** PeerId of the node at which a `gxfiles://` URI was chosen, since it holds within one institution. Absent up to 0.3.0. */
   sourceNode: z.string().max(128).optional(),
+  /**
+   * Without `sourceNode`: the account from which the dataset was first copied, and the id of its original if an earlier
+   * release had copied it into that account. Absent up to 0.4.0.
+   */
+  sourceOwner: z.object({ account: z.string().max(128), original: z.string().max(128).optional() }).optional(),
 });
 
 /** The result of validating a whole file. It applies only while the dataset has this extension. */

@@ -35,7 +35,7 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
     if (facts.purged) throw datasetErrors('is-purged', { name });
     const item = toDeferredDownloadItem(
       { ...facts.record, genomeBuild: facts.genomeBuild },
-      withDeferredSource(view, id, facts.content),
+      withDeferredSource(view, id, facts.content, { changesOwner: view.account !== caller.account }),
     );
     if (item === undefined) throw datasetErrors('not-deferred', { name, state: facts.state });
     const tags = [...facts.tags];

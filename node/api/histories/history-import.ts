@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { UNLIMITED_CPU_AND_MEMORY_SHARE } from '../../../protocol/runtime/input/shares.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { qualifyUri } from '../../data/file-sources/institution-uris.js';
 import { getFileSourceDeps, readFromFileSource } from '../../data/file-sources/sources.js';
 import { addMissingBamIndexes } from '../../data/model-store/indexes.js';
 import {
@@ -120,7 +121,9 @@ export async function loadModelStoreFromForm(
   try {
     await deps.accounts.usage.requireRoom(account);
     const storeDict = parseRequestInput(modelStoreImportRequestSchema.pick({ store_dict: true }), fields).store_dict;
-    if (storeDict && !fields.store_content_uri) return parseModelStoreObject(storeDict);
+    const institution = await deps.fileSourceCatalog?.places?.findImporterInstitution(account);
+    if (storeDict && !fields.store_content_uri)
+      return qualifyForeignSources(parseModelStoreObject(storeDict), institution);
     const file = files.get('archive_file') ?? (await obtainArchiveFile(deps, account, fields, signal));
     files.set('archive_file', file);
     await options.share?.reserve('archive');
@@ -131,10 +134,19 @@ export async function loadModelStoreFromForm(
     await deps.accounts.usage.requireRoom(account, sizeOf(store));
     const indexed = await addMissingBamIndexes(store, deps.blobs, signal, options.share);
     await deps.accounts.usage.requireRoom(account, sizeOf(indexed));
-    return indexed;
+    return qualifyForeignSources(indexed, institution);
   } finally {
     await releaseUploadedFiles(files.values());
   }
+}
+
+/** Changes the store's source URIs to name their institution, unless that is the importer's. */
+function qualifyForeignSources(store: ParsedModelStore, institution: string | undefined): ParsedModelStore {
+  for (const source of store.datasets.flatMap((dataset) => dataset.file_metadata?.sources ?? [])) {
+    const { source_uri: uri, source_institution: recorded } = source;
+    if (uri && recorded && recorded !== institution) source.source_uri = qualifyUri(uri, recorded);
+  }
+  return store;
 }
 
 function sizeOf({ files }: ParsedModelStore): number {

@@ -89,7 +89,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
       createDisconnectSignal(reply),
       getCallerFairShare(request),
     );
-    const institution = await deps.fileSourceCatalog?.places?.findUserInstitution(caller.account);
+    const institution = await deps.fileSourceCatalog?.places?.findImporterInstitution(caller.account);
     const imported = await invocations.importStore(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: input.discarded_data ?? undefined,

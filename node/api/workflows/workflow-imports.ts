@@ -282,7 +282,7 @@ async function add(
   // Anybody may have written a file, so it cannot embed one of the caller's workflows by its id.
   const parsed =
     origin === 'file' ? markAsForeign(readWorkflow(given)) : readWorkflow(given, createSubworkflowResolver(view));
-  const read = applySourceInstitution(parsed, await deps.fileSourceCatalog?.places?.findUserInstitution(account));
+  const read = applySourceInstitution(parsed, await deps.fileSourceCatalog?.places?.findImporterInstitution(account));
   const failures = new Map<string, string>();
   if (installsTools) await installMissingTools(deps, read, fields, failures);
   // Following a link can import a workflow from a URL, so such a file adds its tools only on explicit request.

@@ -7,6 +7,7 @@ import { assertJsonWithinBudget } from '../../../protocol/runtime/input/json.js'
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
+import { applySourceInstitution } from '../../workflows/default-sources.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { prepareWorkflowForExport } from '../../workflows/editing/exported.js';
 import { toFormat2 } from '../../workflows/format2-write.js';
@@ -74,7 +75,10 @@ export const workflowUpdateRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, de
     if (!hasContent && !isEmpty && !Object.keys(changeBody.shape).some((name) => Object.hasOwn(sent, name))) {
       throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send the fields to update' });
     }
-    const definition = hasContent ? buildUpdatedDefinition(deps, view, found.definition, sent) : undefined;
+    const institution = await deps.fileSourceCatalog?.places?.findImporterInstitution(view.account);
+    const definition = hasContent
+      ? applySourceInstitution(buildUpdatedDefinition(deps, view, found.definition, sent), institution)
+      : undefined;
     const allowsMissingTools = options.allow_missing_tools ?? !deps.options['api.strictGalaxy'];
     if (definition && !allowsMissingTools) {
       const missing = findMissingWorkflowTools(definition, createEditorStepModelDeps(deps, request.caller));

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createToolParameterDataLookup, preloadToolFormDataOptions } from '../../jobs/submit/tool-context.js';
 import { blankForeignStepIds, markAsForeign } from '../../workflows/authorship.js';
-import { qualifySharedDefaults } from '../../workflows/default-sources.js';
+import { markSourceInstitution, qualifySharedDefaults } from '../../workflows/default-sources.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
@@ -123,9 +123,10 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     found.definition = await qualifySharedDefaults(deps.fileSourceCatalog?.places, found.definition, users);
     const { definition } = found;
     const isShared = view.account !== request.caller.account;
+    const marked = await markSourceInstitution(deps.fileSourceCatalog?.places, definition, view.account);
     const exported = () =>
       prepareWorkflowForExport(
-        withImportSource(isShared ? markAsForeign(definition) : definition, record),
+        withImportSource(isShared ? markAsForeign(marked) : marked, record),
         createWorkflowExportDeps(deps, request.caller),
       );
     const attach = (extension: string) => {

@@ -5,6 +5,8 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
+import { isBareUri } from '../file-sources/institution-uris.js';
+import { getSourceOwner } from '../file-sources/source-places.js';
 import { findHtmlSource } from '../provenance/html-source.js';
 import { type DatasetDerivation, deriveDatasetAccess } from '../sharing/derivation.js';
 import { getOwnerView } from '../sharing/owner-view.js';
@@ -20,7 +22,9 @@ export function buildDatasetCopyDraft(
   to: { id: string; history: string; hid: number; at: number; sharesJob: boolean; derivation: DatasetDerivation },
 ): DraftLogEntry | undefined {
   if (dataset.isWithheld) return undefined;
-  const content = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset));
+  // In these two moves, the new account succeeds the old one.
+  const changesOwner = !to.sharesJob && !['anonymous-takeover', 'library-transfer'].includes(to.derivation?.kind);
+  const content = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset), { changesOwner });
   const decided = content
     ? { content: { ...content, ...originOf(content, dataset), metadata: getMergedMetadata(content, dataset) } }
     : to.sharesJob && dataset.job !== undefined && dataset.output !== undefined
@@ -56,17 +60,21 @@ export function buildDatasetCopyDraft(
 
 /**
  * Restores the complete URL of a deferred dataset, which is the only way to the content that its reader may have. It is
- * never shown on the copy; see `withoutForeignSecrets`.
+ * never shown on the copy; see `withoutForeignSecrets`. A URI that holds at its owner's institution keeps that meaning.
  */
 export function withDeferredSource(
   view: AccountView,
   dataset: string,
   content: DatasetContent | undefined,
+  { changesOwner }: { changesOwner: boolean },
 ): DatasetContent | undefined {
   const owner = getOwnerView(view);
   const stored = content?.deferred && owner.get('dataset', dataset);
   const origin = stored && getDatasetContent(owner, stored)?.origin;
-  return content && origin ? { ...content, origin } : content;
+  if (!content?.deferred || !origin) return content;
+  const { deferred } = content;
+  if (!changesOwner || deferred.sourceNode || !isBareUri(origin.uri ?? '')) return { ...content, origin };
+  return { ...content, origin, deferred: { sourceOwner: getSourceOwner(owner, dataset), ...deferred } };
 }
 
 /** Returns the content's origin, including checksums computed later; they are valid for a copy too. */

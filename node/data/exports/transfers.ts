@@ -110,9 +110,10 @@ export class ExportTransfers {
   async locate(account: string, uri: string, kind: 'file' | 'folder'): Promise<FileSourceLocation> {
     const { catalog } = this.deps;
     const sources = await catalog.sourcesFor(account, [uri]);
-    const mayWrite = (source: OfferedFileSource) => source.writable || 'problem' in source;
+    const mayWrite = (source: OfferedFileSource) => source.writable || ('problem' in source && !source.isMissing);
     if (!sources.some(mayWrite) && !(await catalog.sourcesFor(account)).some(mayWrite)) {
-      throw historyErrors('not-writable', { place: uri });
+      const missing = sources.find((source) => 'problem' in source);
+      throw historyErrors('not-writable', { place: missing ? `${uri} (${missing.problem})` : uri });
     }
     const location = parseFileSourceUri(sources, uri);
     const { label, writable } = location.source;

@@ -120,9 +120,9 @@ export class FileSourceCatalog {
     return samples.flatMap((uri) => resolveUriSource(sources, uri, { institution, barePlace }) ?? []);
   }
 
-  /** Returns the schemes that mean nothing for an account. A guest's own institution may serve any of them. */
+  /** Returns the schemes that mean nothing for an account. The node that it has moved from may serve any of them. */
   async listUnservedSchemes(account: string): Promise<string[]> {
-    if (this.places?.isGuest(account)) return [];
+    if (this.places?.mayMeanOtherNode(account)) return [];
     const stock = [USER_FOLDER_URI, IMPORT_FOLDER_URI, USER_IMPORT_FOLDER_URI].filter(
       (scheme) => !this.conf.sources.some(({ identity }) => identity.uriRoot === scheme),
     );

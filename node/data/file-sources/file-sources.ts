@@ -81,6 +81,8 @@ export interface UnavailableFileSource extends FileSourceTraits {
   groups?: string[] | undefined;
   /** The cause and its remedy, for the user. It follows a colon. */
   problem: string;
+  /** Set if this node has no such source for the user, so that using it is answered as not found. */
+  isMissing?: true;
 }
 export type OfferedFileSource = FileSource | UnavailableFileSource;
 
@@ -216,8 +218,9 @@ export function parseFileSourceUri<S extends FileSource>(
     throw fileSourceErrors('bad-path', { ...shown, reason: `it is longer than ${URI_CHARS_MAX} characters` });
   const { scheme, id, rest } = splitUri(uri);
   const source = findUriSource(sources, uri);
-  if (source === undefined) {
-    throw fileSourceErrors('unknown', { id: scheme.endsWith('files://') ? id.slice(0, 100) : scheme });
+  if (source === undefined || 'isMissing' in source) {
+    const note = source ? `: ${source.problem}` : '';
+    throw fileSourceErrors('unknown', { id: scheme.endsWith('files://') ? id.slice(0, 100) : scheme, note });
   }
   if ('problem' in source) {
     throw fileSourceErrors('unavailable', { label: source.label, reason: source.problem.replace(/\.$/, '') });

@@ -10,6 +10,7 @@ import { hash } from 'node:crypto';
 import {
   findUriSource,
   formatFileSourceUri,
+  getUriRoot,
   isInstitutionUri,
   type OfferedFileSource,
   toUnavailableSource,
@@ -73,11 +74,13 @@ export function resolveUriSource(
     const problem = `it belongs to another institution (${tag}). Use it while your account is there, or choose a file source that is offered now`;
     return { id, label: id, doc: '', uriRoot: root.replace(/^gxfiles/i, 'gxfiles'), problem };
   }
-  if (source === undefined || 'problem' in source || barePlace === 'here' || !isBareUri(uri)) return source;
+  if ((source && 'problem' in source) || barePlace === 'here' || !isBareUri(uri)) return source;
   const shown = uri.slice(0, SHOWN_CHARS_MAX);
   const problem =
     barePlace === 'elsewhere'
       ? `${shown} was chosen at another institution's server, where that name may mean other files. Import the file again`
-      : `${shown} names a place at your own institution, but your account has moved to another institution. Try again when it is back. If you mean the file source of ${institution}, use ${qualifyUri(shown, institution)}`;
-  return toUnavailableSource(source, problem);
+      : `${shown} names a place at your own institution, but your account has moved to another institution. Try again when it is back`;
+  if (source === undefined) return { id, label: id, doc: '', uriRoot: getUriRoot(uri), problem, isMissing: true };
+  const offer = `. If you mean the file source of ${institution}, use ${qualifyUri(shown, institution)}`;
+  return toUnavailableSource(source, barePlace === 'elsewhere' ? problem : problem + offer);
 }

@@ -81,8 +81,8 @@ export const modelStoreDatasetSchema = z.looseObject({
         .array(
           z.looseObject({
             source_uri: text,
-            /** PeerId of a node of the institution at which the URI holds. Galaxy neither writes nor reads this field. */
-            source_node: z.string().max(128).nullish(),
+            /** The name of the institution at which the URI holds. Galaxy neither writes nor reads this field. */
+            source_institution: z.string().max(255).nullish(),
             /** If set, the source belongs to this extra file instead of the primary file. */
             extra_files_path: text,
             requested_transform: z.array(z.looseObject({ action: text })).nullish(),

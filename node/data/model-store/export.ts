@@ -41,7 +41,7 @@ export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
 }
 
 interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
-  places: Pick<SourcePlaces, 'findSourceNode'> | undefined;
+  places: Pick<SourcePlaces, 'findSourceInstitution'> | undefined;
 }
 
 export interface ArchiveOmissionListener {
@@ -130,7 +130,7 @@ export function* buildHistoryArchiveMembers(
       ...serializeDataset(
         wanted.has(one.id) ? one : withoutContent(one),
         members,
-        places?.findSourceNode(view, one.record),
+        places?.findSourceInstitution(view, one.record),
       ),
       history_encoded_id: one.record.history === history.id ? history.id : OTHER_HISTORY,
       copied_from_history_dataset_association_id_chain: jobs.originalsOf(one.record),
@@ -234,7 +234,7 @@ function filesOf({
 function serializeDataset(
   facts: ComputedDatasetState,
   files: readonly ExportArchiveFile[],
-  sourceNode: string | undefined,
+  institution: string | undefined,
 ): JsonObject {
   const { id, record, hid, content, extension, genomeBuild, info, metadata, deleted, visible, tags, state } = facts;
   const [primary] = files;
@@ -267,7 +267,7 @@ function serializeDataset(
     file_name: primary?.path ?? null,
     extra_files_path:
       primary && hasExtra ? `${primary.path.slice(0, -1 - sanitizePathSegment(extension).length)}_files` : null,
-    file_metadata: { ...knownOrigin(facts, sourceNode), created_from_basename: content?.createdFrom ?? null },
+    file_metadata: { ...knownOrigin(facts, institution), created_from_basename: content?.createdFrom ?? null },
     ...(indexes.length > 0 && { metadata_files: Object.fromEntries(indexes) }),
     exported: true,
   };
@@ -276,7 +276,7 @@ function serializeDataset(
 /** Returns a dataset's checksums and source URL in Galaxy's archive format. */
 function knownOrigin(
   facts: ComputedDatasetState,
-  sourceNode: string | undefined,
+  institution: string | undefined,
 ): { hashes: JsonObject[]; sources: JsonObject[] } {
   const uri = facts.content?.origin?.uri;
   const deferred = facts.content?.deferred;
@@ -298,7 +298,7 @@ function knownOrigin(
             {
               model_class: 'DatasetSource',
               source_uri: uri,
-              ...(sourceNode && { source_node: sourceNode }),
+              ...(institution && { source_institution: institution }),
               extra_files_path: null,
               requested_transform: transform,
               transform: null,

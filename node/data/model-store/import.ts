@@ -272,7 +272,6 @@ function knownOrigin(
     autoDecompress: false,
   };
   const isDeferred = mayDefer && state === 'discarded' && uri !== undefined && files.length === 0;
-  const place = source?.source_node ? { sourceNode: source.source_node } : {};
   return {
     ...(declared?.created_from_basename
       ? { createdFrom: clipped.text('file name', declared.created_from_basename, 1024) }
@@ -280,13 +279,13 @@ function knownOrigin(
     ...(uri || hashes.length > 0
       ? {
           origin: {
-            ...(uri ? { uri, ...(!isDeferred && place) } : {}),
+            ...(uri ? { uri } : {}),
             ...(hashes.length > 0 ? { hashes: clipped.list('checksums', hashes, 10) } : {}),
           },
         }
       : {}),
     ...(isDeferred
-      ? { state: 'ok' as const, deferred: { extension: (extension || 'auto').slice(0, 255), ...transforms, ...place } }
+      ? { state: 'ok' as const, deferred: { extension: (extension || 'auto').slice(0, 255), ...transforms } }
       : {}),
   };
 }

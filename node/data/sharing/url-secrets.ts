@@ -32,11 +32,11 @@ export function withoutUrlSecrets(text: string): string {
 
 /** Removes the secrets of the source URL from a dataset's origin, original file name and Info. */
 export function withoutSourceSecrets(content: DatasetContent): DatasetContent {
-  const { origin: { uri, hashes, sourceNode } = {}, createdFrom, info } = content;
+  const { origin: { uri, hashes } = {}, createdFrom, info } = content;
   const shown = { ...content, info: withoutUrlSecrets(info) };
   if (createdFrom !== undefined) shown.createdFrom = withoutUrlSecrets(createdFrom);
   if (uri === undefined) return shown;
   const bare = toBareUrl(uri);
   const origin: ShownOrigin = bare === uri ? { uri } : { bareUri: bare };
-  return { ...shown, origin: { ...origin, ...(hashes && { hashes }), ...(sourceNode && { sourceNode }) } };
+  return { ...shown, origin: { ...origin, ...(hashes && { hashes }) } };
 }

@@ -11,6 +11,7 @@ import {
   toUnavailableSource,
 } from '../../data/file-sources/file-sources.js';
 import type { BareUriPlace } from '../../data/file-sources/institution-uris.js';
+import { getSourceOwner } from '../../data/file-sources/source-places.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
@@ -188,7 +189,7 @@ export class JobRouter {
     const sources = await catalog.sourcesFor(
       account,
       listSourceUris(items),
-      this.findRecordedPlace(view, items, deferred),
+      await this.findRecordedPlace(view, items, deferred[0]),
     );
     // A deferred dataset may be a copy of another user's, or come from an archive.
     const problem = 'it has other files for each user, so a deferred dataset cannot name one. Import the file itself';
@@ -197,17 +198,18 @@ export class JobRouter {
     );
   }
 
-  /** Where the bare URIs of an upload were chosen, if that is known. `deferred` has the datasets that it downloads. */
-  private findRecordedPlace(
+  /** Where the bare URIs of an upload were chosen, if that is known. `deferred` is the dataset that it downloads. */
+  private async findRecordedPlace(
     view: AccountView,
     items: readonly SpooledUploadItem[],
-    deferred: readonly string[],
-  ): BareUriPlace | undefined {
+    deferred: string | undefined,
+  ): Promise<BareUriPlace | undefined> {
     const { fileSourceCatalog: catalog, isInstitutionNode } = this.deps;
-    const isForeign = (node: string | undefined) => node !== undefined && isInstitutionNode?.(node) === false;
+    const isForeign = (node: string) => isInstitutionNode?.(node) === false;
     const recorded = [...new Set(items.flatMap(({ sourceNode }) => sourceNode ?? []))];
     if (recorded.length > 0) return recorded.some(isForeign) ? 'elsewhere' : 'here';
-    return deferred.some((id) => isForeign(catalog?.places?.findOriginalNode(view, id))) ? 'elsewhere' : undefined;
+    if (deferred === undefined) return undefined;
+    return catalog?.places?.findOwnerPlace(items[0]?.sourceOwner ?? getSourceOwner(view, deferred), view.account);
   }
 
   private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobRoutingInput {

@@ -147,12 +147,43 @@ it("keeps its meaning in another user's copy of a history, a workflow or an arch
       const file = await send(user, 'GET', `/api/workflows/${shared}/download`);
       const uploaded = await send(user, 'POST', '/api/workflows', { workflow: file });
       const copied = await send(user, 'POST', '/api/workflows', { shared_workflow_id: shared });
-      for (const id of [shared, uploaded.id, copied.id, archived.workflow_id]) {
+      // The owner's file has bare URIs, as a visitor's has.
+      const bare = await send(ada, 'GET', `/api/workflows/${shared}/download`);
+      const yaml = await send(ada, 'GET', `/api/workflows/${shared}/download?style=format2_wrapped_yaml`);
+      const passedOn = await send(user, 'POST', '/api/workflows', { workflow: yaml });
+      const replaced = await send(user, 'POST', '/api/workflows', { workflow });
+      await send(user, 'PUT', `/api/workflows/${replaced.id}`, { workflow: bare });
+      for (const id of [shared, passedOn.id, replaced.id, uploaded.id, copied.id, archived.workflow_id]) {
         const request = { instance: id === archived.workflow_id };
         expect(await world.until(user.call('POST', `/api/workflows/${id}/invocations`, request))).toMatchObject({
           status,
         });
       }
+    }
+  }));
+
+it("keeps a deferred dataset that records no place at its owner's institution", () =>
+  play({ nodes: 2 }, async ({ world, scene, sources, signUp, send }) => {
+    const ada = await signUp('ada', 'Uppsala');
+    // The dataset's id then names a node of the wrong institution.
+    await scene.rehome(ada, scene.node('Freiburg'));
+    const datasets = [
+      { name: 'meant-for-Uppsala', extension: 'txt', file_metadata: { sources: [{ source_uri: SAMPLE }] } },
+    ];
+    const old = await send(ada, 'POST', '/api/histories/from_store', {
+      store_dict: { history: { name: 'old' }, datasets },
+    });
+    await send(ada, 'PUT', `/api/histories/${old.id}/publish`);
+    for (const [user, imports] of [
+      [await signUp('colleague', 'Uppsala'), 2],
+      [await signUp('stranger', 'Freiburg'), 0],
+    ] as const) {
+      const copy = await send(user, 'POST', '/api/histories', { history_id: old.id });
+      for (const { id } of [copy, old]) {
+        const [dataset] = await send<[{ id: string }]>(user, 'GET', `/api/histories/${id}/contents`);
+        await send(user, 'POST', `/api/histories/${copy.id}/materialize`, { source: 'hda', content: dataset.id });
+      }
+      expect(await world.until(sources.listImports(user))).toHaveLength(imports);
     }
   }));
 
@@ -174,6 +205,7 @@ it("lets a guest browse, link and archive in her host's source, and use her fold
     const [sample] = await list(root);
     expect(await fetch({ src: 'url', url: sample.uri, link_data_only: true })).toBe('meant-for-Freiburg\n');
     for (const bare of ['gxfiles://results', 'gxftp://']) await expect(list(bare)).rejects.toThrow(/409.*~freiburg-/);
+    await expect(list('gxfiles://absent')).rejects.toThrow(/404.*account has moved/);
     await expect(fetch({ src: 'server_dir', server_dir: 'results/sample.txt' })).rejects.toThrow(sample.uri);
 
     writeFileSync(join(world.folder, 'incoming-Freiburg', `${ada.account}`, 'a.txt'), 'hers\n');
