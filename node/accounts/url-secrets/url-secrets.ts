@@ -76,7 +76,9 @@ export class UrlSecrets implements AccountSecretSealer, StoredRowSealer {
       if (opened === undefined) isWhole = false;
       return opened ?? text;
     };
-    if (kind === 'workflowVersion') return { record: openWorkflowDefaults(stored, open), isWhole };
+    // An unmarked version is opened later, and may then lack a secret.
+    if (kind === 'workflowVersion')
+      return { record: openWorkflowDefaults(stored, open), isWhole: isWhole && Boolean(stored.hasSecrets) };
     const record = mapSelectedTexts(stored, SEALED_RECORD_FIELDS[kind] ?? {}, open);
     // Work that still has a placeholder waits here too.
     return { record: isWhole ? removeVersionGuard(kind, record) : record, isWhole };

@@ -49,18 +49,31 @@ export function sealWorkflowDefaults(
 
 /**
  * Also opens a version without `hasSecrets`, because 0.3.0 saves placeholders without that mark. `open` knows only the
- * secrets of the version's own account.
+ * secrets of the version's own account. Such a version is opened only when its text is read, so that a list of workflows
+ * decompresses none.
  */
 export function openWorkflowDefaults(record: JsonObject, open: SecretTextMapper): JsonObject {
   const { hasSecrets, ...rest } = record;
   const parts = (record.definition ?? []) as string[];
   if (parts.length === 0 || parts.length < Number(record.parts)) return record;
+  if (hasSecrets) return { ...rest, parts: 1, definition: [openDefinition(parts, open)] };
+  let opened: string | undefined;
+  const get = () => {
+    opened ??= openDefinition(parts, open);
+    return opened;
+  };
+  // The view would read the text in order to freeze an array that is not frozen yet.
+  const definition = Object.defineProperty<string[]>([], 0, { enumerable: true, get });
+  Object.freeze(definition);
+  return { ...rest, parts: 1, definition };
+}
+
+function openDefinition(parts: readonly string[], open: SecretTextMapper): string {
   try {
-    const opened = mapDefinition(parts, open);
-    return hasSecrets || opened !== parts.join('') ? { ...rest, parts: 1, definition: [opened] } : record;
+    return mapDefinition(parts, open);
   } catch {
     // A damaged definition fails when it is loaded, and must not keep the other versions from being listed.
-    return record;
+    return parts.join('');
   }
 }
 

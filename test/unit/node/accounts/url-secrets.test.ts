@@ -1,7 +1,7 @@
 /** Tests that the secrets of URLs reach no database in clear, and that every node of a network can use them. */
 
 import { gunzipSync } from 'node:zlib';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { prepareAnonymousDataCopy } from '../../../../node/accounts/anonymous-data-copy.js';
 import { SecretCipher } from '../../../../node/accounts/auth/api-keys.js';
 import { ApiKeyEncryptionKeys } from '../../../../node/accounts/auth/key-ring.js';
@@ -14,7 +14,11 @@ import { withoutSourceSecrets } from '../../../../node/data/sharing/url-secrets.
 import { resolveUpload, truncateUrlForMessage } from '../../../../node/jobs/upload/plan.js';
 import { resolveDownloadUrl } from '../../../../node/remote/zip-member.js';
 import { parseGaWorkflow } from '../../../../node/workflows/ga.js';
-import { buildWorkflowVersionDrafts, loadWorkflowDefinition } from '../../../../node/workflows/versions.js';
+import {
+  buildWorkflowVersionDrafts,
+  listWorkflowVersions,
+  loadWorkflowDefinition,
+} from '../../../../node/workflows/versions.js';
 import { datasetContentSchema } from '../../../../protocol/account/content.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../../protocol/account/records.js';
@@ -289,6 +293,18 @@ describe('sealing', () => {
       );
       return loadWorkflowDefinition(view, id(9)).steps[0]?.state.default;
     }
+
+    it('is not opened for a list', async () => {
+      const { log, secrets } = await openNode('a', true);
+      await log.append(ACCOUNT, () => buildVersion(VERSION, { location: SIGNED }));
+      secrets.sealDrafts = (_view, drafts) => drafts;
+      const { view } = await log.append(ACCOUNT, () => buildVersion(id(9), { location: `sealed:${id(77)}/` }));
+      const get = vi.spyOn(view, 'get');
+      expect(listWorkflowVersions(view, id(8))).toHaveLength(2);
+      expect(get).not.toHaveBeenCalledWith('secret', id(77));
+      loadWorkflowDefinition(view, id(9));
+      expect(get).toHaveBeenCalledWith('secret', id(77));
+    });
 
     it('has its link again', async () => {
       expect(await save(ACCOUNT, (location) => ({ location }))).toMatchObject({ location: SIGNED });
