@@ -14,6 +14,7 @@ import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
+import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
 import { describeVolunteerCheck, type JobPlace } from '../../jobs/rules/job-place.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -107,7 +108,7 @@ export function serializeFullJob(facts: JobWithAccountAndLiveState): FullJobResp
     tool_stdout: outcome?.stdout ?? '',
     tool_stderr: outcome?.stderr ?? '',
     job_stdout: '',
-    job_stderr: outcome?.message ?? waiting ?? '',
+    job_stderr: withoutEncodingNote(outcome?.message) ?? waiting ?? '',
     dependencies: (outcome?.programs ?? []).map(({ name, version, by, source, exact }) => ({
       name,
       version: version ?? null,
@@ -146,7 +147,7 @@ export function addPlaceToJobMessages(facts: JobWithAccountAndLiveState, place: 
 
 /** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */
 export function getDisplayedStderr(outcome: JobRecord['outcome']): string {
-  return [outcome?.message ?? '', outcome?.stderr ?? ''].filter((text) => text !== '').join('\n');
+  return [withoutEncodingNote(outcome?.message) ?? '', outcome?.stderr ?? ''].filter((text) => text !== '').join('\n');
 }
 
 /** Encodes each job parameter as a JSON string, as Galaxy does. */

@@ -22,6 +22,8 @@ const DECOMPRESSOR = /\b(?:zcat|z[ef]?grep|gunzip|b?gzip|pigz)\s/;
 /** What GNU grep says when it omits lines. It reveals a call from a script or program too. */
 const GREP_REPORT = /: binary file matches$/m;
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
+/** How much of a job's inputs is read, after decompression. */
+const READ_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Whether a datatype can hold text in some encoding. Reads and alignments are ASCII or binary, and very large. */
 export function mayHaveTextEncoding(extension: string): boolean {
@@ -33,6 +35,7 @@ export async function findEncodingNote(
   { folder, work }: JobRunSpec,
   stderr: () => string,
   signal: AbortSignal,
+  bytesMax = READ_BYTES_MAX,
 ): Promise<string | undefined> {
   if (work.kind !== 'command' || work.textInputs === undefined) return undefined;
   const { script, configFiles } = work.command;
@@ -42,12 +45,21 @@ export async function findEncodingNote(
   if (!isReported && !LINE_FILTER.test(inUtf8.replace(VERSION_FILTER, ''))) return undefined;
   if (existsSync(getJobRunFolderPaths(folder).byteLocale)) return undefined;
   const decompresses = isReported || DECOMPRESSOR.test(code);
-  for (const file of work.textInputs) if (await hasOtherEncoding(file, decompresses, signal)) return ENCODING_NOTE;
+  const budget = { bytes: bytesMax };
+  for (const file of work.textInputs) {
+    if (await hasOtherEncoding(file, decompresses, budget, signal)) return ENCODING_NOTE;
+    if (budget.bytes < 0) return isReported ? ENCODING_NOTE : undefined;
+  }
   return undefined;
 }
 
 /** Whether a file is text, but not UTF-8. With a null byte, it is binary to grep in every locale. */
-async function hasOtherEncoding(file: string, decompresses: boolean, signal: AbortSignal): Promise<boolean> {
+async function hasOtherEncoding(
+  file: string,
+  decompresses: boolean,
+  budget: { bytes: number },
+  signal: AbortSignal,
+): Promise<boolean> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
   try {
     const isCompressed = GZIP_MAGIC.equals(await buffer(createReadStream(file, { end: 1, signal })));
@@ -56,7 +68,8 @@ async function hasOtherEncoding(file: string, decompresses: boolean, signal: Abo
     const chunks: AsyncIterable<Buffer> = isCompressed ? pipeline(stored, createGunzip(), () => {}) : stored;
     let wasAscii = true;
     for await (const chunk of chunks) {
-      if (chunk.includes(0)) return false;
+      budget.bytes -= chunk.length;
+      if (budget.bytes < 0 || chunk.includes(0)) return false;
       // Decoding is far slower than this test. A character can continue from the previous chunk.
       const isPlain = isAscii(chunk);
       if (!isPlain || !wasAscii) decoder.decode(chunk, { stream: true });
@@ -79,4 +92,9 @@ export function addNoteToResult(result: JobRunResult, note: string): JobRunResul
     outputs: result.outputs.map((one) => ({ ...one, info: prepend(one.info || result.stdout.head.slice(0, 255)) })),
     ...(result.found && { found: result.found.map((one) => ({ ...one, info: prepend(one.info) })) }),
   };
+}
+
+/** Returns a job's message as part of its standard error, which scripts and tool tests compare. */
+export function withoutEncodingNote(message: string | undefined): string | undefined {
+  return message?.startsWith(ENCODING_NOTE) ? message.slice(ENCODING_NOTE.length + 1) : message;
 }
