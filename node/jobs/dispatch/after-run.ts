@@ -366,15 +366,15 @@ export class JobRunCompletionHandler {
 
   private handleLostRun(item: TrackedJob, ready: PreparedJobRunWithEpoch, reason: string): void {
     const { leases, logger, blobs, clock } = this.deps;
-    if (reason === UNWRITABLE_RUN_FOLDER_REASON && this.batchFolders.tryOther(item, ready.spec)) {
+    logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
+    if (reason.endsWith(UNWRITABLE_RUN_FOLDER_REASON) && this.batchFolders.tryOther(item, ready.spec)) {
       this.retryWhileHeld('requeueing a job for another folder', item, async () => {
         await this.forgive(item);
-        await this.retry(item, "the cluster could not write to the job's folder, so another one is tried");
+        await this.retry(item, "the cluster probably could not write to the job's folder, so another one is tried");
       });
       return;
     }
     item.crashes += 1;
-    logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
     this.retryWhileHeld('handling a lost run', item, async () => {
       const result = {
         ...(await readRunLogs(ready.spec.folder)),

@@ -44,7 +44,7 @@ export function determineToolExit(spec: JobRunSpec, evidence: ToolExitEvidence):
     return { lost: gone?.why ?? 'the run was stopped by an external signal' };
   const hasStarted = marks.group !== undefined || code !== undefined;
   if (spec.batch?.system === 'slurm' && gone?.isUnsuccessful && !hasStarted)
-    return { lost: UNWRITABLE_RUN_FOLDER_REASON };
+    return { lost: `${gone.why}, and ${UNWRITABLE_RUN_FOLDER_REASON}` };
   if (gone && (gone.isInterrupted || (code === 0 && gone.isUnsuccessful))) return { lost: gone.why };
   return code === undefined || !marks.isDone ? { lost: gone?.why ?? 'the run ended without reporting a result' } : end;
 }

@@ -8,9 +8,9 @@ import { mkdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { JobRunSpec } from '../run-spec.js';
 
-/** Why a run was lost that Slurm reports as failed, although its supervisor wrote nothing. */
+/** The likely cause of a run that Slurm reports as failed, although its supervisor wrote nothing. */
 export const UNWRITABLE_RUN_FOLDER_REASON =
-  "the cluster's machine could not write to the job's folder; the administrator must mount the node's shared folder, or else its data folder, writable there";
+  "the cluster's machine probably could not write to the job's folder; if so, the administrator must mount the node's shared folder, or else its data folder, writable there";
 
 /** Returns a node's folder for runs. Nodes that share a folder each have their own, and remove what they do not know. */
 export function getSharedJobsFolder(sharedFolder: string, peerId: string): string {

@@ -339,7 +339,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
       const { job } = await fixture.submit('true');
       expect(await fixture.ended(job)).toMatchObject({
         state: 'error',
-        message: expect.stringContaining('must mount'),
+        message: expect.stringMatching(/FAILED.*must mount/),
       });
     });
   });
