@@ -63,7 +63,13 @@ export function createRemoteSharingServices(
     syncAnnouncements: (peer) => detection.syncWith(peer),
     extent: (account, signal) => calls.extent(account, signal),
   });
-  const owners = new NetworkSharedItemOwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) });
+  const owners = new NetworkSharedItemOwnerSearch({
+    ...base,
+    followersOf,
+    member,
+    ask: calls.owners.bind(calls),
+    findLocalOnlyAccount: () => [...placement.rules.accounts.keys()].find((id) => placement.isLocalHere(id)),
+  });
   const otherHomes = new RemoteAccountReader({
     ...base,
     leases: core.guests,

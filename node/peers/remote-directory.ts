@@ -215,6 +215,13 @@ function isValidRequest(def: { request: z.ZodType }, request: unknown): boolean 
 async function collectLogs(
   call: (after: string | undefined) => Promise<{ logs: string[] } & Pick<OwnerPage, 'next'>>,
 ): Promise<string[]> {
-  const readPage = (after: string | undefined) => call(after).then(({ logs, next }) => ({ owners: logs, next }));
-  return (await collectOwnerPages(readPage, DIRECTORY_ACCOUNTS_PER_CALL_MAX)).owners;
+  let hasMore = false;
+  const readPage = async (after: string | undefined) => {
+    const { logs, next } = await call(after);
+    hasMore = Boolean(next);
+    return { owners: logs, next };
+  };
+  const { owners } = await collectOwnerPages(readPage, DIRECTORY_ACCOUNTS_PER_CALL_MAX);
+  if (hasMore) throw accountDirectoryErrors('away');
+  return owners;
 }

@@ -18,7 +18,7 @@ export interface UserAdministrationDeps extends Pick<AccountsDeps, 'accountLog' 
 }
 
 export interface UserFilter {
-  deleted: boolean;
+  deleted: boolean | 'either';
   email?: string;
   name?: string;
   any?: string;
@@ -59,8 +59,8 @@ export class UserAdministration {
     const found: AccountRecord[] = [];
     for await (const user of accounts.homed.users(await accounts.remote.fetchAll(onIncomplete))) {
       const record = redactIfPurged(user.record);
-      if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
-      found.push(record);
+      if (filter.deleted !== 'either' && (record.deleted ?? false) !== filter.deleted) continue;
+      if (matches(record, filter)) found.push(record);
     }
     return found;
   }

@@ -19,7 +19,7 @@ interface AdminForm {
   path: string;
   /** Set if the form creates a record, and so is opened without an id. */
   isNew?: true;
-  show(id: string): Promise<{ title: string; inputs: object[] }>;
+  show(id: string, onIncomplete: () => void): Promise<{ title: string; inputs: object[] }>;
   /** Saves the form and resolves with the confirmation message to display. */
   save(id: string, body: unknown): Promise<string>;
 }
@@ -51,7 +51,7 @@ export const adminFormRoutes: ApiRouteRegistrar<'accounts' | 'passwords' | 'log'
     const idOf = (query: unknown) => (isNew ? '' : parseRequestInput(named, query).id);
     app.get(path, async (request) => {
       requireAdmin(request);
-      return show(idOf(request.query));
+      return show(idOf(request.query), () => request.caller.markIncomplete?.('unconfirmed'));
     });
     app.put(path, async (request) => {
       requireAdmin(request);
@@ -146,11 +146,11 @@ function groupForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/manage_users_and_groups_for_role',
-      async show(id) {
+      async show(id, onIncomplete) {
         const { name, users } = role(id);
         return {
           title: `Users and groups with the role ${name}`,
-          inputs: [await userChoice(accounts, users), groupChoice(accounts, withRole(id))],
+          inputs: [await userChoice(accounts, users, onIncomplete), groupChoice(accounts, withRole(id))],
         };
       },
       async save(id, body) {
@@ -166,13 +166,13 @@ function groupForms(accounts: Accounts): AdminForm[] {
     {
       path: '/admin/create_group',
       isNew: true,
-      async show() {
+      async show(_id, onIncomplete) {
         return {
           title: 'Create Group',
           inputs: [
             textInput('name', ''),
             choice('in_roles', 'Roles', roleOptions(accounts), []),
-            await userChoice(accounts, []),
+            await userChoice(accounts, [], onIncomplete),
             {
               name: 'auto_create_role',
               label: 'Create a new role of the same name for this group',
@@ -204,11 +204,14 @@ function groupForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/manage_users_and_roles_for_group',
-      async show(id) {
+      async show(id, onIncomplete) {
         const { name, users, roles: given } = group(id);
         return {
           title: `Users and roles of the group ${name}`,
-          inputs: [await userChoice(accounts, users), choice('in_roles', 'Roles', roleOptions(accounts), given)],
+          inputs: [
+            await userChoice(accounts, users, onIncomplete),
+            choice('in_roles', 'Roles', roleOptions(accounts), given),
+          ],
         };
       },
       async save(id, body) {
@@ -245,12 +248,12 @@ function quotaForms(accounts: Accounts): AdminForm[] {
     {
       path: '/admin/create_quota',
       isNew: true,
-      async show() {
+      async show(_id, onIncomplete) {
         return {
           title: 'Create Quota',
           inputs: [
             ...[textInput('name', ''), textInput('description', ''), amount(''), operation('='), byDefault('no')],
-            ...[await userChoice(accounts, []), groupChoice(accounts, [])],
+            ...[await userChoice(accounts, [], onIncomplete), groupChoice(accounts, [])],
           ],
         };
       },
@@ -283,11 +286,11 @@ function quotaForms(accounts: Accounts): AdminForm[] {
     },
     {
       path: '/admin/manage_users_and_groups_for_quota',
-      async show(id) {
+      async show(id, onIncomplete) {
         const { name, users, groups } = quota(id);
         return {
           title: `Users and groups under the quota ${name}`,
-          inputs: [await userChoice(accounts, users), groupChoice(accounts, groups)],
+          inputs: [await userChoice(accounts, users, onIncomplete), groupChoice(accounts, groups)],
         };
       },
       async save(id, body) {
@@ -328,13 +331,13 @@ function groupChoice({ roles }: Accounts, value: readonly string[]) {
   return choice('in_groups', 'Groups', options, value);
 }
 
-async function userChoice(accounts: Accounts, value: readonly string[]) {
-  return choice('in_users', 'Users', await userOptions(accounts, value), value);
+async function userChoice(accounts: Accounts, value: readonly string[], onIncomplete: () => void) {
+  return choice('in_users', 'Users', await userOptions(accounts, value, onIncomplete), value);
 }
 
 /** Returns the selectable users: those that this node lists, plus any other current members. */
-async function userOptions(accounts: Accounts, users: readonly string[]): Promise<Option[]> {
-  const here = (await accounts.list({ deleted: false })).map(({ email, id }): Option => [email, id]);
+async function userOptions(accounts: Accounts, users: readonly string[], onIncomplete?: () => void): Promise<Option[]> {
+  const here = (await accounts.list({ deleted: false }, onIncomplete)).map(({ email, id }): Option => [email, id]);
   const listed = new Set(here.map(([, id]) => id));
   const others: Option[] = [];
   for (const id of users.filter((user) => !listed.has(user)).slice(0, OTHERS_SHOWN_MAX)) {

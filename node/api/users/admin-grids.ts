@@ -59,10 +59,8 @@ export const adminGridRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/admin/users_list', async (request) => {
     requireAdmin(request);
     const onIncomplete = () => request.caller.markIncomplete?.('unconfirmed');
-    const all = [
-      ...(await accounts.list({ deleted: false }, onIncomplete)),
-      ...(await accounts.list({ deleted: true })),
-    ];
+    const all = await accounts.list({ deleted: 'either' }, onIncomplete);
+    all.sort((a, b) => Number(a.deleted ?? false) - Number(b.deleted ?? false));
     const { rows, rows_total } = paged(request, all.map(userRow));
     // Disk usage needs the account's view, so compute it only for the rows on this page.
     for (const row of rows) {

@@ -229,7 +229,8 @@ export async function listOtherPrivateRoles(
 ): Promise<NamedRole[]> {
   if (!request.caller.admin) return [];
   const { account } = requireAdmin(request);
-  return (await accounts.list({ deleted: false, email })).filter(({ id }) => id !== account).map(toPrivateRole);
+  const users = await accounts.list({ deleted: false, email }, () => request.caller.markIncomplete?.('unconfirmed'));
+  return users.filter(({ id }) => id !== account).map(toPrivateRole);
 }
 
 /**

@@ -43,8 +43,8 @@ export type OwnerLookupBudget = 'items' | 'old-ids' | 'anonymous-old-ids';
 export interface OwnerSearchOptions {
   /** The kind of item whose owners are needed. The result may include others. */
   kind?: AccountRecordKind | undefined;
-  /** Called if the search may have missed owners. */
-  onIncomplete?: () => void;
+  /** Called if the search may have missed owners. With `like`, they matter only to readers who may see that account. */
+  onIncomplete?: (like?: string) => void;
 }
 
 /**
@@ -69,8 +69,8 @@ export interface OtherNodeSharedItemAccess {
   confirm(account: string, options?: { readsAll?: boolean | undefined }): Promise<void>;
   /** Whether placement rules forbid storing the account's log on this node. */
   isForbidden(account: string): boolean;
-  /** Refreshes the accounts, and returns those whose copies are current. */
-  currentAmong(accounts: readonly string[]): Promise<Set<string>>;
+  /** Refreshes the accounts, and returns those whose copies are current. `roundsMax` limits how often it waits. */
+  currentAmong(accounts: readonly string[], roundsMax?: number): Promise<Set<string>>;
   /**
    * Returns the accounts that share items with an account or with `PUBLISHED_RECORDS_INDEX_KEY`. Undefined if no peer
    * responds.
@@ -146,7 +146,9 @@ export class SharedItemOwnerLookup {
   ): Promise<MultiLogDataLibraryView[]> {
     const { libraryHost } = this.deps;
     const others = this.deps.otherHomes?.();
-    const onIncomplete = () => reader?.markIncomplete?.('unconfirmed');
+    const onIncomplete = (like?: string) => {
+      if (like === undefined || maySee(like)) reader?.markIncomplete?.('unconfirmed');
+    };
     const named = await others?.ownersShowing?.(PUBLISHED_RECORDS_INDEX_KEY, { kind: 'library', onIncomplete });
     if (others?.ownersShowing && named === undefined) onIncomplete();
     const publishers = (named ?? []).filter((id) => !isRoleGroupQuotaLogId(id));
@@ -157,7 +159,8 @@ export class SharedItemOwnerLookup {
     ]);
     const all = await new DataLibraryFinder(this.deps).all();
     const owners = new Set(all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)));
-    const current = await others?.currentAmong?.([...owners]);
+    // The logs are fetched by now, but their checks may have expired while the libraries were opened.
+    const current = await others?.currentAmong?.([...owners], 1);
     if (reader?.view) current?.add(reader.view.account);
     const isConfirmed = ({ account, institution }: MultiLogDataLibraryView) =>
       !libraryHost?.isUnconfirmed(institution) && (isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));
@@ -228,7 +231,9 @@ export class SharedItemOwnerLookup {
       return this.listLocally(kind, audience);
     }
     const onIncomplete = () => markIncomplete?.('unconfirmed');
-    const named = await others.ownersShowing(audience, { kind, onIncomplete });
+    const gaps: (string | undefined)[] = [];
+    const named = await others.ownersShowing(audience, { kind, onIncomplete: (like) => void gaps.push(like) });
+    for (const account of gaps) if (account === undefined || (await maySee({ account }))) onIncomplete();
     // Also check the owners known locally: peers do not report one who stopped sharing, but a stale copy still lists
     // the items.
     const known = (await this.listLocally(kind, audience)).map(({ account }) => account);
@@ -247,6 +252,13 @@ export class SharedItemOwnerLookup {
       break;
     }
     return listed;
+  }
+
+  /** Returns the audience of a published history in this node's copy, which may be stale. */
+  async audienceOf(account: string, id: string): Promise<Pick<AccountRecordsByKind['history'], 'audience'>> {
+    const record = (await this.deps.log.view(account, { inPassing: true })).get('history', id);
+    if (record?.audience) await this.deps.refreshRights?.(account);
+    return record ?? {};
   }
 
   private async listLocally(kind: AccountRecordKind, audience: string): Promise<UserSharedItemRef[]> {

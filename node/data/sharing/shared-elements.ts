@@ -7,14 +7,20 @@ import { type AccountView, isAccountPurged } from '../../../protocol/account/rec
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { type CollectionElementAtPosition, selectCollectionElements } from '../collections/traversal.js';
-import { getSignedInAccount, type UserDataAccessSettings, type UserRequestingDataAccess } from './access.js';
+import {
+  getSignedInAccount,
+  isInAudience,
+  isReadBlockedByDataPlacement,
+  type UserDataAccessSettings,
+  type UserRequestingDataAccess,
+} from './access.js';
 import type { SharedItemOwnerLookup } from './owners.js';
 import { getReaderView } from './reader-view.js';
 
 /** Limits what one unknown id costs. The accounts that share with the reader are searched before those that publish. */
 const OWNERS_MAX = 100;
 
-export type ElementOwnerLookup = Pick<SharedItemOwnerLookup, 'viewWith' | 'listed'>;
+export type ElementOwnerLookup = Pick<SharedItemOwnerLookup, 'viewWith' | 'listed' | 'audienceOf'>;
 
 /** Returns those of the elements whose content the reader may read, by id. */
 export async function findSharedElements(
@@ -26,7 +32,7 @@ export async function findSharedElements(
   const found = new Map<string, CollectionElementAtPosition>();
   const wanted = new Set(ids);
   const slices = new EventLoopYielder('finding the elements of shared collections');
-  for await (const owner of wanted.size > 0 ? iterateSharingAccounts(owners, reader) : []) {
+  for await (const owner of wanted.size > 0 ? iterateSharingAccounts(owners, policy, reader) : []) {
     const view = getReaderView(reader, owner, policy);
     await slices.each(owner.list('collection'), (stored) => {
       if (view.isListed?.('collection', stored.id) === false) return;
@@ -44,6 +50,7 @@ export async function findSharedElements(
 
 async function* iterateSharingAccounts(
   owners: ElementOwnerLookup,
+  policy: UserDataAccessSettings,
   reader: UserRequestingDataAccess,
 ): AsyncIterable<AccountView> {
   const seen = new Set([reader.view?.account]);
@@ -58,10 +65,23 @@ async function* iterateSharingAccounts(
   };
   // The key of a sharing link begins with its item's id.
   for (const key of reader.links ?? []) yield* await open(key.slice(0, 16));
-  for (const audience of [getSignedInAccount(reader) ?? [], PUBLISHED_RECORDS_INDEX_KEY].flat())
-    for (const { id, account } of await owners.listed('history', audience, { isPart: true })) {
+  let isUnconfirmed = false;
+  const markIncomplete = () => {
+    isUnconfirmed = true;
+  };
+  for (const audience of [getSignedInAccount(reader) ?? [], PUBLISHED_RECORDS_INDEX_KEY].flat()) {
+    const maySee = async ({ account, id }: { account: string; id?: string }) => {
+      if (isReadBlockedByDataPlacement(reader, account, policy)) return false;
+      if (id === undefined || reader.admin || audience !== PUBLISHED_RECORDS_INDEX_KEY) return true;
+      return isInAudience(reader, account, await owners.audienceOf(account, id), policy);
+    };
+    for (const { id, account } of await owners.listed('history', audience, { isPart: true, markIncomplete, maySee })) {
+      if (seen.has(account) || !(await maySee({ account, id }))) continue;
       if (seen.size > OWNERS_MAX) return reader.markIncomplete?.('limit');
-      if (!seen.has(account)) yield* await open(id);
+      yield* await open(id);
       seen.add(account);
     }
+  }
+  // A search that has found all its elements does not get here.
+  if (isUnconfirmed) reader.markIncomplete?.('unconfirmed');
 }

@@ -7,7 +7,6 @@
 
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../../protocol/account/kind.js';
 import type { AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
-import type { OwnerList } from '../../../protocol/log/owner-pages.js';
 import type { DataPlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
@@ -73,10 +72,18 @@ interface Check {
   isCurrent: Promise<boolean>;
 }
 
+interface PublisherList {
+  owners: string[];
+  /** The argument of each call of `onIncomplete`. */
+  gaps: (string | undefined)[];
+}
+
 export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   private readonly checks = new LruCache<string, Check>(CACHED_CHECKS_MAX);
+  /** The latest call of `confirmUnchanged` that covered an account, which concurrent listings share. */
+  private readonly comparisons = new LruCache<string, { at: number; done: Promise<void> }>(CACHED_CHECKS_MAX);
   /** The latest search for publishers, by kind of item. */
-  private readonly publishers = new Map<string | undefined, { at: number; list: Promise<OwnerList> }>();
+  private readonly publishers = new Map<string | undefined, { at: number; list: Promise<PublisherList> }>();
   private readonly lookups = new Map<OwnerLookupBudget, { since: number; count: number }>();
 
   constructor(private readonly deps: RemoteAccountReaderDeps) {}
@@ -131,14 +138,14 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
   }
 
   /**
-   * Returns the given accounts whose local copy is confirmed to be current. If `waitMs` is too short to reach them all,
+   * Returns the given accounts whose local copy is confirmed to be current. If one wait is too short to reach them all,
    * it starts again for as long as that confirms more. One longer wait would leave the first checks too old.
    */
-  async currentAmong(accounts: readonly string[], waitMs = LIST_WAIT_MS): Promise<Set<string>> {
+  async currentAmong(accounts: readonly string[], roundsMax = LIST_ROUNDS_MAX): Promise<Set<string>> {
     let confirmed = accounts.filter((account) => this.isServedHere(account)).length;
     for (let round = 1; ; round++) {
-      const { current, isBehind } = await this.checkAll(accounts, waitMs);
-      if (!isBehind || current.size <= confirmed || round === LIST_ROUNDS_MAX) return current;
+      const { current, isBehind } = await this.checkAll(accounts, LIST_WAIT_MS);
+      if (!isBehind || current.size <= confirmed || round >= roundsMax) return current;
       confirmed = current.size;
     }
   }
@@ -177,15 +184,23 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
     const { clock } = this.deps;
     const at = clock.monotonic();
     const checkedAt = (account: string) => this.checks.get(account)?.at ?? Number.NEGATIVE_INFINITY;
-    const due = accounts.filter((account) => at - checkedAt(account) >= FRESH_MS && !this.isForbidden(account));
+    const stale = accounts.filter((account) => at - checkedAt(account) >= FRESH_MS && !this.isForbidden(account));
+    const due = stale.filter(
+      (account) => at - (this.comparisons.get(account)?.at ?? Number.NEGATIVE_INFINITY) >= FRESH_MS,
+    );
     const check = { at, isRunning: false, hasFailed: false, isCurrent: Promise.resolve(true) };
-    const compared = this.deps.confirmUnchanged?.(due, (account) => {
+    const done = this.deps.confirmUnchanged?.(due, (account) => {
       if (checkedAt(account) < at) this.checks.set(account, check);
     });
-    await waitAtMost(clock, UNCHANGED_WAIT_MS, compared);
+    for (const account of due) this.comparisons.set(account, { at, done });
+    const awaited = new Set(stale.map((account) => this.comparisons.get(account)?.done));
+    await waitAtMost(clock, UNCHANGED_WAIT_MS, Promise.all(awaited));
   }
 
-  /** Puts known results first and slow or failed checks last, so that an absent home does not hide the others' users. */
+  /**
+   * Puts known results first and slow or failed checks last, so that an absent home does not hide the others' users.
+   * Among equals, the least recently checked come first, so that every account gets its turn.
+   */
   private sortByCost(accounts: readonly string[]): string[] {
     const now = this.deps.clock.monotonic();
     const costOf = (account: string) => {
@@ -193,7 +208,14 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
       if (check?.isRunning || check?.hasFailed) return 2;
       return check && now - check.at < LIST_FRESH_MS ? 0 : 1;
     };
-    return [0, 1, 2].flatMap((cost) => accounts.filter((account) => costOf(account) === cost));
+    return accounts
+      .map((account) => ({
+        account,
+        cost: costOf(account),
+        at: this.checks.get(account)?.at ?? Number.MIN_SAFE_INTEGER,
+      }))
+      .sort((a, b) => a.cost - b.cost || a.at - b.at)
+      .map(({ account }) => account);
   }
 
   private async published({ kind, onIncomplete }: OwnerSearchOptions): Promise<string[]> {
@@ -203,18 +225,15 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
       known = { at: now, list: this.searchPublishers(kind) };
       this.publishers.set(kind, known);
     }
-    const { owners, isComplete } = await known.list;
-    if (!isComplete) onIncomplete?.();
+    const { owners, gaps } = await known.list;
+    for (const like of gaps) onIncomplete?.(like);
     return owners;
   }
 
-  private async searchPublishers(kind: OwnerSearchOptions['kind']): Promise<OwnerList> {
-    let isComplete = true;
-    const onIncomplete = () => {
-      isComplete = false;
-    };
-    const owners = await this.deps.directory.published({ kind, onIncomplete });
-    return { owners, isComplete };
+  private async searchPublishers(kind: OwnerSearchOptions['kind']): Promise<PublisherList> {
+    const gaps: PublisherList['gaps'] = [];
+    const owners = await this.deps.directory.published({ kind, onIncomplete: (like) => void gaps.push(like) });
+    return { owners, gaps };
   }
 
   private isServedHere(account: string): boolean {

@@ -31,6 +31,8 @@ export interface NetworkSharedItemOwnerSearchDeps {
   followersOf(home: string): readonly string[] | undefined;
   /** Returns the PeerId of the member with the given node number. */
   member(node: number): string | undefined;
+  /** Returns any local-only account of this institution. */
+  findLocalOnlyAccount(): string | undefined;
   clock: Clock;
 }
 
@@ -91,12 +93,14 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
         )
       : undefined;
     // The members also supply what a coordinator before 0.5.0 leaves out.
-    const { responses, isCut } = await this.askMembers(query, listed?.isComplete ?? false);
+    const { responses, isCut, lacksSibling } = await this.askMembers(query, listed?.isComplete ?? false);
     if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw accountDirectoryErrors('away');
     const isComplete = listed?.isComplete
       ? !isCut && [...responses.values()].every((one) => one.isComplete)
       : holders.list().every((one) => one.kind !== 'node' || !one.serving || responses.get(one.peer)?.isComplete);
+    const localOnly = lacksSibling ? this.deps.findLocalOnlyAccount() : undefined;
     if (!isComplete) onIncomplete?.();
+    else if (localOnly !== undefined) onIncomplete?.(localOnly);
     return mergeOwners([listed, ...responses.values()]);
   }
 
@@ -123,7 +127,10 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
     return this.withShortTimeout((limit) => raceWithAbortSignal(query(), limit));
   }
 
-  /** Sends an owner query to the relevant members, and returns their responses by peer. `isCut` says that some were not asked. */
+  /**
+   * Sends an owner query to the relevant members, and returns their responses by peer. `isCut` says that a log partner of
+   * an absent node gave none, and `lacksSibling` that a node of this institution gave none.
+   */
   private async askMembers(query: SharedItemOwnerQuery, hasDirectoryAnswered: boolean, also: string[] = []) {
     const { holders, ask, followersOf } = this.deps;
     const nodes = holders.list().filter(({ kind }) => kind === 'node');
@@ -143,7 +150,11 @@ export class NetworkSharedItemOwnerSearch implements OwnerDirectory {
       if (owners !== undefined) responses.set(peer, owners);
     };
     await Promise.all(nodes.filter((node) => wanted.has(node.peer) && isHolderReachable(node)).map(askOne));
-    return { responses, isCut: beside.length < informed.length };
+    const silent = new Set(
+      nodes.filter(({ peer, serving }) => serving && !responses.has(peer)).map(({ peer }) => peer),
+    );
+    const isSilent = (peer: string) => silent.has(peer);
+    return { responses, isCut: forAbsent.some(isSilent), lacksSibling: siblings.some(isSilent) };
   }
 
   private withShortTimeout<T>(query: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {

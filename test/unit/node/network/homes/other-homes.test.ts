@@ -9,6 +9,7 @@ let clock: ManualClock;
 let pulled: string[];
 let unchanged: Set<string>;
 let queries: number;
+let compared: number;
 let sharing: string[];
 let respond: (account: string) => Promise<void>;
 let homes: RemoteAccountReader;
@@ -17,6 +18,7 @@ beforeEach(() => {
   clock = new ManualClock();
   pulled = [];
   queries = 0;
+  compared = 0;
   unchanged = new Set();
   owners = ['00000000000000a1', '00000000000000a2'];
   sharing = [];
@@ -25,6 +27,8 @@ beforeEach(() => {
     ...omitGuards('check', 'placement', 'formerLeases'),
     self: 'here',
     confirmUnchanged: async (accounts, confirm) => {
+      compared += accounts.length;
+      await Promise.resolve();
       for (const account of accounts) if (unchanged.has(account)) confirm(account);
     },
     directory: {
@@ -103,4 +107,20 @@ it('confirms more owners than one wait can fetch, and later fetches only the log
   respond = () => Promise.reject(new Error('unreachable'));
   const current = await homes.currentAmong(many);
   expect([current.size, current.has('owner 7'), pulled]).toEqual([599, false, ['owner 7']]);
+});
+
+it('reaches every owner in turn if their homes cannot compare logs', async () => {
+  const many = Array.from({ length: 600 }, (_, at) => `owner ${at}`);
+  respond = async () => clock.advance(20);
+  for (let request = 0; request < 3; request++) {
+    await homes.currentAmong(many, 1);
+    clock.advance(60_000);
+  }
+  expect(new Set(pulled).size).toBe(600);
+});
+
+it('concurrent listings share one comparison', async () => {
+  unchanged = new Set(Array.from({ length: 100 }, (_, at) => `owner ${at}`));
+  const lists = await Promise.all([1, 2].map(() => homes.currentAmong([...unchanged])));
+  expect([lists.map(({ size }) => size), compared, pulled]).toEqual([[100, 100], 100, []]);
 });

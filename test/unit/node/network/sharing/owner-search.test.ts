@@ -64,11 +64,38 @@ it.each([
     holders: { domain: 'a', list: () => [other] } as unknown as NetworkSharedItemOwnerSearchDeps['holders'],
     followersOf: () => [],
     member: () => undefined,
+    findLocalOnlyAccount: () => undefined,
     clock: new ManualClock(),
   });
   const onIncomplete = vi.fn();
   expect(await search.published({ onIncomplete })).toHaveLength(count);
   expect(onIncomplete).toHaveBeenCalledTimes(Number(isCut));
+});
+
+it.each([
+  ['sibling', ACCOUNT, [[ACCOUNT]]],
+  ['sibling', undefined, []],
+  ['follower', undefined, [[]]],
+])('a silent %s, with the local-only account %s, is reported as %j', async (silent, localOnly, calls) => {
+  const nodes = [
+    { peer: 'sibling', domain: 'a', connected: true },
+    { peer: 'follower', domain: 'b', connected: true },
+    { peer: 'absent', domain: 'c', connected: false },
+  ].map((node) => ({ ...node, kind: 'node', serving: true }));
+  const page = { owners: [], next: null };
+  const onIncomplete = vi.fn();
+  await new NetworkSharedItemOwnerSearch({
+    self: 'a',
+    registration: { registered: true },
+    directory: { byId: vi.fn(), ownerOf: vi.fn(), ownerPage: async () => page },
+    ask: async (peer) => (peer === silent ? Promise.reject(new Error('gone')) : page),
+    holders: { domain: 'a', list: () => nodes } as unknown as NetworkSharedItemOwnerSearchDeps['holders'],
+    followersOf: () => ['follower'],
+    member: () => undefined,
+    findLocalOnlyAccount: () => localOnly,
+    clock: new ManualClock(),
+  }).published({ onIncomplete });
+  expect(onIncomplete.mock.calls).toEqual(calls);
 });
 
 it('a home confirms only an equal log, and only of its own accounts', async () => {
