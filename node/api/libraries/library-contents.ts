@@ -24,7 +24,13 @@ import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
 import type { FileSourceFileToImport } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
-import { loadLegacyUploadSources, resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
+import {
+  checkLegacyUploadIndexes,
+  loadLegacyUploadSources,
+  resolveUploadItems,
+  submitUpload,
+  type UploadDepKeys,
+} from '../uploads/uploads.js';
 import { getDatatypeClassName, getLibraryDatasetEditor } from './library-datasets.js';
 import {
   copyIntoLibrary,
@@ -229,6 +235,7 @@ async function uploadInto(
   };
   const { roles: access = [] } = body;
   requireSelectableRoles(deps.accounts, place.view, caller, access);
+  checkLegacyUploadIndexes(fields, files);
   const onServer = await listServerImportFiles(deps, caller, body);
   const planned =
     onServer?.map((file) => plannedFrom(file, body)) ??

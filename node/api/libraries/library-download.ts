@@ -11,12 +11,15 @@ import {
   sanitizePathSegment,
   UniquePathAllocator,
 } from '../../data/datasets/archive-paths.js';
+import { dataLibraryErrors } from '../../data/libraries/errors.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import { sendZip } from '../histories/archives.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import { parseLibraryFolderId } from './library-folders.js';
+
+const DATASETS_MAX = 100_000;
 
 const ids = stringListParam
   .transform((all) => all.flatMap((text) => text.split(',')).filter((id) => id !== ''))
@@ -43,10 +46,14 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
       const { view, dataset } = await libraries.dataset(caller, parseRequestInput(entityId, id));
       found.push({ view, dataset, folders: [] });
     }
-    for (const id of selection.folder_ids ?? selection['folder_ids[]'] ?? []) {
-      const place = await libraries.folder(caller, parseLibraryFolderId(id));
+    for (const id of new Set(
+      (selection.folder_ids ?? selection['folder_ids[]'] ?? []).map((id) => parseLibraryFolderId(id)),
+    )) {
+      const place = await libraries.folder(caller, id);
       const view = libraries.viewFor(caller, place.view);
-      for (const one of libraries.readableIn(caller, place)) found.push({ view, ...one });
+      for (const one of await libraries.listReadable(caller, place, DATASETS_MAX)) found.push({ view, ...one });
+      if (found.length > DATASETS_MAX)
+        throw dataLibraryErrors('too-many', { what: 'datasets per download', max: DATASETS_MAX });
     }
     const [first] = found;
     if (first === undefined)

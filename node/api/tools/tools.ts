@@ -40,7 +40,12 @@ import {
   serializeToolPanelSections,
 } from '../serializers/tool-panel.js';
 import { parseLegacyUploadTags, planLegacyUpload } from '../uploads/upload-form.js';
-import { loadLegacyUploadSources, resolveUploadItems, submitUpload } from '../uploads/uploads.js';
+import {
+  checkLegacyUploadIndexes,
+  loadLegacyUploadSources,
+  resolveUploadItems,
+  submitUpload,
+} from '../uploads/uploads.js';
 import { searchFavoriteTools } from '../users/favorites.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
@@ -176,6 +181,7 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
           const field = `files_${index}|file_data`;
           return files.has(field) || inputs[field] != null;
         };
+        checkLegacyUploadIndexes(inputs, files);
         const tags = parseLegacyUploadTags(inputs);
         const sources = await loadLegacyUploadSources(deps, caller);
         const planned = planLegacyUpload(inputs, has, sources).map((item) => ({ ...item, tags }));

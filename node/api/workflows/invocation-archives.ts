@@ -24,6 +24,7 @@ import {
   listInvocationItems,
 } from '../../workflows/invocations/archive.js';
 import { addInvocationToRoCrate } from '../../workflows/invocations/crate.js';
+import { hasOverlongReplacement } from '../../workflows/invocations/import.js';
 import type { ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import { acceptWriteStore } from '../exports/export-requests.js';
@@ -98,6 +99,7 @@ export const invocationArchiveRoutes: ApiRouteRegistrar<
         return workflows.kept(view, workflows.findVersion(view, definition) ? definition : markAsForeign(definition));
       },
     });
+    if (store.invocations.some(hasOverlongReplacement)) request.caller.markIncomplete?.('limit');
     return imported.map(({ id }) => {
       const invocation = invocations.get(caller.view, id);
       return input.view === 'element' || input.step_details

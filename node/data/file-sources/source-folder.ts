@@ -23,7 +23,6 @@ import { isListedName } from './listing-page.js';
 
 /** Maximum number of directory entries scanned by one request. */
 const SCANNED_MAX = 50_000;
-const DEPTH_MAX = 32;
 const STATS_AT_ONCE = 32;
 const CHUNK_BYTES = 256 * 1024;
 
@@ -40,21 +39,21 @@ export async function listFolder(
   const { root, real } = await resolveInside(location, 'folder');
   const found: string[] = [];
   let scanned = 0;
-  const visit = async (folder: string, path: string, depth: number): Promise<void> => {
+  const visit = async (folder: string, path: string): Promise<void> => {
     const folders: string[] = [];
     for await (const entry of await opendir(folder)) {
       scanned += 1;
       if (scanned > scannedMax) throw fileSourceErrors('too-many', { uri, max: scannedMax });
       const own = path === '' ? entry.name : `${path}/${entry.name}`;
-      if (entry.isDirectory() && options.recursive && depth < DEPTH_MAX) folders.push(entry.name);
+      if (entry.isDirectory() && options.recursive) folders.push(entry.name);
       const isListed = isListedName(entry.name, entry.isDirectory(), options);
       if (isListed && (await isShown(root, join(folder, entry.name), entry))) {
         found.push(own);
       }
     }
-    for (const name of folders) await visit(join(folder, name), path === '' ? name : `${path}/${name}`, depth + 1);
+    for (const name of folders) await visit(join(folder, name), path === '' ? name : `${path}/${name}`);
   };
-  await visit(real, location.path, 0).catch((error: unknown) => {
+  await visit(real, location.path).catch((error: unknown) => {
     throw toSourceError(error, uri, 'folder');
   });
   found.sort();

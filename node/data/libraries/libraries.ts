@@ -14,6 +14,7 @@ import type {
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { DiscardedDataPolicy } from '../model-store/import.js';
 import type { ParsedModelStore } from '../model-store/read.js';
 import {
@@ -28,7 +29,12 @@ import {
 import type { SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 import { auditNonOwnerRead, type OtherNodeSharedItemAccess, SharedItemOwnerLookup } from '../sharing/owners.js';
 import { getReaderView } from '../sharing/reader-view.js';
-import { appendDatasetCopies, type DatasetCopySource, getNewLibraryDatasetFields } from './dataset-copies.js';
+import {
+  appendDatasetCopies,
+  type DatasetCopySource,
+  getNewLibraryDatasetFields,
+  LIBRARY_DATASETS_PER_COPY_MAX,
+} from './dataset-copies.js';
 import { dataLibraryErrors } from './errors.js';
 import { countLibraryFolders, listSubfolders, preloadLibraryFolders } from './folder-tree.js';
 import { buildLibraryImportDrafts } from './import.js';
@@ -71,6 +77,11 @@ export type LibraryFolderChange = Omit<LogEntryPayload<'library_folder.updated'>
 
 const FOLDERS_MAX = 50_000;
 const DEPTH_MAX = 50;
+
+interface DatasetInFolders {
+  dataset: DatasetRecord;
+  folders: string[];
+}
 
 export class DataLibraryService {
   readonly writer: DataLibraryLogWriter;
@@ -408,23 +419,41 @@ export class DataLibraryService {
     );
   }
 
-  /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */
-  readableIn(
+  /** @deprecated Kept for programs written against 0.2.0. Use `listReadable`. */
+  readableIn(reader: UserRequestingDataAccess, place: LibraryFolderWithAccountView): DatasetInFolders[] {
+    return [...this.walkFolder(reader, place)].filter((one) => one !== undefined);
+  }
+
+  /** Returns the readable datasets in a folder and its subfolders, with their paths. Stops at one more than `max`. */
+  async listReadable(
     reader: UserRequestingDataAccess,
-    { view, folder }: LibraryFolderWithAccountView,
-  ): { dataset: DatasetRecord; folders: string[] }[] {
-    const found: { dataset: DatasetRecord; folders: string[] }[] = [];
-    const walk = ({ id, name, deleted }: LibraryFolderRecord, above: string[]) => {
-      if (deleted) return;
-      const folders = [...above, name];
-      for (const dataset of this.viewFor(reader, view).items(id).datasets) {
-        if (!dataset.deleted && this.mayRead(reader, view, dataset)) found.push({ dataset, folders });
-      }
-      for (const inner of listSubfolders(view, id)) walk(inner, folders);
-    };
-    walk(folder, []);
-    auditNonOwnerRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
+    place: LibraryFolderWithAccountView,
+    max: number,
+  ): Promise<DatasetInFolders[]> {
+    const found: DatasetInFolders[] = [];
+    const slices = new EventLoopYielder('listing a library folder');
+    for (const one of this.walkFolder(reader, place)) {
+      if (one) found.push(one);
+      if (found.length > max) break;
+      if (slices.isDue()) await slices.pause();
+    }
     return found;
+  }
+
+  /** Yields undefined for each folder and omitted dataset, so that the caller can pause there too. */
+  private *walkFolder(
+    reader: UserRequestingDataAccess,
+    { view, folder }: Pick<LibraryFolderWithAccountView, 'view' | 'folder'>,
+    above: string[] = [],
+  ): Generator<DatasetInFolders | undefined> {
+    if (above.length === 0) auditNonOwnerRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
+    yield undefined;
+    if (folder.deleted) return;
+    const folders = [...above, folder.name];
+    for (const dataset of this.viewFor(reader, view).items(folder.id).datasets)
+      yield !dataset.deleted && this.mayRead(reader, view, dataset) ? { dataset, folders } : undefined;
+    for (const inner of listSubfolders(view, folder.id))
+      yield* this.walkFolder(reader, { view, folder: inner }, folders);
   }
 
   /** Copies all readable datasets in a folder and its subfolders into one of the reader's histories. */
@@ -433,7 +462,7 @@ export class DataLibraryService {
     owned: LibraryFolderWithAccountView,
     history: string,
   ): Promise<DatasetRecord[]> {
-    const found = this.readableIn(reader, owned).map(({ dataset }) => dataset);
+    const found = (await this.listReadable(reader, owned, LIBRARY_DATASETS_PER_COPY_MAX)).map(({ dataset }) => dataset);
     return this.copyDatasets(reader, { ...owned, view: this.viewFor(reader, owned.view) }, found, history);
   }
 

@@ -155,7 +155,11 @@ export function createToolParameterDataLookup(
       metadataFile === undefined ? role === 'primary' : role === 'metadata' && path === metadataFile,
     )?.blob;
     const lines =
-      content?.size === 0 && !content.deferred ? [] : blob === undefined ? undefined : firstLines(blobs, blob);
+      content?.size === 0 && !content.deferred
+        ? []
+        : blob === undefined
+          ? undefined
+          : firstLines(blobs, blob, () => markIncomplete?.('limit'));
     read.set(key, lines);
     return lines;
   };
@@ -263,7 +267,7 @@ function leavesOf(tree: readonly ToolInputCollectionElement[]): ToolInputCollect
 }
 
 /** Reads the first lines of a blob. Returns undefined if it is not on this node or is not text. */
-function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | undefined {
+function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string, onCut: () => void): string[] | undefined {
   let file: number;
   try {
     file = openSync(blobs.path(blob), 'r');
@@ -287,5 +291,6 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | un
   // The last piece is either empty or an unterminated line. Drop it if the read limit may have truncated it.
   const last = lines.pop();
   if (last && length < LINES_BYTES_MAX) lines.push(last);
+  if (length === LINES_BYTES_MAX || lines.length > LINES_MAX) onCut();
   return lines.slice(0, LINES_MAX);
 }

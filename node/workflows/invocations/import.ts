@@ -132,6 +132,19 @@ function draftsOf(
   ];
 }
 
+const REPLACED_NAME_CHARS_MAX = 255;
+const REPLACEMENT_CHARS_MAX = 4096;
+
+/** Whether an import shortens one of the run's replacements, which its subworkflows inherit. */
+export function hasOverlongReplacement({ input_parameters: given }: ModelStoreInvocationWithSteps): boolean {
+  return (given ?? []).some(
+    ({ name, value, type }) =>
+      type === 'replacements' &&
+      typeof value === 'string' &&
+      ((name ?? '').length > REPLACED_NAME_CHARS_MAX || value.length > REPLACEMENT_CHARS_MAX),
+  );
+}
+
 type ItemKey = string | number | null | undefined;
 
 /** Returns the inputs, replacements and decisions at pause steps. `findItem` returns an item's id here, if it has one. */
@@ -152,7 +165,9 @@ export function readInvocationChoices(
     give(one.order_index, 'collection', one.dataset_collection?.encoded_id);
   }
   const replacements = (attributes.input_parameters ?? []).flatMap(({ name, value, type }) =>
-    type === 'replacements' && name && typeof value === 'string' ? [[name.slice(0, 255), value.slice(0, 4096)]] : [],
+    type === 'replacements' && name && typeof value === 'string'
+      ? [[name.slice(0, REPLACED_NAME_CHARS_MAX), value.slice(0, REPLACEMENT_CHARS_MAX)]]
+      : [],
   );
   const reviews = (attributes.steps ?? []).flatMap(({ order_index: index, action }) =>
     typeof action === 'boolean' ? [[String(index), action]] : [],

@@ -121,4 +121,12 @@ it('the download of a library folder also considers the subfolders beyond 10,000
   const items = () => ({ datasets: Array(10_001).fill(first), collections: [] });
   vi.spyOn(libraries, 'viewFor').mockReturnValueOnce({ ...place.view, items });
   expect(libraries.readableIn(reader, place).at(-1)?.folders).toEqual(['Large', 'Last']);
+  expect(await libraries.listReadable(reader, place, 0)).toHaveLength(1);
+});
+
+it('an upload with a file beyond the last index is rejected', async () => {
+  const { history } = await createDataset();
+  const inputs = { 'files_0|url_paste': 'a', 'files_1000|url_paste': 'b' };
+  const { body } = await ada.post('/api/tools', { tool_id: 'upload1', history_id: history, inputs });
+  expect(body.err_msg).toContain('beyond files_999');
 });
