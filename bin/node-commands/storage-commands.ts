@@ -63,7 +63,13 @@ export function addStorageCommands(program: Command, optionsOf: OptionsResolver<
       run(flags, async (ask) => {
         const result = await ask('storage-take-over', { folder: folder && resolve(folder) });
         const taken = result.taken?.join(', ');
-        print(flags, result, taken ? `This data folder now owns ${taken}.` : 'There is nothing to take over.');
+        print(
+          flags,
+          result,
+          taken
+            ? `This data folder now owns ${taken}. Never run the former owner again.`
+            : 'There is nothing to take over.',
+        );
       }),
     );
   define('empty', "Move a folder's files to the other folders, while the node serves.", ' /mnt/disk2/galaxy')

@@ -125,6 +125,8 @@ export class StorageFolderMonitor {
   async recover(missing: Set<BlobId>): Promise<void> {
     const { folders, index, log } = this.deps;
     await Promise.all(folders.added.map((folder) => folder.check()));
+    // A copy has nowhere else for new files.
+    if (folders.added.every(({ ownership }) => ownership?.otherOwner)) folders.first.use = 'open';
     for (const folder of folders.added) {
       const details = { folder: folder.path, reason: folder.reason };
       if (folder.health === 'missing' && folder.use !== 'emptied') log.error(details, 'a storage folder is missing');

@@ -2,6 +2,8 @@
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
+import { DataFolder } from '../../runtime/data-folder.js';
+import { isDomainError } from '../../runtime/errors.js';
 import { getErrnoCode } from '../disk.js';
 import { type FolderPlace, isSameMachine } from './storage-claim.js';
 
@@ -46,4 +48,14 @@ export async function isOwnerRenamed(owner: FolderPlace, self: FolderPlace): Pro
     if ((await readInode(path).catch(() => undefined)) === owner.inode) return hasOtherDataFolder(path, self.path);
   }
   return false;
+}
+
+/** Whether a process of this machine has locked the owner. That also shows one of an earlier release, which renews no claim. */
+export async function isOwnerRunningHere(owner: FolderPlace, own: string): Promise<boolean> {
+  try {
+    return (await hasOtherDataFolder(owner.path, own)) && DataFolder.running(owner.path) !== undefined;
+  } catch (error) {
+    if (isDomainError(error, 'folder/no-permission')) return false;
+    throw error;
+  }
 }

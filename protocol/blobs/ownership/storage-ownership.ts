@@ -11,7 +11,7 @@ import { type Random, randomHex } from '../../runtime/random.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { storageErrors } from '../storage-errors.js';
 import type { ClaimSite } from './claim-sites.js';
-import { hasOtherDataFolder, isOwnerInPlace, isOwnerRenamed, readFolderPlace } from './folder-place.js';
+import { isOwnerInPlace, isOwnerRenamed, isOwnerRunningHere, readFolderPlace } from './folder-place.js';
 import { isSameMachine, mayReplaceClaim, parseStorageClaim, type StorageClaim } from './storage-claim.js';
 
 /** The file in the data folder with the last token for each storage, or null for one that has another owner. */
@@ -74,9 +74,7 @@ export class StorageOwnership {
     return this.turns.run(async () => {
       const claim = parseStorageClaim(await this.site.read());
       if (claim !== undefined && claim.token !== this.token) {
-        const isRunning = this.site.pulse
-          ? await this.isRenewed()
-          : (await hasOtherDataFolder(claim.path, this.dataFolder)) && DataFolder.running(claim.path) !== undefined;
+        const isRunning = (await isOwnerRunningHere(claim, this.dataFolder)) || (await this.isRenewed());
         if (isRunning) throw storageErrors('owner-running', { folder: name, owner: describeOwner(claim) });
       }
       await this.claim();

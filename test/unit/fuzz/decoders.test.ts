@@ -33,6 +33,8 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/blobs/blob-index.ts#parseBlobRecordRow': 'the local store',
   'protocol/blobs/integrity.ts#verifyBlobContent': 'local blobs',
   'protocol/blobs/location-file.ts#readBlobLocations': 'the data folder',
+  'protocol/blobs/ownership/folder-place.ts#readFolderPlace': 'the data folder',
+  'protocol/blobs/ownership/storage-claim.ts#parseStorageClaim': "a file in the program's own storage",
   'protocol/blobs/shared-folder.ts#readExternalBlobFolders': 'the data folder',
   'protocol/erasure/log-rows.ts#readEmailFromLog': 'the local store',
   'protocol/ops/backup/record.ts#readBackupStatus': 'the data folder',

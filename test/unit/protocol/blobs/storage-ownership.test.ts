@@ -117,6 +117,12 @@ describe('a claimed disk', () => {
     expect(await ownershipOf('data').check({ isHeir: true })).toBe(!isRunning);
   });
 
+  it('cannot be taken from an owner that runs an earlier release on this machine', async () => {
+    copy('data', 'copy');
+    DataFolder.open(at('data'), 'node').lock('');
+    await expect(ownershipOf('copy').takeOver('disk')).rejects.toMatchObject({ code: 'storage/owner-running' });
+  });
+
   it('is given up by an owner that hung during a takeover', async () => {
     const owner = ownershipOf('data');
     await owner.renew();
