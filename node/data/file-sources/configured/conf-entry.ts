@@ -45,7 +45,7 @@ const COMMON_KEYS = [
   ...RULE_KEYS,
 ];
 /** Ignoring a misspelt restriction would open the source to everyone. */
-const RULE_LOOKALIKE = /^(?:requi.*(?:role|group).*|roles?|groups?)$/i;
+const RULE_LOOKALIKE = /^(?:(?:requi|allow|permit|restrict|deny|denied).*(?:role|group|users).*|roles?|groups?)$/i;
 const FILE_KEYS = ['pkey', 'config_file', 'remote'];
 const RCLONE_SECRET_FILE =
   /^options\.(?:key|service[_-]account|(?:shared[_-])?credentials|service[_-]principal)[_-]file$/;

@@ -190,6 +190,8 @@ it.each([
   'ownUsersOnly: true',
   'only_own_users: true',
   'reqires_groups: g',
+  'allowed_groups: lab',
+  'requires_users: ada',
   'browseable: false',
 ])('closes only the source with the misspelt restriction %s', async (line) => {
   const { sources, problems } = await load(
