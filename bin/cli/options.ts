@@ -228,6 +228,11 @@ export function getProgramLaunchCommand(program: string): string {
   return script.endsWith('.js') ? `node ${relative(process.cwd(), script)}` : program;
 }
 
+/** Returns the flag that names a data folder in a hint, so that it can be pasted into a shell. */
+export function formatDataFlag(folder: string): string {
+  return `--data ${/^[\p{L}\d_/.,:@+=-]+$/u.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`}`;
+}
+
 export function printResult(flags: { json?: boolean }, result: object, text: () => string[]): void {
   process.stdout.write(flags.json ? `${JSON.stringify(result)}\n` : `${text().join('\n')}\n`);
 }

@@ -15,6 +15,7 @@ import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
+  formatDataFlag,
   getProgramLaunchCommand,
   printResult,
   readValidOptions,
@@ -53,7 +54,7 @@ export function addCoordinatorInitAndStartCommands(program: Command): void {
                 'and addresses as before, so that the nodes can find it.',
               ]
             : []),
-          `Next: ${getProgramLaunchCommand('galaxy-coordinator')} start --data ${folder}`,
+          `Next: ${getProgramLaunchCommand('galaxy-coordinator')} start ${formatDataFlag(folder)}`,
         ]);
         return 0;
       }, flags),
@@ -134,7 +135,7 @@ async function start(
     else if (role === 'standby') process.stdout.write(`This is the standby of the network "${options.networkName}".\n`);
     else {
       process.stdout.write(
-        `The network "${options.networkName}" is at ${networkUrl}; its nodes are listed at ${networkUrl}/peers\nInvite a node: galaxy-coordinator invite --name "…" --data ${folder.path}\n`,
+        `The network "${options.networkName}" is at ${networkUrl}; its nodes are listed at ${networkUrl}/peers\nInvite a node: galaxy-coordinator invite --name "…" ${formatDataFlag(folder.path)}\n`,
       );
     }
     const stop = async () => {

@@ -37,8 +37,11 @@ export async function createCoordinatorDoctorChecks(
   const { isRunning } = probe;
   const status = await probe.ask<CoordinatorStatus>('status');
   const listing = status?.standby?.role === 'standby' ? undefined : await probe.ask<PeerListing>('peers');
-  const members = listing?.peers.filter(({ presence }) => presence !== 'left');
+  const members = listing?.peers.filter(({ presence, state }) => presence !== 'left' && state !== 'revoked');
   const problem = status?.repository.problem ?? status?.repository.ownerProblem;
+  const remedy = status?.repository.problem
+    ? 'Free up space for the repository, or fix its bucket.'
+    : 'A rehearsal needs no change. After a takeover, restart the coordinator.';
   const listens = {
     listen: options.listen,
     'lobby.listen': options['lobby.listen'],
@@ -60,10 +63,7 @@ export async function createCoordinatorDoctorChecks(
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkIdentityKey(folder),
     repository: () =>
-      status &&
-      (problem
-        ? createDoctorFailure(problem, 'Free up space for the repository, or fix its bucket.')
-        : createDoctorOkResult('The repository accepts data.')),
+      status && (problem ? createDoctorFailure(problem, remedy) : createDoctorOkResult('The repository accepts data.')),
     nodes: () =>
       isRunning
         ? members && assessNodes(members)

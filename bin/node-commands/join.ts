@@ -8,6 +8,7 @@ import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
+  formatDataFlag,
   getProgramLaunchCommand,
   type OptionsResolver,
   printResult,
@@ -50,7 +51,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
             `Other nodes reach this one: ${joined.reachable.peer}. Browsers: ${joined.reachable.web}.`,
             joined.running
               ? 'The node is serving.'
-              : `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
+              : `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
           ]);
           // Scripts read the last line of standard output.
           if (!flags.json && !(options['jobs.offload'] && options['jobs.lend']))
@@ -80,7 +81,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
           await inheritBlobFolders({ clock: systemClock, random: systemRandom }, data.path);
           printResult(flags, { folder, peerId, storeId }, () => [
             `${folder} will resume as ${peerId} at its next start. Never start another copy of this folder.`,
-            `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
+            `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
           ]);
         } finally {
           data.unlock();
@@ -95,7 +96,7 @@ function explainPooling(folder: string): string {
   return `
 Joining pools storage. Pooling processors is a separate choice: jobs that would wait here run in the free slots of
 other nodes, and this node's free slots run theirs. A node that runs a job sees its inputs. To turn it on:
-  ${program} pool on --data ${folder}
+  ${program} pool on ${formatDataFlag(folder)}
 A workstation can help as a volunteer without joining; see \`galaxy-node pool invite\`.
 `;
 }

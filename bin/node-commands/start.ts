@@ -7,6 +7,7 @@ import { initFolder } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
+  formatDataFlag,
   getProgramLaunchCommand,
   type OptionsResolver,
   printResult,
@@ -29,7 +30,7 @@ export function addNodeInitAndStartCommands(program: Command, optionsOf: Options
         const created = await init(folder, flags, { name: flags.name, listen: flags.listen });
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
           `Created a node in ${folder}. Its options are in ${created.configFile}.`,
-          `Next: ${getProgramLaunchCommand('galaxy-node')} start --data ${folder}`,
+          `Next: ${getProgramLaunchCommand('galaxy-node')} start ${formatDataFlag(folder)}`,
         ]);
         return 0;
       }, flags),
@@ -95,7 +96,7 @@ Example:
             if (first) {
               lines.push(
                 `Back up this folder: ${folder}`,
-                `Become admin:        ${getProgramLaunchCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG --data ${folder}`,
+                `Become admin:        ${getProgramLaunchCommand('galaxy-node')} user create --admin --email YOU@EXAMPLE.ORG ${formatDataFlag(folder)}`,
                 'Stop it:             Ctrl+C',
               );
             }

@@ -8,7 +8,13 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonCliFlags, getProgramLaunchCommand, printResult } from '../cli/options.js';
+import {
+  addCommonFlags,
+  type CommonCliFlags,
+  formatDataFlag,
+  getProgramLaunchCommand,
+  printResult,
+} from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
 import {
@@ -171,7 +177,7 @@ export function addBackupCommands<T>(
         );
         print({ ...restored, snapshot: summarizeBackupSnapshot(restored.snapshot) }, () => [
           ...formatRestoreResult(restored, isStandby ? 'standby' : kind),
-          `Next: ${getProgramLaunchCommand(name)} start --data ${restored.folder}`,
+          `Next: ${getProgramLaunchCommand(name)} start ${formatDataFlag(restored.folder)}`,
         ]);
         return 0;
       }),

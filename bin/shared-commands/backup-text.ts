@@ -90,10 +90,10 @@ export function formatPruneResult({ removed, kept, freed }: BackupPruneResult): 
 
 const AFTER_RESTORE_NOTES: Record<DataFolderKind | 'standby', string> = {
   standby:
-    'This network has a second coordinator machine, so this one starts as the standby and copies newer data from it. If the other machine is lost too, run `galaxy-coordinator promote` here after the start. Never use the old data folder again.',
-  node: 'In a network, the node fetches newer data from the other nodes automatically. Never use the old data folder again.',
+    'This network has a second coordinator machine, so this one starts as the standby and copies newer data from it. If the other machine is lost too, run `galaxy-coordinator promote` here after the start. Never use the old data folder again, unless this is a trial.',
+  node: 'In a network, the node fetches newer data from the other nodes automatically. Never use the old data folder again, unless this is a trial.',
   coordinator:
-    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never use the old data folder again.',
+    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never use the old data folder again, unless this is a trial.',
 };
 
 export function formatRestoreResult(

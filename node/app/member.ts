@@ -279,7 +279,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
       problem: refusal && describeError(refusal),
       coordinatorVersion: network.registration.coordinatorVersion,
       coordinatorSites: network.coordinators.roster?.seats.flatMap(({ institution }) => institution ?? []),
-      reachable: network.reachable,
+      reachable: network.registration.exclusion ? undefined : network.reachable,
       diagnosis: {
         ...network.registration.diagnosis,
         credential: network.members.get(this.deps.core.key.peerId)?.credential ?? null,

@@ -27,7 +27,7 @@ export const dataPlacementErrors = defineErrors('placement', {
   'older-coordinator': {
     kind: 'conflict',
     say: 'Local-only accounts need a coordinator that supports them, and this node has not registered with one; nothing was changed.',
-    mend: 'Upgrade the coordinator to 0.3.0 or later, and wait until this node has registered with it.',
+    mend: '`galaxy-node status` shows whether this node is registered. If it is, upgrade the coordinator to 0.3.0 or later.',
   },
   'not-arrived': {
     kind: 'unavailable',
