@@ -7,6 +7,7 @@ import { link, lstat, mkdir, open, realpath, rename, rm, unlink, writeFile } fro
 import { basename, join } from 'node:path';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import { isInside } from '../../../protocol/runtime/paths.js';
+import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { type FolderFileSource, formatFileSourceUri } from './file-sources.js';
 import type { FileSourceStat, FileSourceWriter, MeteredContent } from './source-access.js';
@@ -143,6 +144,9 @@ async function useFolder<T>(
   }
 }
 
+/** Keyed by the file's name, because one folder can have several paths. */
+const renames = new KeyedMutex();
+
 /** Uses a hard link where it can, because a rename would replace an existing file. */
 async function renameIfFree(partial: string, target: string): Promise<boolean> {
   try {
@@ -150,9 +154,12 @@ async function renameIfFree(partial: string, target: string): Promise<boolean> {
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (code !== 'EEXIST' && !NO_LINK_CODES.includes(code)) throw error;
-    if (code === 'EEXIST' || (await lstat(target).catch(ignoring('ENOENT')))) return false;
-    await rename(partial, target);
-    return true;
+    if (code === 'EEXIST') return false;
+    return renames.take(basename(target), async () => {
+      if (await lstat(target).catch(ignoring('ENOENT'))) return false;
+      await rename(partial, target);
+      return true;
+    });
   }
   await unlink(partial);
   return true;

@@ -1,7 +1,8 @@
 /** The rules of writing that all drivers share, shown with a folder. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import fs, { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { classifyRcloneFailure } from '../../../../../node/data/file-sources/rclone/rclone-failures.js';
 import { awaitRcloneTurn } from '../../../../../node/data/file-sources/rclone/rclone-process.js';
 import { buildRemoteSettings, listSecretTexts } from '../../../../../node/data/file-sources/rclone/rclone-settings.js';
@@ -76,6 +77,23 @@ it('never replaces a file, even one that appears during the transfer', async () 
   await expectFailure(client.write('r.fastq.gz', rival, { transferId: 'same' }), 'exists');
   await expectFailure(client.write('r.fastq.gz', 'mine', { transferId: 'same' }), 'exists');
   expect(readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))).toEqual(['hers']);
+});
+
+it('lets only one of two simultaneous exports have a name, on a disk without hard links', async () => {
+  const { client } = setUp();
+  const together = createDeferred();
+  const link = vi.spyOn(fs.promises, 'link').mockImplementation(async () => {
+    if (link.mock.calls.length === 2) together.end();
+    await together.ended;
+    throw Object.assign(new Error('not supported'), { code: 'ENOTSUP' });
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    link.mockRestore();
+    syncBuiltinESMExports();
+  });
+  const results = await Promise.allSettled(['one', 'two'].map((id) => client.write('a', id, { transferId: id })));
+  expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
 });
 
 it('repeats a transfer whose process ended before or after the rename', async () => {
