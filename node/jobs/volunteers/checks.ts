@@ -126,7 +126,9 @@ export class VolunteerChecks {
       return undefined;
     }
     if (verdict) await this.record(item, check, verdict);
-    return label(outcome, check, verdict ?? undefined);
+    // A difference that is blamed on the tool says nothing about the machine.
+    const isExcused = verdict?.is === 'failed' && this.deps.registry.get(check.peer)?.standing === 'active';
+    return label(outcome, check, isExcused ? undefined : (verdict ?? undefined));
   }
 
   /** Returns undefined if the node's second run is needed. */
