@@ -23,7 +23,6 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import {
   asError,
   type DomainError,
-  defineErrors,
   describeError,
   errorFromCode,
   isDomainError,
@@ -32,40 +31,19 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import { formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { getJitteredBackoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { LoopProgress, NextPass } from '../../protocol/runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
-import { MEMBER_CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { compareVersions, FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
+import { findExpiry, findRevocation } from './exclusion.js';
+import { nodeRegistrationClientErrors } from './registration-errors.js';
 
-export const nodeRegistrationClientErrors = defineErrors('registration', {
-  lost: {
-    kind: 'unavailable',
-    say: 'The connection to the coordinator was lost: {reason}.',
-    mend: 'The node reconnects automatically.',
-  },
-  revoked: {
-    kind: 'untrusted',
-    say: 'This node was revoked from the network: {reason}.',
-    mend: "Contact the coordinator's operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init` in an empty folder. This node now serves only local-only users.",
-  },
-  expired: {
-    kind: 'untrusted',
-    say: "This node's credential for the network expired on {expired}.",
-    mend: "If this machine's clock is right, ask the coordinator's operator for a new invitation under the same name, and run `galaxy-node join`. Until then, this node serves only local-only users.",
-  },
-  failed: {
-    kind: 'internal',
-    say: 'The node failed to execute a command from the coordinator because of an unexpected error.',
-    mend: "Check the node's log for details.",
-  },
-});
+export { nodeRegistrationClientErrors };
 
 export type RegistrationHello = Omit<NodeRegistrationHelloMessage, 'kind' | 'time' | 'members'>;
 export type RegistrationWelcome = z.output<typeof nodeRegistrationWelcomeSchema>;
@@ -129,9 +107,6 @@ const COPY_REFUSALS = new Set([
   'register/restored',
   'register/other-store',
 ]);
-
-/** The ways in which a coordinator rejects an expired credential. */
-const EXPIRY_REFUSALS = new Set(['host/refused', 'register/credential-expired']);
 
 /** Whether the coordinator rejected the registration because this data folder was restored or cloned. */
 function isCopiedFolderRejection(error: unknown): boolean {
@@ -465,24 +440,14 @@ export class NodeRegistrationClient implements LifecycleService {
   }
 
   private findExclusion(): DomainError | undefined {
-    return this.isRegistered ? undefined : (this.ownRevocation() ?? this.ownExpiry());
-  }
-
-  /** One wrong clock must not lock users out, so the expiry counts only if the coordinator has not contradicted it. */
-  private ownExpiry(): DomainError | undefined {
+    if (this.isRegistered) return undefined;
     const { members, host, clock } = this.deps;
-    const expiresAt = members.get(host.peerId)?.credential.expiresAt ?? Number.POSITIVE_INFINITY;
-    const overdueMs = clock.now() - expiresAt;
-    const isExpired =
-      this.problem === undefined
-        ? this.lastMessageAt === 0 && overdueMs >= MEMBER_CREDENTIAL_GRACE_MS
-        : EXPIRY_REFUSALS.has(this.problem.code) && overdueMs >= 0;
-    return isExpired ? nodeRegistrationClientErrors('expired', { expired: formatUtcDateTime(expiresAt) }) : undefined;
+    const contact = { now: clock.now(), wasHeard: this.lastMessageAt !== 0, refusal: this.problem };
+    return this.ownRevocation() ?? findExpiry(members, host.peerId, contact);
   }
 
   private ownRevocation(): DomainError | undefined {
-    const revocation = this.deps.members.revocationOf(this.deps.host.peerId);
-    return revocation && nodeRegistrationClientErrors('revoked', { reason: revocation.reason });
+    return findRevocation(this.deps.members, this.deps.host.peerId);
   }
 
   /** Converts the coordinator's rejection to an error, and stores it for display until a registration succeeds. */

@@ -1,0 +1,25 @@
+/** Why a node is not registered with its coordinator. */
+import { defineErrors } from '../../protocol/runtime/errors.js';
+
+export const nodeRegistrationClientErrors = defineErrors('registration', {
+  lost: {
+    kind: 'unavailable',
+    say: 'The connection to the coordinator was lost: {reason}.',
+    mend: 'The node reconnects automatically.',
+  },
+  revoked: {
+    kind: 'untrusted',
+    say: 'This node was revoked from the network: {reason}.',
+    mend: "Contact the coordinator's operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init` in an empty folder. This node now serves only local-only users.",
+  },
+  expired: {
+    kind: 'untrusted',
+    say: "This node's credential for the network expired on {expired}.",
+    mend: "If this machine's clock is right, ask the coordinator's operator for a new invitation under the same name, and run `galaxy-node join`. Until then, this node serves only local-only users.",
+  },
+  failed: {
+    kind: 'internal',
+    say: 'The node failed to execute a command from the coordinator because of an unexpected error.',
+    mend: "Check the node's log for details.",
+  },
+});
