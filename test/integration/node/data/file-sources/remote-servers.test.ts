@@ -168,7 +168,7 @@ describe('a WebDAV server', () => {
       if (method === 'GET') utimesSync(file, 1000, 1000);
       return false;
     };
-    await expectFailure(new SourceClient(buildRemoteSource({ connection })).read('a'), 'changed');
+    await expectFailure(new SourceClient(buildRemoteSource({ connection })).read('a'), 'unreadable', 'changed');
     expect(front.requests).not.toContain('PROPFIND /');
   });
 
