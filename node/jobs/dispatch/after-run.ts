@@ -367,15 +367,13 @@ export class JobRunCompletionHandler {
   private handleLostRun(item: TrackedJob, ready: PreparedJobRunWithEpoch, reason: string): void {
     const { leases, logger, blobs, clock } = this.deps;
     logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
-    if (reason.endsWith(UNWRITABLE_RUN_FOLDER_REASON) && this.batchFolders.tryOther(item, ready.spec)) {
-      this.retryWhileHeld('requeueing a job for another folder', item, async () => {
-        await this.forgive(item);
-        await this.retry(item, "the cluster probably could not write to the job's folder, so another one is tried");
-      });
-      return;
-    }
-    item.crashes += 1;
+    const triesOther = reason.endsWith(UNWRITABLE_RUN_FOLDER_REASON) && this.batchFolders.tryOther(item, ready.spec);
+    if (!triesOther) item.crashes += 1;
     this.retryWhileHeld('handling a lost run', item, async () => {
+      if (triesOther) {
+        await this.forgive(item);
+        return this.retry(item, "the cluster probably could not write to the job's folder, so another one is tried");
+      }
       const result = {
         ...(await readRunLogs(ready.spec.folder)),
         exitCode: null,
