@@ -104,7 +104,8 @@ it('an import keeps the metadata that fits, and names what does not', async () =
     info: 'Too large to import in full: metadata (column_names).\nuploaded',
     metadata: { columns: 5000 },
   });
-  expect([...view.list('job')][0]?.outcome?.message).toBe('Too large to import in full: parameters.');
+  const imported = [...view.list('job')].find(({ tool }) => tool === 'wide');
+  expect(imported?.outcome?.message).toBe('Too large to import in full: parameters.');
 });
 
 it('the download of a library folder also considers the subfolders beyond 10,000 datasets', async () => {
