@@ -23,14 +23,8 @@ import { serializeLibraryDataset, toApiLibraryFolderId } from '../serializers/li
 import { getFileSourceCatalog } from '../uploads/allowed-sources.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
 import type { FileSourceFileToImport } from '../uploads/server-files.js';
-import { planLegacyUpload } from '../uploads/upload-form.js';
-import {
-  checkLegacyUploadIndexes,
-  loadLegacyUploadSources,
-  resolveUploadItems,
-  submitUpload,
-  type UploadDepKeys,
-} from '../uploads/uploads.js';
+import { planUploadForm } from '../uploads/upload-form.js';
+import { loadLegacyUploadSources, resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 import { getDatatypeClassName, getLibraryDatasetEditor } from './library-datasets.js';
 import {
   copyIntoLibrary,
@@ -229,17 +223,12 @@ async function uploadInto(
   { body, fields, files }: Request,
 ) {
   const tags = parseRequestInput(tagListOrTextSchema, parseJsonField(fields.tags, 'tags') ?? []);
-  const has = (index: number) => {
-    const field = `files_${index}|file_data`;
-    return files.has(field) || fields[field] != null;
-  };
   const { roles: access = [] } = body;
   requireSelectableRoles(deps.accounts, place.view, caller, access);
-  checkLegacyUploadIndexes(fields, files);
   const onServer = await listServerImportFiles(deps, caller, body);
   const planned =
     onServer?.map((file) => plannedFrom(file, body)) ??
-    planLegacyUpload(fields, has, await loadLegacyUploadSources(deps, caller));
+    planUploadForm(fields, files.keys(), await loadLegacyUploadSources(deps, caller));
   const items = await resolveUploadItems(deps, caller, planned, fields, files);
   const folders = await deps.libraries.foldersAt(
     place,

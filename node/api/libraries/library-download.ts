@@ -11,7 +11,6 @@ import {
   sanitizePathSegment,
   UniquePathAllocator,
 } from '../../data/datasets/archive-paths.js';
-import { dataLibraryErrors } from '../../data/libraries/errors.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import { sendZip } from '../histories/archives.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -52,9 +51,10 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
       const place = await libraries.folder(caller, id);
       const view = libraries.viewFor(caller, place.view);
       for (const one of await libraries.listReadable(caller, place, DATASETS_MAX)) found.push({ view, ...one });
-      if (found.length > DATASETS_MAX)
-        throw dataLibraryErrors('too-many', { what: 'datasets per download', max: DATASETS_MAX });
+      if (found.length > DATASETS_MAX) break;
     }
+    const isCut = found.splice(DATASETS_MAX).length > 0;
+    if (isCut) caller.markIncomplete?.('limit');
     const [first] = found;
     if (first === undefined)
       throw apiErrors('bad-parameter', { parameter: 'ld_ids', reason: 'must name at least one dataset' });
@@ -78,7 +78,8 @@ export const libraryDownloadRoutes: ApiRouteRegistrar<'libraries' | 'datasets'> 
       const name = sanitizePathSegment(dataset.name);
       return [{ view, id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
     });
-    return sendZip(deps, reply, first.view, files, 'library');
+    // A browser does not show the header, but it shows the name.
+    return sendZip(deps, reply, first.view, files, isCut ? 'library-incomplete' : 'library');
   };
   app.route({ method: ['GET', 'POST'], url: '/api/libraries/datasets/download/:format', handler });
 };

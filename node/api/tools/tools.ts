@@ -39,13 +39,8 @@ import {
   isToolListed,
   serializeToolPanelSections,
 } from '../serializers/tool-panel.js';
-import { parseLegacyUploadTags, planLegacyUpload } from '../uploads/upload-form.js';
-import {
-  checkLegacyUploadIndexes,
-  loadLegacyUploadSources,
-  resolveUploadItems,
-  submitUpload,
-} from '../uploads/uploads.js';
+import { parseLegacyUploadTags, planUploadForm } from '../uploads/upload-form.js';
+import { loadLegacyUploadSources, resolveUploadItems, submitUpload } from '../uploads/uploads.js';
 import { searchFavoriteTools } from '../users/favorites.js';
 import { credentialsContextParam } from '../users/tool-credentials.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
@@ -177,14 +172,9 @@ export const toolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
       const history = await histories.target(caller.view, body.history_id ?? undefined);
       const inputs = inputsOf(fields);
       if (body.tool_id === 'upload1') {
-        const has = (index: number) => {
-          const field = `files_${index}|file_data`;
-          return files.has(field) || inputs[field] != null;
-        };
-        checkLegacyUploadIndexes(inputs, files);
         const tags = parseLegacyUploadTags(inputs);
         const sources = await loadLegacyUploadSources(deps, caller);
-        const planned = planLegacyUpload(inputs, has, sources).map((item) => ({ ...item, tags }));
+        const planned = planUploadForm(inputs, files.keys(), sources).map((item) => ({ ...item, tags }));
         const items = await resolveUploadItems(deps, caller, planned, inputs, files);
         return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
       }

@@ -5,12 +5,13 @@ import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { compositeFiles, namesCompositeFile } from '../../formats/datatypes/composite.js';
 import { isSafeRelativePath } from '../../jobs/run-folder/work-files.js';
+import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { compositeBaseNameSchema, planCompositeUpload } from '../../jobs/upload/composite-upload.js';
 import { listUploadNames, removeSourceSecrets } from '../../jobs/upload/download-names.js';
 import type { PlannedUploadItem, PlannedUploadSource } from '../../jobs/upload/planned-item.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, parseRequestInput } from '../http/validation.js';
-import { getUserFolderUri } from './server-files.js';
+import { createTooManyUploadFilesError, getUserFolderUri } from './server-files.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
@@ -46,19 +47,39 @@ export function parseLegacyUploadTags(inputs: unknown): string[] {
   return parseRequestInput(tagInputs, inputs).tags;
 }
 
-/**
- * Converts upload1 fields such as `files_0|url_paste` into items. `has` tells whether the form has a file at an index.
- */
-export function planLegacyUpload(
+/** Converts upload1 fields such as `files_0|url_paste` into items. `fileFields` are the fields that came as files. */
+export function planUploadForm(
   inputs: unknown,
-  has: (index: number) => boolean,
-  sources: LegacyUploadSources = { unservedSchemes: [], getUserFolderUri },
+  fileFields: Iterable<string>,
+  sources: LegacyUploadSources,
 ): PlannedUploadItem[] {
   const fields = parseRequestInput(legacyInputs, inputs);
+  const given = new Set([...fileFields, ...Object.keys(fields).filter((name) => fields[name] != null)]);
+  return planGroups(fields, listGroupIndexes(given), (index) => given.has(`files_${index}|file_data`), sources);
+}
+
+/** @deprecated Kept for programs written against 0.2.0. Use `planUploadForm`, which reads every index. */
+export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedUploadItem[] {
+  const fields = parseRequestInput(legacyInputs, inputs);
+  return planGroups(fields, Array(ITEMS_MAX).keys(), has, { unservedSchemes: [], getUserFolderUri });
+}
+
+function listGroupIndexes(fieldNames: Iterable<string>): number[] {
+  const indexes = [...fieldNames].flatMap((name) => /^files_(\d+)\|/.exec(name)?.[1] ?? []);
+  return [...new Set(indexes.map(Number))].sort((a, b) => a - b);
+}
+
+function planGroups(
+  fields: LegacyInputs,
+  indexes: Iterable<number>,
+  has: (index: number) => boolean,
+  sources: LegacyUploadSources,
+): PlannedUploadItem[] {
   const groups = new Map<number, PlannedUploadItem[]>();
-  for (let index = 0; index < ITEMS_MAX; index += 1) {
+  for (const index of indexes) {
     if (has(index) || fields[`files_${index}|url_paste`] || fields[`files_${index}|ftp_files`])
       groups.set(index, planGroup(fields, index, has(index), sources));
+    if (groups.size > UPLOAD_ITEMS_MAX) throw createTooManyUploadFilesError();
   }
   const items = [...groups.values()].flat();
   const [first, ...others] = items;

@@ -132,14 +132,7 @@ function lengthOf(request: FastifyRequest): number {
   return Number.isSafeInteger(length) && length > 0 ? length : 0;
 }
 
-/** Rejects an upload1 form with a file at an index that `planLegacyUpload` does not read. */
-export function checkLegacyUploadIndexes(fields: Record<string, unknown>, files: Map<string, UploadedFile>): void {
-  const given = [...files.keys(), ...Object.keys(fields).filter((name) => fields[name])];
-  if (given.some((name) => /^files_[1-9]\d{3,}\|(?:file_data|url_paste|ftp_files)$/.test(name)))
-    throw uploadErrors('bad-request', { reason: 'it has files beyond files_999, which need another request' });
-}
-
-/** Returns what `planLegacyUpload` needs to know about the caller's file sources. */
+/** Returns what `planUploadForm` needs to know about the caller's file sources. */
 export async function loadLegacyUploadSources(
   deps: FileSourceAccessDeps,
   caller: { account: string },

@@ -125,9 +125,23 @@ it('the download of a library folder also considers the subfolders beyond 10,000
   expect(await libraries.listReadable(reader, place, 0)).toHaveLength(1);
 });
 
-it('an upload with a file beyond the last index is rejected', async () => {
+it('the download of a library folder is marked beyond 100,000 datasets', async () => {
+  const { root_folder_id: root } = (await ada.post('/api/libraries', { name: 'Huge' })).body;
+  const { record } = await createDataset();
+  // Archives omit purged datasets, so no file is read.
+  const listed = Array(100_001).fill({ dataset: { ...record, deleted: true, purged: true }, folders: [] });
+  vi.spyOn(DataLibraryService.prototype, 'listReadable').mockResolvedValue(listed);
+  expect(await markOf(ada, `/api/libraries/datasets/download/zip?folder_ids=${root}`)).toBe('limit');
+});
+
+it('an upload keeps the files at every index, in their order', async () => {
   const { history } = await createDataset();
-  const inputs = { 'files_0|url_paste': 'a', 'files_1000|url_paste': 'b' };
+  const inputs = Object.fromEntries(
+    [20_000, 0, 1000].flatMap((index) => [
+      [`files_${index}|url_paste`, 'a'],
+      [`files_${index}|NAME`, `file ${index}`],
+    ]),
+  );
   const { body } = await ada.post('/api/tools', { tool_id: 'upload1', history_id: history, inputs });
-  expect(body.err_msg).toContain('beyond files_999');
+  expect(body.outputs).toMatchObject([{ name: 'file 0' }, { name: 'file 1000' }, { name: 'file 20000' }]);
 });
