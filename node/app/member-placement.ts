@@ -1,4 +1,6 @@
 /** Builds the services that apply placement rules on a member node. Part of the composition root. */
+
+import { hasNodePart } from '../../protocol/blobs/shared-folder.js';
 import { type BlobOwnerAccount, dataPlacementCalls } from '../../protocol/calls/placement.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
@@ -77,7 +79,8 @@ export function createDataPlacementServices(
       maySendTo: options['replication.maySendTo'],
     })),
   );
-  const localTally = new LocalOnlyTally({ holders, separate, clock });
+  const sharesFolder = (peer: string) => hasNodePart(core.sharedFolder, peer);
+  const localTally = new LocalOnlyTally({ holders, separate, sharesFolder, clock });
   const localFiles = new LocalOnlyFileConfirmationPruner({
     blobRules,
     store,

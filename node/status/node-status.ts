@@ -363,7 +363,10 @@ export function countInstitutionsNeeded(
 function describeLocalOnly({ localOnly, copies }: ReplicationStatus): Pick<NodeStatusReport['copies'], 'localOnly'> {
   if (localOnly === undefined) return {};
   const { blobs, bytes, accounts, nodes } = localOnly;
-  const reason = `it must stay in this institution, which has ${pluralise(nodes, 'node')} and needs ${copies + 1} to make it safe`;
+  const reason =
+    nodes > copies
+      ? 'it must stay in this institution, whose nodes keep it in one shared folder, so only a backup protects it'
+      : `it must stay in this institution, which has ${pluralise(nodes, 'node')} and needs ${copies + 1} to make it safe`;
   return { localOnly: { objects: blobs, bytes, accounts, reason } };
 }
 

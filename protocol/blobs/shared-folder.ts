@@ -5,6 +5,7 @@
  * one, and lets files be moved when the option changes. An interrupted move resumes at the next start, towards the
  * location configured then. A file is removed from its old location only once it is durable in the new one.
  */
+import { existsSync } from 'node:fs';
 import { copyFile, link, mkdir, readdir, realpath, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
@@ -202,4 +203,9 @@ async function removeEmptied(folder: string): Promise<void> {
   for (const part of [...BlobCommitter.fans(), 'quarantine']) await rmdir(join(folder, part)).catch(() => {});
   await rmdir(folder).catch(() => {});
   await fsyncPath(dirname(folder));
+}
+
+/** Whether a node keeps its files in the shared folder. A node that leaves the folder removes its part. */
+export function hasNodePart(sharedFolder: string | null, peerId: string): boolean {
+  return sharedFolder !== null && existsSync(join(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`));
 }

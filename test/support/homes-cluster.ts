@@ -199,7 +199,7 @@ export class TestNode implements ReplicaHolderList {
     const { ledger, lanes, leases } = this;
     const replication = new ReplicationDurabilityTracker(
       {
-        ...omitGuards('placement', 'uploadsLeft'),
+        ...omitGuards('placement', 'sharesFolder', 'uploadsLeft'),
         log,
         ledger,
         holders: this,

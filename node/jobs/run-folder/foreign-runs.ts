@@ -1,9 +1,8 @@
 /** Keeps a copy of a running node's data folder from following, stopping or deleting the original's runs. */
 
-import { existsSync } from 'node:fs';
 import { readdir, readlink, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { NODE_BLOB_SUBFOLDER_PREFIX } from '../../../protocol/blobs/shared-folder.js';
+import { hasNodePart } from '../../../protocol/blobs/shared-folder.js';
 import { getJobRunStateFolder, listJobRunFolders } from './run-state.js';
 import { getSharedFolderOfRun } from './shared-run.js';
 
@@ -37,5 +36,5 @@ export async function forgetForeignRuns(jobsFolder: string, owners: RunStorageOw
 function isInForeignShare(sharedRun: string, { sharedFolder, peerId }: RunStorageOwners): boolean {
   const share = getSharedFolderOfRun(sharedRun);
   if (sharedFolder !== null && resolve(sharedFolder) === resolve(share)) return false;
-  return existsSync(join(share, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`));
+  return hasNodePart(share, peerId);
 }

@@ -1,6 +1,6 @@
 /**
- * Counts the local-only data that lacks copies only because its institution has too few nodes. No transfer can change
- * that, so the status shows it apart from the data at risk, where it would hide a real backlog.
+ * Counts the local-only data that lacks copies only because its institution has too few nodes, or keeps them in
+ * one shared folder. The status shows it apart from the data at risk, where it would hide a real backlog.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { createInstitutionFailureDomainLookup, type ReplicaHolderList } from '../replication/holders.js';
@@ -25,6 +25,7 @@ export class LocalOnlyTally {
     private readonly deps: {
       holders: ReplicaHolderList;
       separate: Pick<RestrictedAccountLogReplicator, 'countLocalOnly'>;
+      sharesFolder: (peer: string) => boolean;
       clock: Pick<Clock, 'monotonic'>;
     },
   ) {
@@ -74,7 +75,7 @@ export class LocalOnlyTally {
     }
     const blobs = atRisk.blobs - localOnly.blobs;
     if (blobs === 0) this.clearAtMs = clock.monotonic();
-    if (localOnly.blobs + localOnly.accounts === 0) return status;
+    if (localOnly.blobs + localOnly.accounts === 0) return this.separateLinked(status, localOnly.nodes);
     // The ledger's oldest file may be a local-only one, but no other has been at risk for longer than this.
     const ageMaxMs = localOnly.blobs > 0 ? Math.round(clock.monotonic() - this.clearAtMs) : atRisk.oldestAgeMs;
     return {
@@ -83,5 +84,20 @@ export class LocalOnlyTally {
       logAtRisk: Math.max(0, logAtRisk - localOnly.accounts),
       localOnly,
     };
+  }
+
+  /** Moves the files whose copies are all in this node's shared folder from `safe` to `localOnly`. */
+  private separateLinked(status: ReplicationStatus, nodes: number): ReplicationStatus {
+    const { copies, safe } = status;
+    const domainOf = createInstitutionFailureDomainLookup(this.deps.holders);
+    const localOnly = { blobs: 0, bytes: 0, accounts: 0, nodes };
+    for (const { peers, blobs, bytes } of this.groups.values()) {
+      const counted = peers.filter(domainOf);
+      if (counted.length < copies || !counted.every(this.deps.sharesFolder)) continue;
+      localOnly.blobs = Math.min(safe.blobs, localOnly.blobs + blobs);
+      localOnly.bytes = Math.min(safe.bytes, localOnly.bytes + bytes);
+    }
+    if (localOnly.blobs === 0) return status;
+    return { ...status, safe: { blobs: safe.blobs - localOnly.blobs, bytes: safe.bytes - localOnly.bytes }, localOnly };
   }
 }

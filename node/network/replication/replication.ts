@@ -21,7 +21,12 @@ import {
   findHolder,
   type ReplicaHolderList,
 } from './holders.js';
-import { getConfirmedFailureDomains, type ReplicationLedger, type SafeAndAtRiskBlobTotals } from './ledger.js';
+import {
+  type BlobTrackedForReplication,
+  getConfirmedFailureDomains,
+  type ReplicationLedger,
+  type SafeAndAtRiskBlobTotals,
+} from './ledger.js';
 import type { MissingFileTracker } from './missing-files.js';
 
 export { getReferencedBlobs };
@@ -47,7 +52,10 @@ export interface ReplicationStatus extends SafeAndAtRiskBlobTotals {
   /** The files that no holder has. `atRisk` includes them. */
   lost?: { objects: number; bytes: number };
   paused: boolean;
-  /** Local-only data that lacks copies because its institution has only `nodes` nodes. Not part of the other counts. */
+  /**
+   * Local-only data that lacks copies because its institution has only `nodes` nodes, or because they share a folder.
+   * Not part of the other counts.
+   */
   localOnly?: { blobs: number; bytes: number; accounts: number; nodes: number };
 }
 
@@ -75,6 +83,8 @@ export class ReplicationDurabilityTracker implements LifecycleService {
       paused: () => boolean;
       /** Programs written against 0.2.0 may omit it. */
       placement: Pick<DataPlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
+      /** Whether a node's files are in this node's shared folder. Programs written against 0.2.0 may omit it. */
+      sharesFolder: (peer: string) => boolean;
       /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
       foreignAtRisk: (copies: number, domainOf: FailureDomainLookup) => number;
       isForeignSafe: (account: string, copies: number, domainOf: FailureDomainLookup) => boolean;
@@ -235,7 +245,7 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     for (const { blob } of content.files) {
       const tracked = found.get(blob);
       const confirmed = new Map((tracked?.confirmations ?? []).map(({ peer, at }) => [peer, at]));
-      if (tracked === undefined || getConfirmedFailureDomains(tracked, this.blobDomains()).size < copies) safe = false;
+      safe &&= tracked !== undefined && this.isFileSafe(tracked);
       common = common === undefined ? confirmed : new Map([...common].filter(([peer]) => confirmed.has(peer)));
     }
     if (content.linked) common?.clear();
@@ -246,6 +256,14 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     }));
     safe &&= this.isLogSafe(view.account, dataset.applied, domainOf);
     return { state: safe ? 'safe' : 'at-risk', holders, copies };
+  }
+
+  private isFileSafe(tracked: BlobTrackedForReplication): boolean {
+    const domainOf = this.blobDomains();
+    if (getConfirmedFailureDomains(tracked, domainOf).size < this.options.copies) return false;
+    if (!this.deps.placement?.hasLocalOnly) return true;
+    // Copies in the shared folder are links to one file, and are lost with the machine that serves it.
+    return tracked.confirmations.some(({ peer }) => domainOf(peer) !== undefined && !this.deps.sharesFolder?.(peer));
   }
 
   /**

@@ -1,4 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { findDataRulesBlockingDowngrade as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
 import { findDataPlacementDowngradeBlockers } from '../../../node/network/placement/undo.js';
 import {
@@ -54,6 +57,29 @@ describe('a local-only account', () => {
         setups: { Uppsala: { options: { 'replication.copies': 1 } }, Delft: { institution: 'Uppsala' } },
       },
     ));
+
+  it('is not shown as safe while its copies are all in one shared folder', async () => {
+    const share = mkdtempSync(join(tmpdir(), 'galaxy-share-'));
+    onTestFinished(() => rmSync(share, { recursive: true }));
+    const options = { 'replication.copies': 1, 'storage.sharedFolder': share };
+    await play(
+      async (scene) => {
+        const { home, anna, file } = await localUser(scene);
+        const { replication } = home.parts;
+        expect(listFileHolders(scene, file)).toEqual(INSIDE);
+        expect(replication.shownStatus()).toMatchObject({
+          safe: { blobs: 0 },
+          atRisk: { blobs: 0 },
+          localOnly: { blobs: 1 },
+        });
+        const view = await scene.world.until(home.parts.log.view(anna.account));
+        const dataset = view.get('dataset', file.dataset);
+        expect(dataset && (await scene.world.until(replication.durability(view, dataset))).state).toBe('at-risk');
+        await runLocalOnlyCommand(scene, home, anna, false);
+      },
+      { setups: { Uppsala: { options }, Delft: { institution: 'Uppsala', options } } },
+    );
+  });
 
   it('is counted apart from the data at risk while its institution has too few nodes, unless one of them is down', () =>
     play(async (scene) => {

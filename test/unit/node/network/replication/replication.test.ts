@@ -52,7 +52,7 @@ async function createFixture() {
   const make = (tracked = ledger, log = mine.log) =>
     new ReplicationDurabilityTracker(
       {
-        ...omitGuards('placement'),
+        ...omitGuards('placement', 'sharesFolder'),
         log,
         ledger: tracked,
         holders,
