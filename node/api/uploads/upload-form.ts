@@ -106,12 +106,12 @@ function planGroups(
       .filter((one) => one !== first)
       .map((one) => toExtraFile(one, readText(fields, `files_${index}|NAME`) || String(index - 1))),
   );
-  return [{ ...first, name: baseName ?? removeSourceSecrets(first.name, first.source), extra }];
+  return [{ ...first, name: baseName ?? removeSourceSecrets(first.name, first.source, 'derived'), extra }];
 }
 
 /** Withholds the tokens of names that are URLs. `resolveUpload` handles all other names. */
 function withoutNameSecrets(items: readonly PlannedUploadItem[]): PlannedUploadItem[] {
-  const names = listUploadNames(items);
+  const names = listUploadNames(items, 'derived');
   return items.map((item, index) => (item.name.includes('://') ? { ...item, name: names[index] ?? '' } : item));
 }
 

@@ -4,20 +4,25 @@ import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import type { PlannedUploadItem, PlannedUploadSource } from './planned-item.js';
 
 const URL_USER = /:\/\/[^\s/?#]*@/;
-const SECRET_PARAMETER = /[?&;][^=&;]*(?:sig|token|key|secret|pass|pwd|auth|cred|sess|code|ticket|access(?!ion))/i;
+const SECRET_PARAMETER = /[?&;#][^=&;]*(?:sig|token|key|secret|pass|pwd|auth|cred|sess|code|ticket|access(?!ion))/i;
 /** These count only as whole words, because ordinary names such as `mapping` and `rsid` contain them. */
-const SHORT_SECRET_PARAMETER = /[?&;_.-](?:pw|psk|pin|[ht]?otp|tan|sid|hash|h?mac|jwt|nonce)=/i;
+const SHORT_SECRET_PARAMETER = /[?&;#_.-](?:pw|psk|pin|[ht]?otp|tan|s?sid|hash|h?mac|jwt|nonce)=/i;
+/** A query that names a user probably has her password too, and the id of a share is its key. */
+const ACCESS_PARAMETER = /[?&;#](?:u|usr|user(?:name)?|login|(?:share|invite|link)[\w.-]*)=/i;
 /** A parameter whose value names data, even if it mixes letters and digits. */
 const SELECTOR =
-  /[?&;][\w.-]*(?:ids?|acc|accession|name|file|path|ref|commit|version|db|genome|assembly|gene|sample|run|lane|target|track|table|region|term|query|format|type)=[^&;]*/gi;
+  /[?&;][\w.-]*(?:ids?|acc|accession|name|file|path|ref|commit|version|db|genome|assembly|gene|sample|run|lane|target|track|table|region|term|query|format|type)=[^&;#]*/gi;
 /** The start of a value such as `GCF_000001405_GRCh38` or `ENSMUSG00000017167`. What follows it may still be a token. */
 const ACCESSION = /(?<=[=,])(?:[A-Z]{2}_)?[A-Z]{1,7}_?\d{5,11}(?![A-Za-z\d])/g;
 const TOKEN_LIKE_VALUE = /[\w%+/-]{16}/;
 /** A dataset's name is never longer, and the patterns above are not linear. */
 const QUERY_CHARS_MAX = 1024;
 
+/** Who chose a name. A suspicion is enough to cut one that the node derived, because the user has not seen it. */
+export type NameOrigin = 'given' | 'derived';
+
 /** Cuts a password and a query that may hold a token from a name. One that only selects data, as `?id=1` does, stays. */
-export function removeSourceSecrets(name: string, source: PlannedUploadSource): string {
+export function removeSourceSecrets(name: string, source: PlannedUploadSource, origin: NameOrigin = 'given'): string {
   if (source.kind !== 'url') return name;
   const search = resolveDownloadUrl(source.url)?.search ?? '';
   // The start of the query is enough to recognise it in a name that was shortened.
@@ -27,10 +32,15 @@ export function removeSourceSecrets(name: string, source: PlannedUploadSource): 
     query.length > QUERY_CHARS_MAX ||
     URL_USER.test(name) ||
     SECRET_PARAMETER.test(query) ||
-    SHORT_SECRET_PARAMETER.test(query) ||
-    hasRandomValue(query.replace(SELECTOR, '')) ||
+    (origin === 'derived' && isSuspectQuery(query)) ||
     TOKEN_LIKE_VALUE.test(query.replace(ACCESSION, ''));
   return hasSecret ? removeUrlSecrets(at > 0 ? name.slice(0, at) : name) : name;
+}
+
+function isSuspectQuery(query: string): boolean {
+  return (
+    SHORT_SECRET_PARAMETER.test(query) || ACCESS_PARAMETER.test(query) || hasRandomValue(query.replace(SELECTOR, ''))
+  );
 }
 
 /** Whether a value has a word that keeps changing between digits, capitals and small letters, as `Ab3dE9xQ` does. */
@@ -40,12 +50,15 @@ function hasRandomValue(query: string): boolean {
 }
 
 /** Returns the items' names without secrets. Names that differed still do, as the identifiers of one list must. */
-export function listUploadNames(items: readonly Pick<PlannedUploadItem, 'name' | 'source' | 'place'>[]): string[] {
+export function listUploadNames(
+  items: readonly Pick<PlannedUploadItem, 'name' | 'source' | 'place'>[],
+  origin: NameOrigin = 'given',
+): string[] {
   const keyOf = (place: PlannedUploadItem['place'], name: string) =>
     JSON.stringify([place?.collection, place?.around, name]);
   const used = new Set(items.map(({ place, name }) => keyOf(place, name)));
   return items.map(({ name, source, place }, index) => {
-    let bare = removeSourceSecrets(name, source);
+    let bare = removeSourceSecrets(name, source, origin);
     if (bare === name) return name;
     while (used.has(keyOf(place, bare))) bare += ` (${index + 1})`;
     used.add(keyOf(place, bare));

@@ -149,6 +149,10 @@ describe('recognising secrets', () => {
       '?hash=3fa9c1d27b10',
       '?id=1&t=Ab3dE9xQ',
       '?a81f03c2d9',
+      '?ssid=Ab3dE9xQk2Lm',
+      '?share_id=Ab3dE9xQk2Lm',
+      '?u=ada&p=hunter2',
+      '?dl=1#token=abc123',
     ])
       expect(nameOf(query)).toBe(site);
     for (const query of [
@@ -179,6 +183,7 @@ describe('recognising secrets', () => {
 
   it.each([
     [['efetch.fcgi?id=1', 'efetch.fcgi?id=2'], undefined],
+    [['get?mark=H3K27me3', 'get?mark=H3K36me3'], undefined],
     [['https://example.org/a?accession=GCF_000001405.40', 'https://example.org/a?download=1'], undefined],
     [
       ['a?token=x', 'a?t=0123456789abcdef', 'b?id=1&sig=x', 'b'],
