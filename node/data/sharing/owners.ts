@@ -30,6 +30,8 @@ import {
 } from './access.js';
 import { remoteAccountReadErrors } from './errors.js';
 
+const LAST_CHECK_WAIT_MS = 5000;
+
 export interface ShareableItemWithOwner<K extends ShareableItemKind> {
   account: string;
   view: AccountView;
@@ -70,7 +72,7 @@ export interface OtherNodeSharedItemAccess {
   /** Whether placement rules forbid storing the account's log on this node. */
   isForbidden(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. `roundsMax` limits how often it waits. */
-  currentAmong(accounts: readonly string[], roundsMax?: number): Promise<Set<string>>;
+  currentAmong(accounts: readonly string[], waitMs?: number): Promise<Set<string>>;
   /**
    * Returns the accounts that share items with an account or with `PUBLISHED_RECORDS_INDEX_KEY`. Undefined if no peer
    * responds.
@@ -160,7 +162,7 @@ export class SharedItemOwnerLookup {
     const all = await new DataLibraryFinder(this.deps).all();
     const owners = new Set(all.map(({ account }) => account).filter((id) => !isRoleGroupQuotaLogId(id)));
     // The logs are fetched by now, but their checks may have expired while the libraries were opened.
-    const current = await others?.currentAmong?.([...owners], 1);
+    const current = await others?.currentAmong?.([...owners], LAST_CHECK_WAIT_MS);
     if (reader?.view) current?.add(reader.view.account);
     const isConfirmed = ({ account, institution }: MultiLogDataLibraryView) =>
       !libraryHost?.isUnconfirmed(institution) && (isRoleGroupQuotaLogId(account) || (current?.has(account) ?? true));

@@ -70,7 +70,8 @@ export interface DrainDryRunDeps {
   log: Pick<AccountLog, 'accounts'>;
   leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'list'>;
-  ledger: Pick<ReplicationLedger, 'find'>;
+  /** Programs written against 0.4.0 may give `blob` alone. */
+  ledger: Pick<ReplicationLedger, 'find'> | Pick<ReplicationLedger, 'blob'>;
   holders: ReplicaHolderList;
   /** Programs written against 0.2.0 may omit it. */
   blobRules: BlobPlacementRules;
@@ -191,10 +192,18 @@ export async function buildDrainDryRunReport(
 
 async function* listTrackedBlobs({ blobs, ledger, blobRules }: DrainDryRunDeps) {
   for await (const batch of batchBlobs(blobs.list())) {
-    const tracked = await ledger.find(batch.map(({ blob }) => blob));
+    const tracked = await findTracked(
+      ledger,
+      batch.map(({ blob }) => blob),
+    );
     const rules = await blobRules?.of([...tracked.keys()]);
     for (const { blob, size } of batch) yield { size, tracked: tracked.get(blob), rule: rules?.get(blob) };
   }
+}
+
+async function findTracked(ledger: DrainDryRunDeps['ledger'], ids: string[]) {
+  if ('find' in ledger) return ledger.find(ids);
+  return new Map(await Promise.all(ids.map(async (id) => [id, await ledger.blob(id)] as const)));
 }
 
 export function describeDoubtedHolders(names: readonly string[]): string {

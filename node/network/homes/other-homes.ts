@@ -139,13 +139,15 @@ export class RemoteAccountReader implements OtherNodeSharedItemAccess {
 
   /**
    * Returns the given accounts whose local copy is confirmed to be current. If one wait is too short to reach them all,
-   * it starts again for as long as that confirms more. One longer wait would leave the first checks too old.
+   * it starts again for as long as that confirms more. One longer wait would leave the first checks too old. With
+   * `waitMs`, it waits only once.
    */
-  async currentAmong(accounts: readonly string[], roundsMax = LIST_ROUNDS_MAX): Promise<Set<string>> {
+  async currentAmong(accounts: readonly string[], waitMs?: number): Promise<Set<string>> {
+    if (waitMs !== undefined) return (await this.checkAll(accounts, waitMs)).current;
     let confirmed = accounts.filter((account) => this.isServedHere(account)).length;
     for (let round = 1; ; round++) {
       const { current, isBehind } = await this.checkAll(accounts, LIST_WAIT_MS);
-      if (!isBehind || current.size <= confirmed || round >= roundsMax) return current;
+      if (!isBehind || current.size <= confirmed || round >= LIST_ROUNDS_MAX) return current;
       confirmed = current.size;
     }
   }

@@ -113,7 +113,7 @@ it('reaches every owner in turn if their homes cannot compare logs', async () =>
   const many = Array.from({ length: 600 }, (_, at) => `owner ${at}`);
   respond = async () => clock.advance(20);
   for (let request = 0; request < 3; request++) {
-    await homes.currentAmong(many, 1);
+    await homes.currentAmong(many, 5000);
     clock.advance(60_000);
   }
   expect(new Set(pulled).size).toBe(600);
