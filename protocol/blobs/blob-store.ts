@@ -41,7 +41,7 @@ import { BlobIndex, type BlobIndexDeps, SMALL_BLOB_BYTES_MAX } from './blob-inde
 import { BucketBlobStorage, type ObjectStorageClient } from './bucket-storage.js';
 import { BlobDeletionLock } from './deletion-lock.js';
 import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
-import { type DiskOperations, getErrnoCode, systemDisk } from './disk.js';
+import { type DiskOperations, getErrnoCode, isDiskDamage, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
 import { StorageFolderMonitor } from './folder-monitor.js';
 import { StorageFolderSet } from './folder-set.js';
@@ -502,7 +502,7 @@ class FileBlobStore implements BlobStore {
     try {
       if (folder.health === 'ok') await folder.guard(rename(folder.fileOf(id), folder.quarantineFileOf(id)));
     } catch (error) {
-      if (getErrnoCode(error) !== 'ENOENT') throw error;
+      if (getErrnoCode(error) !== 'ENOENT' && !isDiskDamage(error)) throw error;
     }
   }
 

@@ -138,10 +138,18 @@ export class BucketBlobStorage {
     if (this.cached.delete(id)) this.cached.add(id);
   }
 
-  /** Evicts a blob's file from the cache. Returns false if it was not cached. */
+  /** Evicts a blob's file from the cache. Returns false, and deletes nothing, if it was not a cached copy. */
   async drop(id: BlobId): Promise<boolean> {
     if (!this.cached.delete(id)) return false;
-    this.cachedBytes -= this.deps.index.size(id) ?? 0;
+    const size = this.deps.index.size(id) ?? 0;
+    this.cachedBytes -= size;
+    // A bucket that is only read lacks the files that arrived since.
+    if (this.ownerProblem !== null) {
+      const isInBucket = await this.callBucket((signal) => this.isComplete({ blob: id, size }, signal)).catch(
+        () => false,
+      );
+      if (!isInBucket) return false;
+    }
     await rm(this.deps.path(id), { force: true });
     return true;
   }

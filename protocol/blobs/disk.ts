@@ -6,6 +6,12 @@ import { fsyncPath } from '../runtime/folders.js';
 import type { BufferOrBuffers } from './blob.js';
 import { blobErrors } from './errors.js';
 
+/** ext4 and XFS report damaged structures with these errors, for which Node.js has no names. */
+const UNNAMED_ERRNOS = new Map<number | undefined, string>([
+  [-74, 'EBADMSG'],
+  [-117, 'EUCLEAN'],
+]);
+
 export interface DiskMeasurement {
   /** Identifies the file system. */
   device: number;
@@ -112,5 +118,12 @@ export function mapDiskFullError(error: unknown, needed: number): unknown {
 }
 
 export function getErrnoCode(error: unknown): string | undefined {
-  return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined;
+  if (!(error instanceof Error)) return undefined;
+  const { code, errno } = error as NodeJS.ErrnoException;
+  return UNNAMED_ERRNOS.get(errno) ?? code;
+}
+
+/** Whether the disk or the file system has lost a file's content or its inode. */
+export function isDiskDamage(error: unknown): boolean {
+  return ['EIO', 'EBADMSG', 'EUCLEAN'].includes(getErrnoCode(error) ?? '');
 }

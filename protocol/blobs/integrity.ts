@@ -8,7 +8,7 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { BlobId, BlobStore, BlobVerificationPurpose } from './blob.js';
 import { splitIntoChunks } from './chunker.js';
-import { getErrnoCode } from './disk.js';
+import { isDiskDamage } from './disk.js';
 import { computeBlobId } from './manifest.js';
 import { ManifestHasher } from './manifest-hasher.js';
 
@@ -112,7 +112,7 @@ export class BlobIntegrityChecker {
     let reason = 'its content no longer matches its hash';
     const matches = () =>
       verifyBlobContent(this.blobs, blob, () => signal?.throwIfAborted()).catch((error: unknown) => {
-        if (getErrnoCode(error) !== 'EIO') throw error;
+        if (!isDiskDamage(error)) throw error;
         // The quarantined file is retained. The scrub restores it if no other copy exists and it becomes readable.
         reason = 'the disk cannot read it';
         return false;
@@ -131,11 +131,16 @@ export class BlobIntegrityChecker {
   }
 
   /**
-   * Returns the file's inode and mtime, or undefined if it is missing or has the wrong size. Excludes ctime, which hard
-   * links change.
+   * Returns the file's inode and mtime, or undefined if it is missing, unreadable or of the wrong size. Excludes ctime,
+   * which hard links change.
    */
   private getFileStamp(blob: BlobId): string | undefined {
-    const stats = statSync(this.blobs.path(blob), { throwIfNoEntry: false });
-    return stats !== undefined && stats.size === this.blobs.size(blob) ? `${stats.ino} ${stats.mtimeMs}` : undefined;
+    try {
+      const stats = statSync(this.blobs.path(blob), { throwIfNoEntry: false });
+      return stats !== undefined && stats.size === this.blobs.size(blob) ? `${stats.ino} ${stats.mtimeMs}` : undefined;
+    } catch (error) {
+      if (isDiskDamage(error)) return undefined;
+      throw error;
+    }
   }
 }

@@ -17,7 +17,7 @@ import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import type { LoopProgress, NextPass } from '../runtime/waiting/supervised-loop.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobRefWithLastKeptTime, BlobStore } from './blob.js';
-import { getErrnoCode } from './disk.js';
+import { isDiskDamage } from './disk.js';
 import { FOLDER_AWAY_REASON } from './folder-set.js';
 import { verifyBlobContent } from './integrity.js';
 
@@ -89,7 +89,8 @@ export interface BlobScrubPacingInput {
 export function getScrubPauseMs({ now, begunAt, withinMs, done, total, isBusy }: BlobScrubPacingInput): number {
   const share = Math.min(1, done / Math.max(1, total));
   const aheadMs = begunAt + withinMs * TARGET_FRACTION * share - now;
-  const isLate = begunAt + withinMs * share < now;
+  // A file's next check can be delayed in this round and in the next, so each round may use half of the reserve.
+  const isLate = begunAt + withinMs * ((1 + TARGET_FRACTION) / 2) * share < now;
   return Math.max(0, aheadMs, isBusy && !isLate ? BUSY_MS : 0);
 }
 
@@ -235,7 +236,7 @@ export class BlobScrubber implements LifecycleService {
       await this.check(blob, (bytes) => this.pause(bytes, signal), signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (getErrnoCode(error) !== 'EIO' || !(await isElsewhere?.(blob, signal))) return;
+      if (!isDiskDamage(error) || !(await isElsewhere?.(blob, signal))) return;
       await blobs.quarantine(blob, 'the disk cannot read it');
     }
     this.unreadable.delete(blob);

@@ -88,6 +88,8 @@ describe.skipIf(SEAWEEDFS_PATH === undefined)('a bucket (needs SeaweedFS)', () =
     expect(await copy.blobs.remove(blob, async () => true)).toBe(true);
     expect([await isInBucket(blob), await isInBucket(own.blob)]).toEqual([true, false]);
     expect((await readStreamToBuffer(copy.blobs.read(own.blob))).length).toBe(MiB);
+    await copy.blobs.quarantine(own.blob, 'it has changed');
+    expect(copy.blobs.damaged()).toMatchObject([{ id: own.blob }]);
     await fixture.restart();
     expect(await isInBucket((await putTestBlob(fixture.blobs, generateTestBytes(10, 3))).blob)).toBe(true);
   });

@@ -115,7 +115,7 @@ describe('the last good copy', () => {
       const code = blob === id ? fault() : undefined;
       if (code === undefined) yield* read(blob);
       else if (code === 'wrong bytes') yield Buffer.from('onf');
-      else throw Object.assign(new Error(code), { code });
+      else throw Object.assign(new Error(code), { code, errno: Number(/-\d+$/.exec(code)) });
     });
     fixture.state.peersHave = false;
     const moved = vi.spyOn(fixture.blobs, 'quarantine');
@@ -147,14 +147,17 @@ describe('the last good copy', () => {
     await blobs.stop?.();
   });
 
-  it('is replaced when it is unreadable only once another holder has the blob', async () => {
-    const { clock, blobs, scrub, state, moved } = await scrubWithReadFault(() => 'EIO');
-    expect(moved).not.toHaveBeenCalled();
-    state.peersHave = true;
-    await advanceClockUntil(clock, () => scrub.status().healed > 0, 60_000);
-    await scrub.stop();
-    await blobs.stop?.();
-  });
+  it.each(['EIO', 'Unknown system error -117'])(
+    'is replaced after %s only once another holder has the blob',
+    async (code) => {
+      const { clock, blobs, scrub, state, moved } = await scrubWithReadFault(() => code);
+      expect(moved).not.toHaveBeenCalled();
+      state.peersHave = true;
+      await advanceClockUntil(clock, () => scrub.status().healed > 0, 60_000);
+      await scrub.stop();
+      await blobs.stop?.();
+    },
+  );
 
   it('is restored from quarantine when it is intact and no peer provides it', async () => {
     const { clock, blobs, id, scrub } = await scrubWithReadFault(() => undefined);
@@ -172,5 +175,6 @@ it('spreads a scrub over its interval, and pauses while the node is busy unless 
   expect(at({})).toBe(400);
   expect(at({ now: 400 })).toBe(0);
   expect(at({ now: 400, isBusy: true })).toBe(10_000);
+  expect(at({ now: 451, isBusy: true })).toBe(0);
   expect(at({ now: 501, isBusy: true })).toBe(0);
 });
