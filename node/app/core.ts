@@ -369,6 +369,9 @@ async function openData(
       { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(options['storage.memoryBytes']) },
     ),
   );
+  log.onApplied(({ entries, own }) => {
+    if (!own) unmerged.noteStored(entries);
+  });
   const blobs = lifecycle.add(
     'blobs',
     await runtime.openBlobs(

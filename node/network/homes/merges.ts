@@ -25,7 +25,7 @@ export interface RemoteLogEntryMergerDeps {
    * Durable record of the received log entries that await merging. Without it, pending merges are lost in a crash.
    * Programs written against 0.2.0 may omit it.
    */
-  unmerged: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged'>;
+  unmerged: Pick<UnmergedAccountLogEntryTracker, 'left' | 'merged' | 'listStaged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
   /** Called after log entries from other nodes are merged, with the blobs that those entries refer to. */
@@ -82,12 +82,12 @@ export class RemoteLogEntryMerger implements LifecycleService {
     };
     pending.runs.push(...entries.slice(0, 1));
     for (const entry of entries) {
-      const { type, payload } = entry;
+      const { payload } = entry;
       for (const named of getReferencedBlobs(entry))
         if (named.size || !pending.blobs.has(named.blob)) pending.blobs.set(named.blob, named);
       if (typeof payload.history === 'string') pending.histories.add(payload.history);
-      if (NUMBERING.has(type) && typeof payload.id === 'string') pending.items.add(payload.id);
     }
+    for (const id of listNumberedItems(entries)) pending.items.add(id);
     this.waiting.set(account, pending);
     this.go(account);
   }
@@ -161,6 +161,17 @@ export class RemoteLogEntryMerger implements LifecycleService {
     });
     // Preload the records in batches, because the renumbering itself runs without yielding.
     for (const history of all) await slices.each(iterateHistoryRecords(view, history, 'dataset'), () => {});
-    await this.deps.log.append(account, (now) => resolveHidCollisions(now, all, items));
+    await this.deps.log.append(account, (now) => {
+      // Later batches are in the view before their own merge, and the user has not seen their items either.
+      const waiting = this.waiting.get(account)?.items ?? [];
+      const staged = listNumberedItems(this.deps.unmerged?.listStaged?.(account) ?? []);
+      return resolveHidCollisions(now, all, new Set([...items, ...waiting, ...staged]));
+    });
   }
+}
+
+function listNumberedItems(entries: readonly AccountLogEntry[]): string[] {
+  return entries.flatMap(({ type, payload }) =>
+    NUMBERING.has(type) && typeof payload.id === 'string' ? payload.id : [],
+  );
 }

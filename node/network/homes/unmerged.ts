@@ -17,6 +17,9 @@ const runSchema = z.object({ key: accountLogSegmentKeySchema, from: z.number().i
 export type LogEntryRangeStart = AccountLogSegmentKey & { seq: number };
 
 export class UnmergedAccountLogEntryTracker {
+  /** Received entries that are already in their account's view, and not yet on disk, by the key of their record. */
+  private readonly staged = new Map<string, readonly AccountLogEntry[]>();
+
   constructor(
     private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'>; leases: AccountLogWriteLeaseSource },
   ) {}
@@ -28,7 +31,17 @@ export class UnmergedAccountLogEntryTracker {
   note(key: AccountLogSegmentKey, entries: readonly AccountLogEntry[]): KeyValueWriteOp[] {
     const [first] = entries;
     if (first === undefined || this.deps.leases.current(key.account) === undefined) return [];
+    this.staged.set(toStoreKey(first), entries);
     return [{ ns, key: toStoreKey(first), value: JSON.stringify({ key, from: first.seq, count: entries.length }) }];
+  }
+
+  /** Call it when the log announces received entries. */
+  noteStored([first]: readonly AccountLogEntry[]): void {
+    if (first !== undefined) this.staged.delete(toStoreKey(first));
+  }
+
+  listStaged(account: string): AccountLogEntry[] {
+    return [...this.staged.values()].filter(([first]) => first?.account === account).flat();
   }
 
   merged(runs: readonly LogEntryRangeStart[]): Promise<void> {

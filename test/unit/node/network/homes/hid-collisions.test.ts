@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { resolveHidCollisions } from '../../../../../node/network/homes/hid-collisions.js';
 import { RemoteLogEntryMerger } from '../../../../../node/network/homes/merges.js';
+import { UnmergedAccountLogEntryTracker } from '../../../../../node/network/homes/unmerged.js';
 import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
@@ -103,6 +104,32 @@ describe('merging items created during a partition', () => {
     };
     return { test, merges, settled };
   }
+
+  it.each(['staged', 'waiting'])('retains a seen number against an item of a later batch that is %s', async (state) => {
+    const [a, b] = [await open('a'), await open('b')];
+    const [seen, older] = [toHexEntityId(0xa1), toHexEntityId(0xb1)];
+    await a.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(seen, 1, { createdAt: 20 })]);
+    await b.log.append(ACCOUNT, () => [datasetCreated(older, 1, { createdAt: 10 })]);
+    const leases = { current: () => ({ epoch: 1, token: '' }) };
+    const unmerged = new UnmergedAccountLogEntryTracker({ store: new MemoryStore(), leases });
+    const merges = new RemoteLogEntryMerger({
+      unmerged,
+      log: a.log,
+      isHere: () => false,
+      onMerged: async () => {},
+      clock: systemClock,
+      logger: silentLogger,
+    });
+    a.log.onApplied(({ entries, own }) => {
+      if (own || entries[0] === undefined) return;
+      if (state === 'staged') unmerged.note(entries[0], entries);
+      else merges.cameIn(ACCOUNT, entries);
+    });
+    await copyAccountLog(b.log, a.log);
+    await merges.settle(ACCOUNT, new Set([HISTORY]));
+    expect(Object.fromEntries(await hids(a))).toEqual({ [seen]: 1, [older]: 2 });
+    await merges.stop();
+  });
 
   it('retains every number that the user has seen, and makes all numbers unique in one pass', async () => {
     const numbers = fc.array(fc.record({ hid: fc.integer({ min: 1, max: 5 }), createdAt: fc.nat(3) }), {
