@@ -106,7 +106,7 @@ export class IndirectNodeProber implements LifecycleService {
 
   private changed(peer: CoordinatorPeerView): void {
     const { peerId, state } = peer.record;
-    if (peer.routable && state === 'serving') this.serving.add(peerId);
+    if (peer.routable && (state === 'serving' || state === 'draining')) this.serving.add(peerId);
     else this.serving.delete(peerId);
     if (peer.presence === 'unroutable' || peer.presence === 'dead') this.refresh(peer);
     else if (peer.presence === 'alive') this.rounds.delete(peerId);

@@ -55,7 +55,7 @@ import {
   prepareLaunchCommand,
   type ToolCommandWorkload,
 } from '../runners/start.js';
-import { type DiskFullCulpritJob, findDiskFullCause, isDiskFull } from './full-disk.js';
+import { type DiskFullCulpritJob, findDiskFullCause, isDiskFull, isFilledByAnother } from './full-disk.js';
 import { buildToolEnvVarsWithSearchPath } from './run-environment.js';
 import { readFullJobLog, readJobLogTail, readRunLogs } from './run-log.js';
 import { determineToolExit, JOB_FILLED_DISK_MESSAGE, type ToolExitEvidence, type ToolExitStatus } from './tool-exit.js';
@@ -301,13 +301,19 @@ export class JobRunResultCollector {
     };
   }
 
-  /** Returns which run filled the disk, if this run reported a full disk and the disk is or recently was full. */
+  /** Returns which run filled the disk, if that can be why this run failed. */
   private async blame(
     { spec, givenAt }: PersistedJobRunState,
     { stopped }: ToolExitStatus,
     { stderr }: Logs,
   ): Promise<DiskFullCulpritJob | undefined> {
-    if (stopped === undefined ? !hasDiskFullMessage(readJobLogTail(stderr)) : stopped.by !== 'room') return undefined;
+    if (stopped !== undefined && stopped.by !== 'room') return undefined;
+    if (stopped === undefined && !hasDiskFullMessage(readJobLogTail(stderr))) {
+      // A tool can say it in other words, or elsewhere. That is enough to run it again, but not to accuse it.
+      const isVictim =
+        this.filledAt >= givenAt || (await isFilledByAnother(await this.deps.freeBytes(spec.folder), spec));
+      return isVictim ? 'another' : undefined;
+    }
     if (readJobRunMarkerFiles(spec.folder).stopped === 'filled') return 'itself';
     const isFull = isDiskFull(await this.deps.freeBytes(spec.folder), spec);
     const filler = isFull || stopped !== undefined ? await findDiskFullCause(spec) : undefined;

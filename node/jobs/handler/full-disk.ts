@@ -33,6 +33,11 @@ export async function findDiskFullCause(run: JobRunSpec): Promise<DiskFullCulpri
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
 
+/** Whether tools can no longer write, because of another run. The node's own reserve does not stop them. */
+export async function isFilledByAnother(freeBytes: number, run: JobRunSpec): Promise<boolean> {
+  return freeBytes < FULL_DISK_BYTES && (await findDiskFullCause(run)) === 'another';
+}
+
 /** Detects a tool that is filling the disk, so that it can be stopped while the node and other jobs can still write. */
 export class DiskFillingJobDetector {
   private last: { free: number; own: number } | undefined;

@@ -163,8 +163,11 @@ export class JobResultConflictResolver {
 }
 
 function notificationDrafts(view: AccountView, job: JobRecord, now: number): DraftLogEntry[] {
-  const id = deriveEntityId(job.history, `other runs/${Math.floor(now / NOTIFY_INTERVAL_MS)}`);
-  if (view.get('notification', id) !== undefined) return [];
+  const idAt = (time: number) => deriveEntityId(job.history, `other runs/${Math.floor(time / NOTIFY_INTERVAL_MS)}`);
+  const id = idAt(now);
+  const previous = view.get('notification', idAt(now - NOTIFY_INTERVAL_MS));
+  if (view.get('notification', id) !== undefined || (previous && now - previous.createdAt < NOTIFY_INTERVAL_MS))
+    return [];
   const first = view.get('dataset', Object.values(job.outputs)[0] ?? '');
   // The notification is rendered as Markdown, so it links to the history instead of including a user-supplied name.
   const message =
