@@ -88,6 +88,7 @@ export function createDataPlacementServices(
     blobs: core.blobs,
     leases: core.guests,
     ledger,
+    isPaused,
     onReviewed: (blobs) => blobReplicator.changed(blobs),
     tally: localTally,
     clock,

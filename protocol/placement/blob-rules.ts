@@ -167,15 +167,19 @@ export class BlobPlacementRules {
       if (this.policy.mayPlace(account, peer)) return undefined;
     }
     const all = await this.ownersOf(blob).catch(() => owners);
-    const refusal = this.ruleFor(all).whyNot(peer);
-    return refusal !== undefined && (await this.isAwaitedBy(peer, blob)) ? undefined : refusal;
+    const rule = this.ruleFor(all);
+    const refusal = rule.whyNot(peer);
+    return refusal !== undefined && (await this.isAwaitedBy(peer, blob, rule)) ? undefined : refusal;
   }
 
-  /** Whether a local-only account at the peer has imported the blob, which the repository's list of owners omits. */
-  private async isAwaitedBy(peer: string, blob: string): Promise<boolean> {
+  /**
+   * Whether an account at the peer has imported the blob without the repository's knowledge, because the account is
+   * local-only or the peer's replication is paused.
+   */
+  private async isAwaitedBy(peer: string, blob: string, { localTo }: BlobPlacementRule): Promise<boolean> {
     const { policy } = this;
-    if (peer === policy.self || !policy.listLocalOnlyInstitutions().get(policy.institutionOfPeer(peer) ?? ''))
-      return false;
+    const hasLocalOnly = policy.listLocalOnlyInstitutions().get(policy.institutionOfPeer(peer) ?? '');
+    if (peer === policy.self || (localTo !== undefined && !hasLocalOnly)) return false;
     const needs = await this.askNeeds?.(peer, [blob]).catch(() => undefined);
     return needs?.awaited.includes(blob) ?? false;
   }

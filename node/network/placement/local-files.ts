@@ -30,6 +30,8 @@ export interface LocalOnlyFileConfirmationPrunerDeps {
   /** Programs written against 0.3.0 may omit it. */
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
+  /** Programs written against 0.4.0 may omit it. */
+  isPaused(): boolean;
   /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
   /** Is told which of the reviewed files are local-only, for the status. */
@@ -96,11 +98,15 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
     // The log of an account that is no longer local-only may be stale on this node, unless this is its home.
     const isUnreported = (account: string) =>
       policy.isLocalHere(account) || (policy.ruleOf(account) !== undefined && leases.current(account) !== undefined);
+    // During a pause, the repository does not learn of any account's imports.
+    const isHeldBack = (account: string) =>
+      this.deps.isPaused?.() && leases.current(account) !== undefined && policy.mayPlace(account, policy.self);
     const needs: LocalOnlyBlobNeeds = { awaited: [], held: [] };
     for (const blob of new Set(some)) {
       const accounts = [...(await log.needs.of(blob)).neededBy];
       for (const account of accounts) await policy.learn(account);
       if (accounts.some(isUnreported)) needs[blobs.has(blob) ? 'held' : 'awaited'].push(blob);
+      else if (!blobs.has(blob) && accounts.some(isHeldBack)) needs.awaited.push(blob);
     }
     return needs;
   }

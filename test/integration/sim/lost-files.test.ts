@@ -45,6 +45,20 @@ async function pauseAsLocalOnly(scene: SimScenarioDriver, home: NodeMachine, use
 }
 
 describe('an import that this node has not fetched', () => {
+  it("is read during a pause of replication, although the original's institution has excluded this one since", () =>
+    play(async (scene) => {
+      const { world, uppsala, lyon, anna, bea } = await prepareImport(scene);
+      const set = (node: NodeMachine, name: string, value: unknown) =>
+        world.until(node.command('option', { name, value }));
+      await set(lyon, 'replication.paused', true);
+      const [copy = ''] = await scene.importHistory(anna, bea);
+      await set(uppsala, 'replication.maySendTo', ['Freiburg']);
+      await world.pass(10_000);
+      expect(lyon.hasBlob(file.blob)).toBe(false);
+      expect((await scene.result(bea, copy)).text).toBe(TEXT);
+      await set(lyon, 'replication.paused', false);
+    }));
+
   it('names the cause of each wait, is shown as lost once no holder has it, and is repaired by an upload', () =>
     play(async (scene) => {
       const { world, uppsala, freiburg, lyon, anna, bea } = await prepareImport(scene);
