@@ -74,10 +74,14 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
   ): T => {
     const { view } = request.caller;
     if (view === undefined || view.account === author.account) return shown;
-    const known = histories.items.visibleTo({ view: author, admin: false, request: request.id }, view);
+    const asAuthor = { view: author, admin: false, request: request.id };
+    const known = histories.items.visibleTo(asAuthor, view);
     const ids = [...new Set(extractEmbeddedGalaxyItemIds(shown.content ?? ''))];
     const kinds = ['dataset', 'collection', 'job', 'history'] as const;
-    const planted = new Set(ids.filter((id) => kinds.some((kind) => view.get(kind, id) && !known.get(kind, id))));
+    const isPlanted = (id: string) =>
+      kinds.some((kind) => view.get(kind, id) && !known.get(kind, id)) ||
+      histories.items.isWithheldShareable(asAuthor, view, id);
+    const planted = new Set(ids.filter(isPlanted));
     if (planted.size === 0) return shown;
     const content = blankPlantedIds(shown.content ?? '', (id) => planted.has(id));
     return { ...shown, content, ...('content_editor' in shown && { content_editor: content }) };

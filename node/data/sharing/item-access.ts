@@ -110,6 +110,12 @@ export class AccessCheckedItemLookup {
     return record !== undefined && mayReadShareable(reader, view, record, this.policy);
   }
 
+  /** Whether the id names a workflow, page or visualization of the account that the reader may not read. */
+  isWithheldShareable(reader: UserRequestingDataAccess, view: AccountView, id: string): boolean {
+    const record = view.get('workflow', id) ?? view.get('page', id) ?? view.get('visualization', id);
+    return record !== undefined && !mayReadShareable(reader, view, record, this.policy);
+  }
+
   /** Whether the account's data must stay at its institution. */
   isLocalOnly(account: string): boolean {
     return this.policy.isLocalOnly?.(account) ?? false;

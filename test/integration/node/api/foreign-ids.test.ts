@@ -156,6 +156,16 @@ it('another author’s page is served without the ids of the reader’s private 
   expect((await ada.get(page)).body.content).toBe('[//]: # (id=0000000000000000)');
 });
 
+it('another author’s page names the reader’s workflow only if the author may read it', async () => {
+  const workflow = await create(ada, reporting());
+  const content = `[//]: # (workflow_id=${workflow})`;
+  const { id } = (await ben.post('/api/pages', { title: 'Methods', content_format: 'markdown', content })).body;
+  await ben.put(`/api/pages/${id}/publish`);
+  expect((await ada.get(`/api/pages/${id}`)).body.content).toBe('[//]: # (workflow_id=0000000000000000)');
+  await ada.put(`/api/workflows/${workflow}/publish`);
+  expect((await ada.get(`/api/pages/${id}`)).body.content).toBe(content);
+});
+
 it('a landing request preselects private data only for its creator', async () => {
   const claim = async (author: TestUser) => {
     const request_state = { left: hda(secret) };
