@@ -13,7 +13,7 @@ import {
   type ForwardedRequestOrigin,
   type HttpProxyDeps,
   type HttpProxyOutcome,
-  isSafeToRetryRequest,
+  mayResendRequest,
   proxyRequestToNode,
 } from '../../protocol/wire/http-proxy.js';
 import { ReplayableRequestBody, RequestReplayMemoryBudget } from '../../protocol/wire/replayable-body.js';
@@ -98,7 +98,7 @@ export class GatewayRequestForwarder {
       }
       const mayRepeat =
         outcome.kind === 'broken'
-          ? isSafeToRetryRequest(request) && attempts < ATTEMPTS_MAX
+          ? mayResendRequest(request) && attempts < ATTEMPTS_MAX
           : body.isWhole && !isBusy(outcome) && (!isLate() || (outcome.kind === 'moved' && takesWord));
       const next = mayRepeat ? (others.shift() ?? (await this.resolveHomeAgain(outcome, plan))) : undefined;
       signal.throwIfAborted();

@@ -317,6 +317,14 @@ export function isSafeToRetryRequest({
   return (method === 'GET' || method === 'HEAD') && headers['x-http-method-override'] === undefined;
 }
 
+/** Galaxy's GET routes that create a history or an upload each time. */
+const CREATING_GETS = /^\/(history\/create_new_current|tool_runner)\/?(\?|$)/;
+
+/** Whether a request can be sent again although the node may already have handled it. */
+export function mayResendRequest(request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): boolean {
+  return isSafeToRetryRequest(request) && !CREATING_GETS.test(request.url ?? '');
+}
+
 /** Removes the network's own cookies from a `Cookie` header before it is forwarded to a node. */
 export function stripNetworkCookies(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;

@@ -9,7 +9,7 @@ import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.
 import { proxyPermissionErrors } from '../../../protocol/placement/proxies.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { type HttpProxyOutcome, isSafeToRetryRequest, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
+import { type HttpProxyOutcome, mayResendRequest, proxyRequestToNode } from '../../../protocol/wire/http-proxy.js';
 import {
   DEFAULT_REPLAYABLE_BODY_BYTE_LIMITS,
   type ReplayableRequestBody,
@@ -114,7 +114,7 @@ export async function proxyToPeer(exchange: RequestToForwardToPeer, peerId: stri
     return 'answered';
   }
   if (outcome.kind === 'unreached' && isDomainError(outcome.error, 'tunnel/busy')) throw outcome.error;
-  if (outcome.kind === 'broken' && (!isSafeToRetryRequest(request) || isStateChangingRequest(request))) {
+  if (outcome.kind === 'broken' && (!mayResendRequest(request) || isStateChangingRequest(request))) {
     throw fallbackUserRoutingErrors('broken', { node: isRelay ? 'the coordinator' : target.name });
   }
   return outcome.kind;

@@ -503,6 +503,23 @@ describe("the gateway at the network's address", () => {
     expect((await Promise.all(many)).every(({ status }) => status === 200)).toBe(true);
   });
 
+  it.each(['/history/create_new_current', '/tool_runner?tool_id=a'])(
+    'sends GET %s only once, because it writes',
+    async (path) => {
+      const key = await putKey(near, '00000000000000b2');
+      let arrivals = 0;
+      near.onRequest = (request) => {
+        if (request.url !== path) return false;
+        arrivals++;
+        request.socket.destroy();
+        return true;
+      };
+      const { status } = await sendRequest(base + path, { headers: { 'x-api-key': key } });
+      near.onRequest = undefined;
+      expect({ status, arrivals }).toEqual({ status: 503, arrivals: 1 });
+    },
+  );
+
   it('retries idempotent requests, and responds 503 to a request that may have had an effect', async () => {
     const key = await putKey(near, '00000000000000b2');
     let broken = 0;
