@@ -12,7 +12,6 @@
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
-import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -40,32 +39,27 @@ import { BlobCommitter } from './blob-committer.js';
 import { BlobIndex, type BlobIndexDeps, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import { BucketBlobStorage, type ObjectStorageClient } from './bucket-storage.js';
 import { BlobDeletionLock } from './deletion-lock.js';
-import { DirectIoWriter, supportsDirectWrites } from './direct-writes.js';
 import { type DiskOperations, getErrnoCode, isDiskDamage, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
 import { StorageFolderMonitor } from './folder-monitor.js';
 import { StorageFolderSet } from './folder-set.js';
 import { ForeignFileWriter } from './foreign-files.js';
+import { IncomingBlobs } from './incoming-blobs.js';
 import { FileAndStreamBlobWriter } from './intake.js';
 import { BlobIntegrityChecker } from './integrity.js';
 import type { StorageFolderOwner } from './location-file.js';
-import { parseManifest, verifyManifest } from './manifest.js';
-import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
+import { parseManifest } from './manifest.js';
 import { PendingDeletions } from './pending-deletions.js';
-import { listIdlePartials, MISSING_FILE_REASON, readFully, recoverBlobStore, restoreBlobIfIntact } from './recover.js';
+import { MISSING_FILE_REASON, readFully, recoverBlobStore, restoreBlobIfIntact } from './recover.js';
 import { SharedFolderBlobImporter } from './shared-folder-importer.js';
 import { SmallFileIo } from './small-files.js';
-import { InMemoryPartialBlob } from './small-partial.js';
-import type { DiskSpaceOptions, DiskSpaceReservation } from './space.js';
-import type { StorageFolder } from './storage-folder.js';
+import type { DiskSpaceOptions } from './space.js';
 import { StorageFolders } from './storage-folders.js';
 
 const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
 /** Maximum number of single-chunk files that are written and synced concurrently. */
 const WRITE_CONCURRENCY = 32;
-/** Minimum blob size for direct I/O. Smaller blobs use little page cache and are written faster through it. */
-const DIRECT_BYTES_MIN = 16 * 1024 * 1024;
 
 export interface BlobStoreDeps {
   store: BlobIndexDeps['store'];
@@ -150,9 +144,8 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
 
 class FileBlobStore implements BlobStore {
   readonly folders?: StorageFolders;
-  private readonly partials = new Map<BlobId, PartialBlob | undefined>();
   private readonly writes = new Semaphore(WRITE_CONCURRENCY);
-  private readonly direct: DirectIoWriter | undefined;
+  private readonly incoming: IncomingBlobs;
   private readonly intake: FileAndStreamBlobWriter;
   private readonly foreign: ForeignFileWriter;
   readonly open?: (id: BlobId) => Promise<BlobReadHandle>;
@@ -188,9 +181,8 @@ class FileBlobStore implements BlobStore {
     },
     private readonly options: BlobStoreOptions,
   ) {
-    const { disk, folders, offsite } = deps;
-    // Skip direct I/O with a bucket: the upload reads the file back from the page cache immediately.
-    this.direct = offsite === undefined && supportsDirectWrites(options.folder) ? new DirectIoWriter(disk) : undefined;
+    const { folders, offsite } = deps;
+    this.incoming = new IncomingBlobs({ ...deps, writes: this.writes }, options.folder);
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
@@ -281,7 +273,7 @@ class FileBlobStore implements BlobStore {
   }
 
   async removeRemnants(id: BlobId): Promise<boolean> {
-    if (this.has(id) || this.partials.has(id)) return false;
+    if (this.has(id) || this.incoming.has(id)) return false;
     const { index, folders, deletions } = this.deps;
     await deletions.delete(folders.added, id, (folder) => folder.remnantsOf(id));
     // The blob's folder may have returned meanwhile.
@@ -335,7 +327,8 @@ class FileBlobStore implements BlobStore {
   }
 
   partial(id: BlobId, manifestBytes: Uint8Array, options: IncomingBlobOptions = {}): Promise<PartialBlob> {
-    return this.track(this.openPartial(id, manifestBytes, options));
+    if (this.stopped) return Promise.reject(blobErrors('stopped'));
+    return this.track(this.incoming.open(id, manifestBytes, options));
   }
 
   quarantine(id: BlobId, reason: string): Promise<void> {
@@ -380,108 +373,13 @@ class FileBlobStore implements BlobStore {
   async stop(): Promise<void> {
     this.stopped = true;
     this.intake.stop();
-    for (const partial of this.partials.values()) {
-      await partial?.release().catch((error: unknown) => {
-        this.deps.log.warn({ blob: partial.id, err: error }, 'failed to save the progress of a partial blob');
-      });
-    }
+    await this.incoming.stop();
     await this.deps.monitor.stop();
     await this.deps.offsite?.stop();
     await this.siblings?.stop();
     await Promise.allSettled(this.running);
     await this.deps.shelf.idle();
     await this.deps.backlog.stop();
-  }
-
-  private async openPartial(
-    id: BlobId,
-    manifestBytes: Uint8Array,
-    { isCold, isOwn }: IncomingBlobOptions,
-  ): Promise<PartialBlob> {
-    if (this.stopped) throw blobErrors('stopped');
-    const manifest = verifyManifest(id, manifestBytes);
-    this.deps.offsite?.assertThere();
-    if (this.has(id)) throw blobErrors('exists', { blob: id });
-    if (this.partials.has(id)) throw blobErrors('busy', { blob: id });
-    this.partials.set(id, undefined);
-    let reservation: DiskSpaceReservation | undefined;
-    try {
-      const { disk, shelf, folders } = this.deps;
-      const folder = folders.hasSeveral ? await this.chooseForPartial(id, manifest) : folders.first;
-      const reserve = (bytes: number) => this.reserveIncoming(folder, bytes, isOwn ? 'own' : 'copy');
-      if (manifest.size <= SMALL_BLOB_BYTES_MAX)
-        return this.openSmall(id, manifest, manifestBytes, await reserve(manifest.size));
-      const paths: PartialBlobPaths =
-        manifest.chunks.length <= 1 ? { data: folder.tempFile(), bitmap: undefined } : folder.partialFilesOf(id);
-      const progress = await readSavedChunkBitmap(paths, manifest);
-      reservation = await reserve(manifest.size - countReceivedBytes(progress, manifest.size));
-      const isDirect =
-        isCold && manifest.size >= DIRECT_BYTES_MIN && (folder.isFirst || supportsDirectWrites(folder.root));
-      const direct = isDirect ? this.direct : undefined;
-      const watchWrite = (write: Promise<void>) => folders.watchWrite(paths.data, write);
-      const partial = new PartialBlobFile(
-        { disk, shelf, writes: this.writes, direct, watchWrite, closed: () => this.partials.delete(id) },
-        id,
-        manifest,
-        Uint8Array.from(manifestBytes),
-        paths,
-        progress,
-        reservation,
-      );
-      this.partials.set(id, partial);
-      return partial;
-    } catch (error) {
-      reservation?.release();
-      this.partials.delete(id);
-      throw error;
-    }
-  }
-
-  /** Returns the folder in which an earlier attempt can resume, or else the best one for a new file. */
-  private async chooseForPartial(id: BlobId, manifest: BlobManifest): Promise<StorageFolder> {
-    const { folders } = this.deps;
-    for (const folder of manifest.chunks.length > 1 ? folders.all : []) {
-      if (!folder.takesFiles) continue;
-      const saved = await folder.guard(readSavedChunkBitmap(folder.partialFilesOf(id), manifest)).catch(() => {});
-      if (saved?.count && manifest.size - countReceivedBytes(saved, manifest.size) <= folder.space.room())
-        return folder;
-    }
-    return folders.choose(manifest);
-  }
-
-  private openSmall(
-    id: BlobId,
-    manifest: BlobManifest,
-    manifestBytes: Uint8Array,
-    reservation: DiskSpaceReservation,
-  ): PartialBlob {
-    const closed = () => {
-      reservation.release();
-      this.partials.delete(id);
-    };
-    const partial = new InMemoryPartialBlob(
-      { shelf: this.deps.shelf, closed },
-      id,
-      manifest,
-      new Uint8Array(manifestBytes),
-    );
-    this.partials.set(id, partial);
-    return partial;
-  }
-
-  /** Reserves space for a blob from a peer. If space is short, deletes idle partial fetches, oldest first. */
-  private async reserveIncoming({ root, space }: StorageFolder, bytes: number, kind: 'own' | 'copy') {
-    try {
-      return space.reserve(bytes, kind);
-    } catch (error) {
-      if (!isDomainError(error, 'blobs/no-space')) throw error;
-      for (const file of await listIdlePartials(root, (id) => this.partials.has(id))) {
-        await rm(file, { force: true });
-        await rm(file.replace(/\.data$/, '.chunks'), { force: true });
-        if ((kind === 'own' ? space.room() : space.roomForCopies()) >= bytes) break;
-      }
-      return space.reserve(bytes, kind);
-    }
   }
 
   private async quarantineNow(id: BlobId, reason: string): Promise<void> {

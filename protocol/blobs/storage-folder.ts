@@ -215,7 +215,7 @@ export class StorageFolder {
   }
 }
 
-export function explainReadOnlyFolder(otherOwner: string | undefined, id: string): string {
+function explainReadOnlyFolder(otherOwner: string | undefined, id: string): string {
   if (otherOwner !== undefined)
     return `it belongs to ${otherOwner}, and what that deletes will be missing here; a rehearsal needs no change, but if this data folder replaces that one, stop that and run \`galaxy-node storage take-over\``;
   return id === FOREIGN_SHARE_ID ? 'the node writes there only after a restart' : 'it is read-only for the node';

@@ -7,7 +7,7 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { getErrnoCode } from './disk.js';
 
-export const REFUSAL_PAUSE_MS = 30_000;
+const REFUSAL_PAUSE_MS = 30_000;
 /** For how long a successful trial counts. */
 const TRIAL_VALID_MS = 3000;
 const TRIAL_BYTES = 4096;

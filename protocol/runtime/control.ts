@@ -10,16 +10,11 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type Clock, systemClock } from './clock.js';
-import {
-  CONTROL_SOCKET,
-  DataFolder,
-  dataFolderErrors,
-  getFallbackControlSocketName,
-  isPermissionError,
-} from './data-folder.js';
+import { DataFolder, dataFolderErrors, isPermissionError } from './data-folder.js';
 import { createPreformattedError, DomainError, defineErrors, describeError, type ErrorData } from './errors.js';
 import type { LifecycleService } from './lifecycle.js';
 import type { Logger } from './logging/logger.js';
+import { CONTROL_SOCKET, getFallbackControlSocketName } from './process-lock.js';
 import { formatSchemaProblem, validateWithSchema } from './text/schema-messages.js';
 import { runWithTimeout, waitAtMost } from './waiting/deadline.js';
 

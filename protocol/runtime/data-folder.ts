@@ -4,7 +4,6 @@
  * A newer format is rejected, and an older one is upgraded before the store is used (store/migrations/upgrade.ts).
  */
 
-import { createHash } from 'node:crypto';
 import {
   closeSync,
   existsSync,
@@ -14,16 +13,23 @@ import {
   openSync,
   readdirSync,
   readFileSync,
-  realpathSync,
   renameSync,
   rmSync,
   type Stats,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { defineErrors, isDomainError } from './errors.js';
+import {
+  getFolderInode,
+  getProcessStartTime,
+  isLockOf,
+  isLockOwnerAlive,
+  type ProcessLockInfo,
+  processLockSchema,
+} from './process-lock.js';
 import { formatSchemaProblem, validateWithSchema } from './text/schema-messages.js';
 
 export const dataFolderErrors = defineErrors('folder', {
@@ -125,17 +131,6 @@ const folderFile = z.object({
 
 export type DataFolderIdentity = z.output<typeof folderFile>;
 export type DataFolderKind = DataFolderIdentity['kind'];
-
-const lockFile = z.object({
-  pid: z.number().int().positive(),
-  started: z.string(),
-  /** The locked folder's device and inode, which reveal a lock file that was copied to another folder. */
-  folder: z.string().optional(),
-  control: z.string().optional(),
-});
-
-/** The content of `process.lock`, through which CLI commands find the running process. */
-export type ProcessLockInfo = z.output<typeof lockFile>;
 
 export class DataFolder {
   private locked = false;
@@ -418,7 +413,7 @@ export function wasCopied({ birthtimeMs, mtimeMs }: Stats): boolean {
  */
 function readLock(folder: string): ProcessLockInfo | undefined {
   try {
-    const lock = lockFile.safeParse(JSON.parse(readFileSync(join(folder, 'process.lock'), 'utf8')));
+    const lock = processLockSchema.safeParse(JSON.parse(readFileSync(join(folder, 'process.lock'), 'utf8')));
     return lock.success ? lock.data : undefined;
   } catch (cause) {
     // Without read permission, it is unknown whether a process is running.
@@ -430,55 +425,4 @@ function readLock(folder: string): ProcessLockInfo | undefined {
 export function isPermissionError(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === 'EACCES' || code === 'EPERM';
-}
-
-/**
- * Whether the lock file was written for this folder and not copied from another. Older versions recorded no inode, so
- * their socket path is compared instead.
- */
-function isLockOf({ folder: number, control }: ProcessLockInfo, folder: string): boolean {
-  if (number !== undefined) return number === getFolderInode(folder);
-  if (control === undefined) return true;
-  if (basename(control) !== CONTROL_SOCKET) {
-    return [folder, realpathSync(folder)].some((path) => basename(control) === getFallbackControlSocketName(path));
-  }
-  return !existsSync(dirname(control)) || getFolderInode(dirname(control)) === getFolderInode(folder);
-}
-
-/** Returns the folder's device and inode, which survive renames but differ for copies. */
-function getFolderInode(folder: string): string {
-  const { dev, ino } = statSync(folder, { bigint: true });
-  return `${dev}:${ino}`;
-}
-
-/** The control socket's name in the folder. */
-export const CONTROL_SOCKET = 'control.sock';
-
-/** Returns the control socket's file name for a data folder whose path is too long to hold the socket. */
-export function getFallbackControlSocketName(folder: string): string {
-  return `${createHash('sha256').update(folder).digest('hex').slice(0, 24)}.sock`;
-}
-
-/** Whether the process in a lock file is still running. Compares start times, because pids are reused. */
-export function isLockOwnerAlive(lock: ProcessLockInfo): boolean {
-  const started = getProcessStartTime(lock.pid);
-  if (started !== undefined) return started === lock.started;
-  try {
-    process.kill(lock.pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM';
-  }
-}
-
-/** Start time in clock ticks since boot, from /proc/PID/stat (field 22, proc(5)); undefined where there is no /proc. */
-export function getProcessStartTime(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    // A zombie process has already exited.
-    return fields[0] === 'Z' ? 'ended' : fields[19];
-  } catch {
-    return undefined;
-  }
 }

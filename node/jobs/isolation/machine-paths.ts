@@ -3,7 +3,7 @@ import { lstatSync, mkdirSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
-import { CONTROL_SOCKET } from '../../../protocol/runtime/data-folder.js';
+import { CONTROL_SOCKET } from '../../../protocol/runtime/process-lock.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -16,7 +16,6 @@ import { rm } from 'node:fs/promises';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { acquireBackupLock, type BackupLock } from '../../../protocol/ops/backup/lock.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/data-folder.js';
 import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors.js';
 import { fsyncPath } from '../../../protocol/runtime/folders.js';
 import {
@@ -25,6 +24,7 @@ import {
   readCertificateBundle,
   redactUrlCredentials,
 } from '../../../protocol/runtime/outgoing/child-environment.js';
+import { getProcessStartTime, isLockOwnerAlive } from '../../../protocol/runtime/process-lock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';

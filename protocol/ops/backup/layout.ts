@@ -5,7 +5,7 @@
 
 import { STORAGE_TOKENS_FILE } from '../../blobs/ownership/storage-ownership.js';
 import { SHARE_NOTE } from '../../blobs/shared-folder.js';
-import { CONTROL_SOCKET } from '../../runtime/data-folder.js';
+import { CONTROL_SOCKET } from '../../runtime/process-lock.js';
 
 /** Folder of hard links to in-progress uploads, which exists during the backup of a running node. */
 export const BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER = 'backup-hold';

@@ -12,7 +12,7 @@ import { mkdir, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { sleep } from '../../runtime/clock.js';
-import { getProcessStartTime, isLockOwnerAlive } from '../../runtime/data-folder.js';
+import { getProcessStartTime, isLockOwnerAlive } from '../../runtime/process-lock.js';
 import { randomHex } from '../../runtime/random.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';

@@ -257,6 +257,6 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
       file: 'test/unit/protocol/runtime/control.test.ts',
       title: 'is not reachable through a copy of the data folder',
     },
-    edits: [['protocol/runtime/data-folder.ts', 'return number === getFolderInode(folder);', 'return true;']],
+    edits: [['protocol/runtime/process-lock.ts', 'return number === getFolderInode(folder);', 'return true;']],
   },
 ];

@@ -15,12 +15,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import {
-  DataFolder,
-  getFallbackControlSocketName,
-  type ProcessLockInfo,
-  writeDurably,
-} from '../../../../protocol/runtime/data-folder.js';
+import { DataFolder, writeDurably } from '../../../../protocol/runtime/data-folder.js';
+import { getFallbackControlSocketName, type ProcessLockInfo } from '../../../../protocol/runtime/process-lock.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
 import { scratchFolder } from '../../../support/processes.js';
 
