@@ -3,7 +3,7 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
@@ -22,6 +22,8 @@ const until = (name: string) => `for n in \\$(seq 1200); do test -e ${at(name)} 
 const TOOLS = {
   talk: `echo "first é"; ${until('go')}; echo second; echo \\$GALAXY_MEMORY_MB \\$SITE > $out`,
   beside: `${until('filled')}; echo fine > $out`,
+  // Its first run fails without a message once the disk has been full.
+  mute: `test -e ${at('filled')} || { echo waiting; ${until('filled')}; exit 1; }; echo fine > $out`,
   fill: 'echo filling; cat /dev/zero > large',
 };
 
@@ -98,4 +100,15 @@ it('a job that fills the disk fails without affecting other jobs', async ({ skip
   expect((await visitor.api(`/api/jobs/${fill.job}?full=true`)).tool_stdout).toBe('filling\n');
   writeFileSync(at('filled'), '');
   expect((await visitor.waitForDataset(beside.output)).state).toBe('ok');
+});
+
+it('a job that fails without a message after another has filled the disk runs again', async ({ skip }) => {
+  skip(!hasSmallDisk && process.env.CI !== 'true');
+  rmSync(at('filled'), { force: true });
+  const mute = await run('mute');
+  const path = `/api/jobs/${mute.job}/console_output?stdout_position=0&stdout_length=99&stderr_position=0&stderr_length=0`;
+  await eventually('the job runs', async () => (await visitor.api(path)).stdout === 'waiting\n');
+  expect((await visitor.waitForDataset((await run('fill')).output)).state).toBe('error');
+  writeFileSync(at('filled'), '');
+  expect((await visitor.waitForDataset(mute.output)).state).toBe('ok');
 });

@@ -72,7 +72,7 @@ describe('a local-only account', () => {
           atRisk: { blobs: 0 },
           localOnly: { blobs: 1 },
         });
-        const view = await scene.world.until(home.parts.log.view(anna.account));
+        const view = await scene.world.until(home.parts.log.view(anna.account as string));
         const dataset = view.get('dataset', file.dataset);
         expect(dataset && (await scene.world.until(replication.durability(view, dataset))).state).toBe('at-risk');
         await runLocalOnlyCommand(scene, home, anna, false);

@@ -80,7 +80,7 @@ describe('an unexpected error in the middle of a pass', () => {
     } as unknown as BlobPlacementRules;
     const log = { onApplied: () => () => {}, ...omitGuards('needs') };
     const deps = {
-      ...omitGuards('blobs', 'leases'),
+      ...omitGuards('blobs', 'leases', 'isPaused'),
       blobRules,
       store,
       log,

@@ -110,7 +110,7 @@ describe('merging items created during a partition', () => {
     const [seen, older] = [toHexEntityId(0xa1), toHexEntityId(0xb1)];
     await a.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(seen, 1, { createdAt: 20 })]);
     await b.log.append(ACCOUNT, () => [datasetCreated(older, 1, { createdAt: 10 })]);
-    const leases = { current: () => ({ epoch: 1, token: '' }) };
+    const leases = { current: () => ({ account: ACCOUNT, epoch: 1, token: '' }) };
     const unmerged = new UnmergedAccountLogEntryTracker({ store: new MemoryStore(), leases });
     const merges = new RemoteLogEntryMerger({
       unmerged,
