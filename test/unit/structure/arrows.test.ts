@@ -324,6 +324,7 @@ const REAL_TIME = [
   'node/toolbox/toolbox.ts',
   'node/toolbox/lint/lint.ts',
   'node/commands/tool-admin/toolbox-offline.ts',
+  'protocol/blobs/shared-folder.ts',
   'protocol/ops/usage/engine-main.ts',
   'protocol/wire/rpc.ts',
   'protocol/wire/channel.ts',

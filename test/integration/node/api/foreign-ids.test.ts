@@ -157,7 +157,7 @@ it('another author’s page is served without the ids of the reader’s private 
 });
 
 it('another author’s page names the reader’s workflow only if the author may read it', async () => {
-  const workflow = await create(ada, joining({}));
+  const workflow = (await ada.post('/api/workflows', { workflow: joining({}) })).body.id;
   const content = `[//]: # (workflow_id=${workflow})`;
   const { id } = (await ben.post('/api/pages', { title: 'Methods', content_format: 'markdown', content })).body;
   await ben.put(`/api/pages/${id}/publish`);
