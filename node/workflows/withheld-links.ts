@@ -6,7 +6,9 @@ import type { JsonValue } from '../../protocol/account/entry.js';
 import { listSelectedTexts, mapSelectedTexts, WITHHELD_LINK_MARK } from '../../protocol/account/url-secrets.js';
 import { mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
 
-const LINK = /\b(?:https?|s?ftps?|s3|zip):\/\/[^\s'"<>]+/gi;
+const LINK = /\b(?:https?|s?ftps?|s3|zip):\/\/[^\s'"<>]+(?:'\w[^\s'"<>]*)*/gi;
+/** A line that is one link, which downloads accept with spaces and quotes in its path. */
+const LINK_LINE = /^[ \t]*(?:https?|s?ftps?|s3|zip):\/\/[^\s/]+\/.*/gim;
 const LOGIN = /:\/\/(?!(?:anonymous|ftp)[:@])[^/?#]+@/i;
 const PARAMETER = /[?&;#]([\w.-]{1,100})=([\w+/=.~:-]{4,})/g;
 const SECRET_NAME =
@@ -34,9 +36,8 @@ function withholdLinks<T>(value: T): T {
   return mapSelectedTexts(value, true, (text, isRequest) => {
     if (isRequest && !text.startsWith(WITHHELD_LINK_MARK))
       return /^(?:https?|ftp):/i.test(text) ? toWithheldLink(text) : WITHHELD_LINK_MARK;
-    return text.includes('://')
-      ? text.replace(LINK, (link) => (hasCredential(link) ? toWithheldLink(link) : link))
-      : text;
+    const withhold = (link: string) => (hasCredential(link) ? toWithheldLink(link.trim()) : link);
+    return text.includes('://') ? text.replace(LINK, withhold).replace(LINK_LINE, withhold) : text;
   });
 }
 

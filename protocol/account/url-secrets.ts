@@ -10,6 +10,8 @@ const URL_START = /(?<!gx(?:files|userfiles|ftp|import|userimport)|file|base64):
 const URL_USER = /:\/\/[^\s/?#]*(?:@|__at__)/;
 /** A whole query that data repositories add to public links. */
 const PUBLIC_QUERY = /\?(?:download|dl|raw)=(?:1|true)(?![^\s'"])/g;
+/** Java servers put a session into the path, and OAuth puts its token into the fragment. */
+const SESSION_PART = /(?:;jsessionid|#(?:[^#\s]{0,200}&)?\w{0,20}token)=\S*/gi;
 const PLACEHOLDER = /^sealed:([0-9a-f]{16})\//;
 /** Replaces the scheme of a link that is withheld, so that no version can download it. */
 export const WITHHELD_LINK_MARK = 'withheld-link:';
@@ -28,6 +30,11 @@ export function removeUrlSecrets(text: string): string {
   const start = text.search(URL_START);
   const rest = text.slice(start).replace(/:\/\/[^\s/?#]*(?:@|__at__)/g, '://');
   return text.slice(0, start) + rest.replace(/\?.+/s, '');
+}
+
+/** Removes the sessions and tokens that a URL, or a name made from one, has outside its query. */
+export function removeUrlSessions(text: string): string {
+  return text.replace(SESSION_PART, '');
 }
 
 /**

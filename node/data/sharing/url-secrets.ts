@@ -1,7 +1,7 @@
 /** Removes the parts of URLs that can grant access: the user name, the password and the query. All functions are pure. */
 
 import type { DatasetContent } from '../../../protocol/account/entries.js';
-import { hasUrlSecret } from '../../../protocol/account/url-secrets.js';
+import { hasUrlSecret, removeUrlSessions } from '../../../protocol/account/url-secrets.js';
 import { isFileSourceUri } from '../file-sources/file-sources.js';
 
 /** A file source's URI is a path, in which `?` and `@` have no special meaning. */
@@ -16,7 +16,7 @@ export type ShownOrigin = NonNullable<DatasetContent['origin']> & { bareUri?: st
 
 function toBareUrl(url: string): string {
   if (isFileSourceUri(url)) return url;
-  const anonymous = url.replace(/^([^/]*\/\/)[^/?#]*@/, '$1');
+  const anonymous = removeUrlSessions(url).replace(/^([^/]*\/\/)[^/?#]*@/, '$1');
   const isPublic = /^https?:\/\/\S+$/i.test(anonymous) && !hasUrlSecret(anonymous);
   return isPublic ? anonymous : anonymous.replace(/\?.*/s, '');
 }

@@ -1,5 +1,5 @@
 /** Keeps the secrets of a URL out of the name of its download, which others see. Clients make names from URLs. Pure. */
-import { removeUrlSecrets } from '../../../protocol/account/url-secrets.js';
+import { removeUrlSecrets, removeUrlSessions } from '../../../protocol/account/url-secrets.js';
 import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import type { PlannedUploadItem, PlannedUploadSource } from './planned-item.js';
 
@@ -34,7 +34,7 @@ export function removeSourceSecrets(name: string, source: PlannedUploadSource, o
     SECRET_PARAMETER.test(query) ||
     (origin === 'derived' && isSuspectQuery(query)) ||
     TOKEN_LIKE_VALUE.test(query.replace(ACCESSION, ''));
-  return hasSecret ? removeUrlSecrets(at > 0 ? name.slice(0, at) : name) : name;
+  return removeUrlSessions(hasSecret ? removeUrlSecrets(at > 0 ? name.slice(0, at) : name) : name);
 }
 
 function isSuspectQuery(query: string): boolean {

@@ -13,12 +13,14 @@ import { withholdJobText } from '../../../../node/data/provenance/job-references
 import { withoutSourceSecrets } from '../../../../node/data/sharing/url-secrets.js';
 import { resolveUpload, truncateUrlForMessage } from '../../../../node/jobs/upload/plan.js';
 import { resolveDownloadUrl } from '../../../../node/remote/zip-member.js';
+import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
 import { parseGaWorkflow } from '../../../../node/workflows/ga.js';
 import {
   buildWorkflowVersionDrafts,
   listWorkflowVersions,
   loadWorkflowDefinition,
 } from '../../../../node/workflows/versions.js';
+import { withholdWorkflowLinks } from '../../../../node/workflows/withheld-links.js';
 import { datasetContentSchema } from '../../../../protocol/account/content.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../../protocol/account/records.js';
@@ -122,6 +124,22 @@ describe('recognising secrets', () => {
   it('gives other readers no URL to fetch, because it names another file without its query', () => {
     const content = datasetContentSchema.parse({ ...singleFileContent('b'), origin: { uri: SIGNED } });
     expect(withoutSourceSecrets(content).origin).toEqual({ bareUri: PLAIN });
+  });
+
+  it.each(['#access_token=SECRET', '#state=1&id_token=SECRET', ';jsessionid=SECRET'])('withholds %s', (ending) => {
+    const content = datasetContentSchema.parse({ ...singleFileContent('b'), origin: { uri: PLAIN + ending } });
+    expect(withoutSourceSecrets(content).origin).toEqual({ bareUri: PLAIN });
+    expect(planLegacyUpload({ 'files_0|url_paste': PLAIN + ending }, () => false)).toMatchObject([{ name: PLAIN }]);
+  });
+
+  it.each([
+    ["https://example.org/5'UTR.txt?token=SECRET", 'withheld-link:example.org/5'],
+    ['https://example.org/my file.txt?token=SECRET', 'withheld-link:example.org/my'],
+    ["curl 'https://example.org/5'UTR.txt?token=SECRET' -s", "curl 'withheld-link:example.org/5' -s"],
+    ['https://example.org/my file.txt?id=1', 'https://example.org/my file.txt?id=1'],
+  ])('shows the readers of a workflow %s as %s', (link, shown) => {
+    const definition = { steps: [{ state: { link }, rest: {} }] } as unknown as WorkflowDefinition;
+    expect(withholdWorkflowLinks(definition).steps[0]?.state).toEqual({ link: shown });
   });
 
   it('leaves a public query in a default name', () => {
