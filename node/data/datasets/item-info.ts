@@ -227,9 +227,14 @@ function withLink(content: DatasetContent | undefined, staysAt: string | undefin
   return [text, info].filter(Boolean).join('\n');
 }
 
+export const IMPORT_NOTE_START = 'Too large to import in full:';
+
 /** Returns a dataset's info text. A tool job's message applies to all outputs, but each uploaded file has its own. */
 function infoOf(content: DatasetContent | undefined, job: JobRecord | undefined): string {
   if (content && job && isUploadJob(job)) return content.info;
+  // An import's note is about one item, so the job's neither replaces nor hides the dataset's.
+  if (content && [content.info, job?.outcome?.message].some((text) => text?.startsWith(IMPORT_NOTE_START)))
+    return content.info;
   return getJobOutcomeMessage(job) || content?.info || '';
 }
 

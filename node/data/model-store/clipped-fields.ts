@@ -1,6 +1,11 @@
 /** Fits the fields of an imported item into its record, and words what did not fit. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { clipText, getJsonByteLength } from '../datasets/outcome-size.js';
+import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { IMPORT_NOTE_START } from '../datasets/item-info.js';
+import { clipText, clipTextToBytes, getJsonByteLength } from '../datasets/outcome-size.js';
+
+/** For the note, and for the roles that an imported item gets later. */
+const RESERVED_BYTES = 1024;
 
 export class ClippedFields {
   private readonly names = new Set<string>();
@@ -15,7 +20,13 @@ export class ClippedFields {
 
   text(name: string, text: string, charsMax: number): string {
     if (text.length > charsMax) this.add(name);
-    return text.slice(0, charsMax);
+    return clipText(text, charsMax);
+  }
+
+  /** Cuts a text to the space that `payload` leaves in its log entry. */
+  fitBeside(name: string, text: string, payload: JsonObject): string {
+    const room = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - getJsonByteLength(payload) - RESERVED_BYTES;
+    return this.text(name, text, clipTextToBytes(text, Math.max(0, room)).length);
   }
 
   list<T>(name: string, items: readonly T[], max: number): T[] {
@@ -32,7 +43,7 @@ export class ClippedFields {
   }
 
   private get note(): string {
-    return `Too large to import in full: ${[...this.names].join(', ')}.`;
+    return `${IMPORT_NOTE_START} ${[...this.names].join(', ')}.`;
   }
 }
 

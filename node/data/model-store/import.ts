@@ -79,7 +79,7 @@ export function* generateHistoryImport(
   const ofCollections = new ClippedFields();
   for (const one of store.collections) labelsOf(one, ofCollections);
   if (ofCollections.hasAny) clipped.add('names or tags of collections');
-  const noted = clipped.withNote('annotation', annotation, 65_535);
+  const noted = clipped.withNote('annotation', clipped.fitBeside('annotation', annotation ?? '', payload), 65_535);
   if (noted) payload.annotation = noted;
   yield { type: 'history.created', payload };
   yield* lazyItemDrafts(store, target);
@@ -196,6 +196,12 @@ export function buildDatasetImportDrafts(
   const clipped = new ClippedFields();
   const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders, clipped);
   const payload = buildImportedDatasetPayload(one, held, { id, hid, into: target }, clipped);
+  if (payload.annotation) {
+    const [created] = splitLongFileLists([
+      createDraftEntry('dataset.created', { ...payload, ...producer, annotation: '' }),
+    ]);
+    payload.annotation = clipped.fitBeside('annotation', payload.annotation, created?.payload ?? {});
+  }
   payload.content.info = clipped.withNote('Info', one.info, 4096);
   const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
   const drafts = splitLongFileLists([

@@ -108,6 +108,26 @@ it('an import keeps the metadata that fits, and names what does not', async () =
   expect(imported?.outcome?.message).toBe('Too large to import in full: parameters.');
 });
 
+it('an import cuts long annotations and names, and a dataset keeps its Info beside a cut job', async () => {
+  const annotation = '漢'.repeat(22_000);
+  const store_dict = {
+    history: { name: 'Long', annotation },
+    datasets: [
+      { encoded_id: 'a', hid: 1, name: `N${'🧬'.repeat(600)}`, extension: 'txt', annotation },
+      { encoded_id: 'b', hid: 2, name: 'short', extension: 'txt', info: 'my note' },
+    ],
+    jobs: [
+      { tool_id: 'loud', state: 'ok', tool_stdout: 'x'.repeat(9000), output_dataset_mapping: { a: ['a'], b: ['b'] } },
+    ],
+  };
+  const { body } = await ben.post('/api/histories/from_store', { store_dict });
+  expect(body.annotation).toMatch(/^Too large to import in full: annotation\.\n漢{21000}/);
+  expect((await ben.get(`/api/histories/${body.id}/contents?details=all`)).body).toMatchObject([
+    { name: `N${'🧬'.repeat(511)}`, misc_info: 'Too large to import in full: name, annotation.' },
+    { misc_info: 'my note' },
+  ]);
+});
+
 it('the download of a library folder also considers the subfolders beyond 10,000 datasets', async () => {
   const { root_folder_id: root } = (await ada.post('/api/libraries', { name: 'Large' })).body;
   const inner = (await ada.post(`/api/folders/${root}`, { name: 'Last' })).body.id;
