@@ -167,7 +167,9 @@ export class JobRunResultCollector {
       if ('lost' in judged) return judged;
       result = { ...base, ...judged };
       const stderr = () => `${logs.stderr.head}\n${readJobLogTail(logs.stderr)}`;
-      const note = result.state === 'ok' && (await findEncodingNote(spec, stderr, context.signal));
+      // grep exits with 1 if it matches no line, so the encoding can also be why a tool has failed.
+      const mayBeAffected = result.state === 'ok' || (end.stopped === undefined && end.exitCode === 1);
+      const note = mayBeAffected && (await findEncodingNote(spec, stderr, context.signal));
       if (note) result = addNoteToResult(result, note);
     } catch (error) {
       if (context.signal.aborted || isOutOfSpaceError(error)) throw error;

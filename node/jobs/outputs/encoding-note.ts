@@ -30,7 +30,7 @@ export function mayHaveTextEncoding(extension: string): boolean {
   return !/^fastq|(?:bam|cram|bcf|pdf|bz2)$/.test(extension);
 }
 
-/** Returns the note for a run that has succeeded, if it needs one. */
+/** Returns the note for a run that has ended by itself, if it needs one. */
 export async function findEncodingNote(
   { folder, work }: JobRunSpec,
   stderr: () => string,

@@ -120,6 +120,15 @@ describe('a job', () => {
     expect(outputs.out?.info).toContain('said');
   });
 
+  it('that fails because of an input in Latin-1 has the note too', async () => {
+    const { output } = await fixture.submit("printf 'M\\374ller\\n' > $out_out");
+    const { job } = await fixture.submit('grep M.ller $in > $out_out', { input: output });
+    expect(await fixture.ended(job)).toMatchObject({
+      state: 'error',
+      message: expect.stringMatching(/^An input is not UTF-8/),
+    });
+  });
+
   it('reads the output of another job', async () => {
     const { output } = await fixture.submit('printf "b\\na\\n" > $out_out');
     const { job, output: sorted } = await fixture.submit('sort $in > $out_out', { input: output });

@@ -121,7 +121,10 @@ it('an import cuts long annotations and names, and a dataset keeps its Info besi
     ],
   };
   const { body } = await ben.post('/api/histories/from_store', { store_dict });
-  expect(body.annotation).toMatch(/^Too large to import in full: annotation\.\n漢{21000}/);
+  expect(body).toHaveProperty(
+    'annotation',
+    expect.stringMatching(/^Too large to import in full: annotation\.\n漢{21000}/),
+  );
   expect((await ben.get(`/api/histories/${body.id}/contents?details=all`)).body).toMatchObject([
     { name: `N${'🧬'.repeat(511)}`, misc_info: 'Too large to import in full: name, annotation.' },
     { misc_info: 'my note' },

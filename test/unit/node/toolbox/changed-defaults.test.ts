@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { lintWrapper } from '../../../../node/toolbox/lint/lint.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
@@ -36,4 +37,9 @@ it('each start warns of exactly the defaults that differ from those of 0.3.0, al
       'the default of "column" is null, as in Galaxy, but was "the first column" up to version 0.3.0',
     ]);
   }
+});
+
+it('the linter names a changed default on a line that has other findings', async () => {
+  const findings = await lintWrapper(TOOL.replaceAll('\n', ''), '/tools/old.xml');
+  expect(findings.map(({ message }) => message).join()).toContain('the default of "mode" is "a"');
 });
