@@ -9,6 +9,7 @@ import { mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
 const LINK = /\b(?:https?|s?ftps?|s3|zip):\/\/[^\s'"<>]+(?:'\w[^\s'"<>]*)*/gi;
 /** A line that is one link, which downloads accept with spaces and quotes in its path. */
 const LINK_LINE = /^[ \t]*(?:https?|s?ftps?|s3|zip):\/\/[^\s/]+\/.*/gim;
+const QUOTED_LINK = /(?<=['"])(?:https?|s?ftps?|s3|zip):\/\/[^\s/'"]+\/[^'"\n]*(?:'\w[^'"\n]*)*/gi;
 const LOGIN = /:\/\/(?!(?:anonymous|ftp)[:@])[^/?#]+@/i;
 const PARAMETER = /[?&;#]([\w.-]{1,100})=([\w+/=.~:-]{4,})/g;
 const SECRET_NAME =
@@ -37,7 +38,9 @@ function withholdLinks<T>(value: T): T {
     if (isRequest && !text.startsWith(WITHHELD_LINK_MARK))
       return /^(?:https?|ftp):/i.test(text) ? toWithheldLink(text) : WITHHELD_LINK_MARK;
     const withhold = (link: string) => (hasCredential(link) ? toWithheldLink(link.trim()) : link);
-    return text.includes('://') ? text.replace(LINK, withhold).replace(LINK_LINE, withhold) : text;
+    if (!text.includes('://')) return text;
+    // The widest reading comes first, because a narrower one could leave the end of a link behind.
+    return text.replace(LINK_LINE, withhold).replace(QUOTED_LINK, withhold).replace(LINK, withhold);
   });
 }
 

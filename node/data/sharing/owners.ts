@@ -71,7 +71,7 @@ export interface OtherNodeSharedItemAccess {
   confirm(account: string, options?: { readsAll?: boolean | undefined }): Promise<void>;
   /** Whether placement rules forbid storing the account's log on this node. */
   isForbidden(account: string): boolean;
-  /** Refreshes the accounts, and returns those whose copies are current. `roundsMax` limits how often it waits. */
+  /** Refreshes the accounts, and returns those whose copies are current. With `waitMs`, it waits only once. */
   currentAmong(accounts: readonly string[], waitMs?: number): Promise<Set<string>>;
   /**
    * Returns the accounts that share items with an account or with `PUBLISHED_RECORDS_INDEX_KEY`. Undefined if no peer

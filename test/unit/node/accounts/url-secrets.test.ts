@@ -136,6 +136,8 @@ describe('recognising secrets', () => {
     ["https://example.org/5'UTR.txt?token=SECRET", 'withheld-link:example.org/5'],
     ['https://example.org/my file.txt?token=SECRET', 'withheld-link:example.org/my'],
     ["curl 'https://example.org/5'UTR.txt?token=SECRET' -s", "curl 'withheld-link:example.org/5' -s"],
+    ['https://ada:word@example.org/my file.txt?token=SECRET', 'withheld-link:example.org/my'],
+    ["curl 'https://example.org/my file.txt?token=SECRET' -s", "curl 'withheld-link:example.org/my' -s"],
     ['https://example.org/my file.txt?id=1', 'https://example.org/my file.txt?id=1'],
   ])('shows the readers of a workflow %s as %s', (link, shown) => {
     const definition = { steps: [{ state: { link }, rest: {} }] } as unknown as WorkflowDefinition;
