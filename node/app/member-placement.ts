@@ -1,6 +1,6 @@
 /** Builds the services that apply placement rules on a member node. Part of the composition root. */
 
-import { hasNodePart } from '../../protocol/blobs/shared-folder.js';
+import { mayShareFolder } from '../../protocol/blobs/shared-folder.js';
 import { type BlobOwnerAccount, dataPlacementCalls } from '../../protocol/calls/placement.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
@@ -79,7 +79,7 @@ export function createDataPlacementServices(
       maySendTo: options['replication.maySendTo'],
     })),
   );
-  const sharesFolder = (peer: string) => hasNodePart(core.sharedFolder, peer);
+  const sharesFolder = (peer: string) => mayShareFolder(core.sharedFolder, core.key.peerId, peer);
   const localTally = new LocalOnlyTally({ holders, separate, sharesFolder, clock });
   const localFiles = new LocalOnlyFileConfirmationPruner({
     blobRules,

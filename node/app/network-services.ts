@@ -3,7 +3,7 @@
  * a network while it runs. Called by node.ts.
  */
 
-import { hasNodePart } from '../../protocol/blobs/shared-folder.js';
+import { mayShareFolder } from '../../protocol/blobs/shared-folder.js';
 import { serveHttpTunnelStream } from '../../protocol/wire/http-tunnel.js';
 import { listAnonymousAccounts } from '../accounts/anonymous-users.js';
 import { hasUnsharedKey } from '../accounts/url-secrets/url-secrets.js';
@@ -45,7 +45,7 @@ export function createReplication(
         logger,
         paused: () => neighbours.now.isPaused(),
         placement: core.placement,
-        sharesFolder: (peer) => hasNodePart(core.sharedFolder, peer),
+        sharesFolder: (peer) => mayShareFolder(core.sharedFolder, core.key.peerId, peer),
         foreignAtRisk: (...args) => neighbours.now.logReplicator.foreignAtRisk(...args),
         isForeignSafe: (...args) => neighbours.now.logReplicator.isForeignSafe(...args),
         uploadsLeft,

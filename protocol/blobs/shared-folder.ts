@@ -208,6 +208,11 @@ async function removeEmptied(folder: string): Promise<void> {
 }
 
 /** Whether a node keeps its files in the shared folder. A node that leaves the folder removes its part. */
-export function hasNodePart(sharedFolder: string | null, peerId: string): boolean {
-  return sharedFolder !== null && existsSync(join(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`));
+export function hasNodePart(sharedFolder: string, peerId: string): boolean {
+  return existsSync(join(sharedFolder, `${NODE_BLOB_SUBFOLDER_PREFIX}${peerId}`));
+}
+
+/** Whether `peer` uses the shared folder of `self`. While that folder cannot be read, it is assumed to. */
+export function mayShareFolder(sharedFolder: string | null, self: string, peer: string): boolean {
+  return sharedFolder !== null && (hasNodePart(sharedFolder, peer) || !hasNodePart(sharedFolder, self));
 }

@@ -92,7 +92,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
   }
 
   /** Returns which of the blobs are needed by accounts whose logs the repository may lack. */
-  async findNeeds(some: readonly string[]): Promise<LocalOnlyBlobNeeds> {
+  async findNeeds(some: readonly string[], isPaused = this.deps.isPaused?.()): Promise<LocalOnlyBlobNeeds> {
     const { blobRules, log, leases, blobs } = this.deps;
     const { policy } = blobRules;
     // The log of an account that is no longer local-only may be stale on this node, unless this is its home.
@@ -100,7 +100,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       policy.isLocalHere(account) || (policy.ruleOf(account) !== undefined && leases.current(account) !== undefined);
     // During a pause, the repository does not learn of any account's imports.
     const isHeldBack = (account: string) =>
-      this.deps.isPaused?.() && leases.current(account) !== undefined && policy.mayPlace(account, policy.self);
+      isPaused && leases.current(account) !== undefined && policy.mayPlace(account, policy.self);
     const needs: LocalOnlyBlobNeeds = { awaited: [], held: [] };
     for (const blob of new Set(some)) {
       const accounts = [...(await log.needs.of(blob)).neededBy];
@@ -113,12 +113,13 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
 
   /** Like `findNeeds`, for blobs that holders outside the institution may delete next. Their copies stop counting first. */
   async prepareDeletion(some: readonly string[]): Promise<LocalOnlyBlobNeeds> {
-    const needs = await this.findNeeds(some);
+    // The files that are awaited only because of a pause keep their outside copies.
+    const needs = await this.findNeeds(some, false);
     const { policy } = this.deps.blobRules;
     const own = policy.institutionOfPeer(policy.self);
     const tracked = await this.deps.ledger.find([...needs.awaited, ...needs.held]);
     await this.keepOnly(tracked, (_blob, institution) => institution === own);
-    return needs;
+    return this.deps.isPaused?.() ? this.findNeeds(some) : needs;
   }
 
   private add(blobs: Iterable<string>): void {

@@ -263,7 +263,9 @@ export class ReplicationDurabilityTracker implements LifecycleService {
     if (getConfirmedFailureDomains(tracked, domainOf).size < this.options.copies) return false;
     if (!this.deps.placement?.hasLocalOnly) return true;
     // Copies in the shared folder are links to one file, and are lost with the machine that serves it.
-    return tracked.confirmations.some(({ peer }) => domainOf(peer) !== undefined && !this.deps.sharesFolder?.(peer));
+    const inside = createInstitutionFailureDomainLookup(this.deps.holders);
+    const isLink = (peer: string) => inside(peer) !== undefined && this.deps.sharesFolder?.(peer);
+    return tracked.confirmations.some(({ peer }) => domainOf(peer) !== undefined && !isLink(peer));
   }
 
   /**
