@@ -39,7 +39,7 @@ function withholdLinks<T>(value: T): T {
       return /^(?:https?|ftp):/i.test(text) ? toWithheldLink(text) : WITHHELD_LINK_MARK;
     const withhold = (link: string) => (hasCredential(link) ? toWithheldLink(link.trim()) : link);
     if (!text.includes('://')) return text;
-    // The widest reading comes first, because a narrower one could leave the end of a link behind.
+    // Apply the longest pattern first, because a shorter match could leave the link's token in the text.
     return text.replace(LINK_LINE, withhold).replace(QUOTED_LINK, withhold).replace(LINK, withhold);
   });
 }

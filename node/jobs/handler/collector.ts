@@ -311,7 +311,7 @@ export class JobRunResultCollector {
   ): Promise<DiskFullCulpritJob | undefined> {
     if (stopped !== undefined && stopped.by !== 'room') return undefined;
     if (stopped === undefined && !hasDiskFullMessage(readJobLogTail(stderr))) {
-      // A tool can say it in other words, or elsewhere. That is enough to run it again, but not to accuse it.
+      // Not every tool reports a full disk on stderr. Such a run is retried, but never counted as the cause.
       const isVictim =
         this.filledAt >= givenAt || (await isFilledByAnother(await this.deps.freeBytes(spec.folder), spec));
       return isVictim ? 'another' : undefined;

@@ -18,7 +18,7 @@ const TOKEN_LIKE_VALUE = /[\w%+/-]{16}/;
 /** A dataset's name is never longer, and the patterns above are not linear. */
 const QUERY_CHARS_MAX = 1024;
 
-/** Who chose a name. A suspicion is enough to cut one that the node derived, because the user has not seen it. */
+/** Whether the user gave a dataset name, or the node derived it from a URL. Derived names are filtered more strictly. */
 export type NameOrigin = 'given' | 'derived';
 
 /** Cuts a password and a query that may hold a token from a name. One that only selects data, as `?id=1` does, stays. */

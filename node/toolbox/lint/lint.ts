@@ -161,7 +161,7 @@ function attempt(findings: LintFindingCollector, file: string, work: () => unkno
   }
 }
 
-/** Adds a loader warning about an ignored feature, unless its line already has a finding. */
+/** Adds a loader warning. One that does not change results is omitted if its line already has a finding. */
 function addNote(
   findings: LintFindingCollector,
   { file, line, message, mend, changesResults }: ToolWrapperWarning,
