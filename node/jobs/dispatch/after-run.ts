@@ -15,7 +15,7 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { DiskSpaceReservations, getFreeDiskBytes, isOutOfSpaceError } from '../disk-space.js';
 import { readRunLogs } from '../handler/run-log.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
-import { createIdempotentBlobWriter } from '../outputs/output-blob-writer.js';
+import { createIdempotentBlobWriter, type OutputBlobWriter } from '../outputs/output-blob-writer.js';
 import type { RecentJobDurationStats } from '../queue/estimate.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
@@ -138,7 +138,12 @@ export class JobRunCompletionHandler {
         hasEnded = true;
         // A short run can end before its start is seen.
         if (result.state === 'ok') this.batchFolders.noteStart(item, spec);
-        this.retryWhileHeld('finishing a job', item, () => this.finish(item, ready, result));
+        // All tries share the writer, which remembers the outputs that it has already moved into the store.
+        let blobs: OutputBlobWriter | undefined;
+        this.retryWhileHeld('finishing a job', item, () => {
+          blobs ??= createIdempotentBlobWriter(this.deps.blobs, spec);
+          return this.finish(item, ready, result, blobs);
+        });
       },
       lost: (reason) => {
         if (!isCurrent()) return;
@@ -259,11 +264,15 @@ export class JobRunCompletionHandler {
     if (delayMs > 0) this.starter.pump();
   }
 
-  private async finish(item: TrackedJob, ready: PreparedJobRunWithEpoch, result: JobRunResult): Promise<void> {
+  private async finish(
+    item: TrackedJob,
+    ready: PreparedJobRunWithEpoch,
+    result: JobRunResult,
+    blobs: OutputBlobWriter,
+  ): Promise<void> {
     this.events.moved(item, 'ending', 'saving the outputs');
     const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
     if (problem !== undefined) return this.handleLostRun(item, ready, problem);
-    const blobs = createIdempotentBlobWriter(this.deps.blobs, ready.spec);
     const again = await this.resubmission(item, result);
     if (result.state === 'ok' && item.lane !== 'batch')
       this.deps.runTimes.record(item.tool, result.endedAt - result.startedAt);
