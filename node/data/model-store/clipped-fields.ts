@@ -4,8 +4,7 @@ import { ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limi
 import { IMPORT_NOTE_START } from '../datasets/item-info.js';
 import { clipText, clipTextToBytes, getJsonByteLength } from '../datasets/outcome-size.js';
 
-/** For the note, and for the roles that an imported item gets later. */
-const RESERVED_BYTES = 1024;
+const NOTE_BYTES_MAX = 1024;
 
 export class ClippedFields {
   private readonly names = new Set<string>();
@@ -23,9 +22,11 @@ export class ClippedFields {
     return clipText(text, charsMax);
   }
 
-  /** Cuts a text to the space that `payload` leaves in its log entry. */
+  /** Cuts the text of a field to the space that `payload`, with its roles, leaves in its log entry. */
   fitBeside(name: string, text: string, payload: JsonObject): string {
-    const room = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - getJsonByteLength(payload) - RESERVED_BYTES;
+    const isFitting = getJsonByteLength({ ...payload, [name]: text }) <= ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX;
+    if (isFitting && !this.hasAny) return text;
+    const room = ACCOUNT_LOG_ENTRY_PAYLOAD_BYTES_MAX - getJsonByteLength(payload) - NOTE_BYTES_MAX;
     return this.text(name, text, clipTextToBytes(text, Math.max(0, room)).length);
   }
 

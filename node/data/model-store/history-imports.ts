@@ -39,7 +39,8 @@ export class HistoryImports {
       makes: { kind: 'history', id },
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
-        for (const draft of generateHistoryImport(store, { ...options, history: id, now, nextId: () => ids.next() })) {
+        const target = { ...options, history: id, now, access, nextId: () => ids.next() };
+        for (const draft of generateHistoryImport(store, target)) {
           yield draft && applyArchiveAccess(draft, access);
         }
         yield* buildHistoryImportJobDrafts(job, id, now, options.node);
@@ -63,8 +64,9 @@ export class HistoryImports {
     let imported: ImportedHistoryItemLogEntries | undefined;
     await log.append(account, (before) => {
       requireMutable(requireOwnHistory(before, history));
-      imported = buildItemImportDrafts(store, { ...target, firstHid: before.nextHid(history) });
-      return imported.drafts.map((draft) => applyArchiveAccess(draft, requireOwnHistory(before, history).newAccess));
+      const access = requireOwnHistory(before, history).newAccess;
+      imported = buildItemImportDrafts(store, { ...target, access, firstHid: before.nextHid(history) });
+      return imported.drafts.map((draft) => applyArchiveAccess(draft, access));
     });
     return imported ?? { datasets: [], collections: [] };
   }

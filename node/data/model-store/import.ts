@@ -13,6 +13,7 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { getUrlIfSafeToStore } from '../datasets/origin-uri.js';
 import { hasOutdatedMetadata } from '../datasets/outdated-metadata.js';
 import { parseTimestampToMs } from '../histories/query.js';
+import { applyArchiveAccess } from '../sharing/derivation.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
 import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } from './attributes.js';
 import { ClippedFields, dropLargestValues } from './clipped-fields.js';
@@ -41,6 +42,8 @@ export interface ModelStoreImportTarget {
   node: string;
   nextId(): string;
   discarded?: DiscardedDataPolicy | undefined;
+  /** The default roles that the caller adds to the entries, which must leave room for them. */
+  access?: readonly string[] | undefined;
   /** The hid for the first imported item. If omitted, items keep their hids from the archive. */
   firstHid?: number;
   /** Preassigned ids for jobs and collections, by archive key. Other records get new ids. */
@@ -79,7 +82,8 @@ export function* generateHistoryImport(
   const ofCollections = new ClippedFields();
   for (const one of store.collections) labelsOf(one, ofCollections);
   if (ofCollections.hasAny) clipped.add('names or tags of collections');
-  const noted = clipped.withNote('annotation', clipped.fitBeside('annotation', annotation ?? '', payload), 65_535);
+  const others = applyArchiveAccess({ type: 'history.created', payload }, target.access).payload;
+  const noted = clipped.withNote('annotation', clipped.fitBeside('annotation', annotation ?? '', others), 65_535);
   if (noted) payload.annotation = noted;
   yield { type: 'history.created', payload };
   yield* lazyItemDrafts(store, target);
@@ -190,23 +194,23 @@ export function buildDatasetImportDrafts(
   one: ModelStoreDataset,
   { files, folders }: ImportedArchiveFiles,
   { id, hid }: { id: string; hid: number },
-  target: Pick<ModelStoreImportTarget, 'history' | 'now' | 'discarded'>,
+  target: Pick<ModelStoreImportTarget, 'history' | 'now' | 'discarded' | 'access'>,
   producer?: { job: string; output?: string },
 ): DraftLogEntry[] {
   const clipped = new ClippedFields();
   const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders, clipped);
   const payload = buildImportedDatasetPayload(one, held, { id, hid, into: target }, clipped);
+  if (target.discarded === 'forbid' && payload.content.state === 'discarded') payload.deleted = true;
+  const info = clipped.text('Info', one.info ?? '', 4096);
   if (payload.annotation) {
     const [created] = splitLongFileLists([
       createDraftEntry('dataset.created', { ...payload, ...producer, annotation: '' }),
     ]);
-    payload.annotation = clipped.fitBeside('annotation', payload.annotation, created?.payload ?? {});
+    const others = created ? applyArchiveAccess(created, target.access).payload : {};
+    payload.annotation = clipped.fitBeside('annotation', payload.annotation, others);
   }
-  payload.content.info = clipped.withNote('Info', one.info, 4096);
-  const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
-  const drafts = splitLongFileLists([
-    createDraftEntry('dataset.created', { ...payload, ...producer, ...(isLost ? { deleted: true } : {}) }),
-  ]);
+  payload.content.info = clipped.withNote('Info', info, 4096);
+  const drafts = splitLongFileLists([createDraftEntry('dataset.created', { ...payload, ...producer })]);
   // Purge a deleted dataset that has no file: it keeps its hid, but there is nothing to restore.
   return one.deleted && payload.content?.state === 'discarded'
     ? [...drafts, createDraftEntry('dataset.purged', { id })]

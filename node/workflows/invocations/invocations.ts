@@ -109,11 +109,12 @@ export class Invocations {
     let imported: string[] = [];
     const { view } = await log.append(account, (before) => {
       const target = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
-      const planned = buildInvocationImportDrafts(store, { ...options, ...target }, (definition) =>
+      const access = before.get('history', history)?.newAccess;
+      const planned = buildInvocationImportDrafts(store, { ...options, ...target, access }, (definition) =>
         keep(before, definition),
       );
       imported = planned.invocations;
-      return planned.drafts.map((draft) => applyArchiveAccess(draft, before.get('history', history)?.newAccess));
+      return planned.drafts.map((draft) => applyArchiveAccess(draft, access));
     });
     return imported.flatMap((id) => view.get('invocation', id) ?? []);
   }

@@ -108,6 +108,15 @@ it('an import keeps the metadata that fits, and names what does not', async () =
   expect(imported?.outcome?.message).toBe('Too large to import in full: parameters.');
 });
 
+it('an import keeps an annotation whole that only just fits', async () => {
+  const annotation = 'a'.repeat(65_000);
+  const datasets = [{ encoded_id: 'a', hid: 1, name: 'a', extension: 'txt', annotation }];
+  const store_dict = { history: { name: 'Tight', annotation }, datasets };
+  const { body } = await ben.post('/api/histories/from_store', { store_dict });
+  expect(body).toMatchObject({ annotation });
+  expect((await ben.get(`/api/histories/${body.id}/contents?details=all`)).body).toMatchObject([{ annotation }]);
+});
+
 it('an import cuts long annotations and names, and a dataset keeps its Info beside a cut job', async () => {
   const annotation = '漢'.repeat(22_000);
   const store_dict = {
