@@ -6,9 +6,8 @@ import type { NodeStatusReport } from './node-status.js';
 export function formatLocalOnlyData({ localOnly }: NodeStatusReport['copies']): string[] {
   if (localOnly === undefined) return [];
   const { objects, bytes, accounts, reason } = localOnly;
-  const amount = `${pluralise(objects, 'file')}, ${formatBytes(bytes)}`;
-  const logs = accounts > 0 ? `; ${pluralise(accounts, 'account')}` : '';
-  return [`Local-only: ${amount}${logs}. This data has fewer copies, because ${reason}.`];
+  const amount = `${pluralise(objects, 'file')}, ${formatBytes(bytes)}; ${pluralise(accounts, 'account')}`;
+  return [`Local-only: ${amount}. This data has fewer copies, because ${reason}.`];
 }
 
 export function formatUnfetchedChanges({ unfetched = [] }: Pick<NodeStatusReport, 'unfetched'>): string[] {
