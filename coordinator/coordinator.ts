@@ -154,7 +154,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
   await upgradeDataFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
   const storeFolder = folder.file('store');
-  const opened = await stores.open(storeFolder);
+  const opened = await stores.open(storeFolder, clock);
   const lifecycle = new ServiceLifecycleManager({ log });
   lifecycle.add('store', { stop: () => opened.close() });
 

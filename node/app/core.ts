@@ -276,7 +276,7 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
   const places = { dataFolder: folder.path, sharedFolder: options['storage.sharedFolder'], peerId: key.peerId };
   const blobFolder = await prepareBlobFolder({ log: logger, random, clock }, places);
   const sharedFolder = blobFolder === folder.file('blobs') ? null : places.sharedFolder;
-  const opened = await stores.open(storeFolder);
+  const opened = await stores.open(storeFolder, clock);
   lifecycle.add('store', { stop: () => opened.close() });
   monitor?.watchStore(opened, storeFolder);
   const lineage = lifecycle.add('lineage', await DataFolderStartHistory.open(opened, clock, randomHex(random, 16)));

@@ -16,7 +16,7 @@ export async function openSharedStore(folder: string, deps: Partial<KeyValueStor
 
 export const sharedStoreFactory: KeyValueStoreFactory = {
   refuseDamaged: assertStoreIntact,
-  open: (folder) => openSharedStore(folder),
+  open: (folder, clock) => openSharedStore(folder, { clock }),
 };
 
 /** Opens a shared store for reading, on the thread that was started by its `share`. */

@@ -11,11 +11,12 @@
  */
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { yieldToEventLoop } from '../clock.js';
+import { type Clock, yieldToEventLoop } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
 import { DatabaseBatchMarkerGenerator, isBatchInWriteAheadLog, LAST_WRITE_BATCH_MARKER_KEY } from './batch-mark.js';
+import { collectCommitGroup } from './commit-group.js';
 import {
   compactTables,
   hasKeysInLevelDbMetadataFiles,
@@ -112,6 +113,8 @@ export interface KeyValueStoreDeps {
   openDb: (folder: string) => Promise<LevelDatabase>;
   /** Probes the disk, and throws if it is not writable. */
   tryDisk: (folder: string) => Promise<void>;
+  /** Given by servers, whose commits from consecutive turns then share a batch (commit-group.ts). */
+  clock?: Pick<Clock, 'monotonic'> | undefined;
 }
 
 export async function openStore(folder: string, deps: Partial<KeyValueStoreDeps> = {}): Promise<KeyValueStore> {
@@ -122,18 +125,18 @@ export async function openStore(folder: string, deps: Partial<KeyValueStoreDeps>
   const db = await openDb(folder);
   // Another process may have closed the store and written a new checksum file in the meantime.
   removeLevelDbChecksumFile(folder);
-  return new LevelStore(folder, { openDb, tryDisk: deps.tryDisk ?? tryDisk }, db);
+  return new LevelStore(folder, { openDb, tryDisk: deps.tryDisk ?? tryDisk, clock: deps.clock }, db);
 }
 
 /** Checks and opens stores. A program can be given another implementation. */
 export interface KeyValueStoreFactory {
   refuseDamaged(folder: string, options?: LevelDbIntegrityCheckOptions): void;
-  open(folder: string): Promise<KeyValueStore>;
+  open(folder: string, clock?: Clock): Promise<KeyValueStore>;
 }
 
 export const levelStoreFactory: KeyValueStoreFactory = {
   refuseDamaged: assertStoreIntact,
-  open: (folder) => openStore(folder),
+  open: (folder, clock) => openStore(folder, { clock }),
 };
 
 export class LevelStore implements KeyValueStore {
@@ -296,6 +299,7 @@ export class LevelStore implements KeyValueStore {
 
   private async flush(): Promise<void> {
     while (this.waiting.length > 0) {
+      if (this.deps.clock) await collectCommitGroup(this.deps.clock, () => this.waiting.length);
       const group = this.waiting;
       this.waiting = [];
       this.batches.tell({ is: 'begun' });

@@ -1,7 +1,9 @@
 import { mkdirSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { describeError } from '../../../../protocol/runtime/errors.js';
+import { COMMIT_GROUP_LIMITS } from '../../../../protocol/runtime/store/commit-group.js';
 import {
   type KeyValueStore,
   type KeyValueStoreDeps,
@@ -9,6 +11,7 @@ import {
   openLevel,
   openStore,
 } from '../../../../protocol/runtime/store/store.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore, MemoryStoreRows } from '../../../support/memory-store.js';
 import { scratchFolder } from '../../../support/processes.js';
 
@@ -323,5 +326,26 @@ describe('the store after a failed sync', () => {
     await store.commit(put('3'));
     expect(await all(store, 'a')).toEqual(['1', '3']);
     await store.close();
+  });
+});
+
+describe('the store of a server', () => {
+  it.each([
+    ['writes the commits of consecutive turns as one batch', 0, 10],
+    ['ends a batch at its time limit', COMMIT_GROUP_LIMITS.ms / 3 + 1, 4],
+  ])('%s', async (_, turnMs, firstSize) => {
+    const clock = new ManualClock();
+    const store = await openStore(fresh(), { clock });
+    const sizes: number[] = [];
+    store.onBatch?.((event) => event.is === 'ended' && sizes.push(event.commits));
+    const saved: Promise<void>[] = [];
+    for (let number = 0; number < 10; number++) {
+      const nextTurn = yieldToEventLoop();
+      clock.advance(turnMs);
+      saved.push(store.commit([{ ns: 'a', key: `${number}`, value: 'v' }]));
+      await nextTurn;
+    }
+    await Promise.all([store.close(), ...saved]);
+    expect(sizes[0]).toBe(firstSize);
   });
 });
