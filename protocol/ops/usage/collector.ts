@@ -7,6 +7,7 @@ import { createHmac } from 'node:crypto';
 import { type Clock, sleep } from '../../runtime/clock.js';
 import { isDomainError } from '../../runtime/errors.js';
 import type { Logger } from '../../runtime/logging/logger.js';
+import { LruCache } from '../../runtime/lru-cache.js';
 import { type Random, randomHex } from '../../runtime/random.js';
 import type { KeyValueStore } from '../../runtime/store/store.js';
 import { UsageCollectorCheckpoints } from './checkpoints.js';
@@ -64,6 +65,8 @@ export interface UsageStatisticsCollectorDeps extends Pick<AccountLogToUsageRows
 
 export class UsageStatisticsCollector {
   private readonly changed = new Set<string>();
+  /** An account that this node only holds for others has no rows here, and stays so while its writer is the same. */
+  private readonly lastWriters = new LruCache<string, { writer: string; isOnlyHeld: boolean }>(CHANGED_MAX);
   /** Cursor of the full scan: the last account id scanned. Undefined if no scan is in progress. */
   private scanned: string | undefined = '';
   private isLoaded = false;
@@ -75,8 +78,12 @@ export class UsageStatisticsCollector {
     private readonly options: { keepDays: number | null },
   ) {}
 
-  /** Marks an account as changed. This is the only usage work on the log's write path. */
-  touch(account: string): void {
+  /** Marks an account as changed by `writer`. This is the only usage work on the log's write path. */
+  touch(account: string, writer?: string): void {
+    const last = this.lastWriters.get(account);
+    if (writer === undefined) this.lastWriters.delete(account);
+    else if (last?.writer !== writer) this.lastWriters.set(account, { writer, isOnlyHeld: false });
+    else if (last.isOnlyHeld) return;
     if (this.changed.size < CHANGED_MAX) this.changed.add(account);
     else if (!this.changed.has(account)) this.scanned = '';
   }
@@ -115,7 +122,9 @@ export class UsageStatisticsCollector {
         continue;
       }
       this.changed.delete(account);
+      const last = this.lastWriters.get(account);
       const slice = await this.sliceOf(account, notes, { key, generation });
+      if (last !== undefined) last.isOnlyHeld = 'isOnlyHeld' in slice;
       for (const change of slice.changes) if (change.day >= from || change.moved) rows.set(change.id, change);
       if (!slice.isDone) {
         // Requeue the account, so that one long log does not delay the others.

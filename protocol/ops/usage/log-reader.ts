@@ -58,18 +58,21 @@ interface Purge {
   isRepeated: boolean;
 }
 
-/** Reads the next entries of an account and returns the changed rows. `isDone` is true if no entries remain. */
+/**
+ * Reads the next entries of an account and returns the changed rows. `isDone` is true if no entries remain, and
+ * `isOnlyHeld` if this node wrote none of the account's segments.
+ */
 export async function readNextUsageRows(
   deps: AccountLogToUsageRowsDeps,
   account: string,
-): Promise<{ changes: UsageStatisticsRowUpsert[]; isDone: boolean }> {
+): Promise<{ changes: UsageStatisticsRowUpsert[]; isDone: boolean; isOnlyHeld?: true }> {
   const { log, notes, generation, self } = deps;
   const ends = await log.ends(account);
   let cursor = (await notes.find<Cursor>(generation, account)) ?? { read: {}, waiting: [], isPurged: false };
   const unread = () => ends.filter(([segment, seq]) => seq > (cursor.read[segment] ?? 0));
   if (unread().length === 0) return { changes: [], isDone: true };
   const writers = self === undefined ? undefined : await log.writersAt(self, account);
-  if (writers?.size === 0) return { changes: [], isDone: true };
+  if (writers?.size === 0) return { changes: [], isDone: true, isOnlyHeld: true };
   await log.refold(account);
   // The whole log of a purged account is read once more, and its rows are written without the pseudonym.
   if (!cursor.isPurged && (await log.record(account, 'account', account))?.record.purged) {

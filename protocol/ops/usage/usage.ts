@@ -38,6 +38,8 @@ import type { UsageQueryResultTable, UsageReportDescription, UsageReportRunner }
 import { StoredAccountLogReader } from './stored-log.js';
 
 export const USAGE_STATS_COLLECT_DELAY_MS = 5000;
+/** Further changes postpone a collection up to this time, because each account costs several reads in each one. */
+export const USAGE_STATS_COLLECT_DELAY_MS_MAX = 20_000;
 export const USAGE_STATS_FILE_MERGE_DELAY_MS = 600_000;
 /** How long a query waits for new log entries to be read. */
 const FRESH_WITHIN_MS = 5000;
@@ -100,6 +102,9 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
   private readonly reports = new Semaphore(1, { max: REPORTS_WAITING_MAX, full: () => usageStatisticsErrors('busy') });
   private unsubscribe: Cancel | undefined;
   private isFilling = false;
+  /** When the first and the last of the changes that wait for the next collection were noticed. */
+  private changedSince: number | undefined;
+  private changedAt = Number.NEGATIVE_INFINITY;
   private stopping: Promise<void> | undefined;
 
   constructor(
@@ -178,8 +183,10 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
 
   private begin(): void {
     if (this.unsubscribe !== undefined || this.stopping !== undefined) return;
-    this.unsubscribe = this.deps.log().onApplied(({ account }) => {
-      this.collector.touch(account);
+    this.unsubscribe = this.deps.log().onApplied((applied) => {
+      // The coordinator counts all accounts, and would have to decode the entries.
+      this.collector.touch(applied.account, this.deps.self === undefined ? undefined : applied.entries[0]?.writer);
+      this.changedAt = this.deps.clock.monotonic();
       this.changes.wake();
     });
     const loop = { clock: this.deps.clock, retryMs: (failures: number) => getExponentialDelayMs(failures - 1, RETRY) };
@@ -199,8 +206,12 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
 
   private async collectWhenChanged(signal: AbortSignal): Promise<NextPass> {
     if (this.collector.isIdle) return 'idle';
-    await sleep(this.deps.clock, USAGE_STATS_COLLECT_DELAY_MS, signal);
-    if (!this.collector.isIdle) await this.collect(signal);
+    const { clock } = this.deps;
+    this.changedSince ??= clock.monotonic();
+    const quietAt = Math.max(this.changedSince, this.changedAt) + USAGE_STATS_COLLECT_DELAY_MS;
+    const waitMs = Math.min(quietAt, this.changedSince + USAGE_STATS_COLLECT_DELAY_MS_MAX) - clock.monotonic();
+    if (waitMs > 0) await sleep(clock, Math.ceil(waitMs), signal);
+    else await this.collect(signal);
     return 'again';
   }
 
@@ -221,6 +232,7 @@ export class UsageStatisticsService implements LifecycleService, UsageReportRunn
    * are waiting to be merged.
    */
   private async collect(signal: AbortSignal): Promise<boolean> {
+    this.changedSince = undefined;
     while (this.files.batches.length < BATCHES_MAX) {
       try {
         await this.steps.enter(signal);

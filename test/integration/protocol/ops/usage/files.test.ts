@@ -1,7 +1,7 @@
 /** Tests the `usage/` folder across crashes, restores and the passing of time. */
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { ACCOUNT_LOG_DB_NAMESPACES, getAccountLogEntryDbKey } from '../../../../../protocol/log/namespaces.js';
 import type { DuckDbRunner } from '../../../../../protocol/ops/usage/engine.js';
 import { executeDuckDbRequest } from '../../../../../protocol/ops/usage/engine-work.js';
@@ -9,9 +9,15 @@ import { listUsageBatches } from '../../../../../protocol/ops/usage/layout.js';
 import {
   getUsageMergeDelayMs,
   USAGE_STATS_COLLECT_DELAY_MS,
+  USAGE_STATS_COLLECT_DELAY_MS_MAX,
   USAGE_STATS_FILE_MERGE_DELAY_MS,
 } from '../../../../../protocol/ops/usage/usage.js';
-import { openTestLog, removeTestLogs, toHexEntityId } from '../../../../fixtures/protocol/log/fixture.js';
+import {
+  copyAccountLog,
+  openTestLog,
+  removeTestLogs,
+  toHexEntityId,
+} from '../../../../fixtures/protocol/log/fixture.js';
 import {
   appendTestEntries,
   createUsageFixture,
@@ -64,6 +70,37 @@ describe('the files of the usage tables', () => {
     await usage.stop();
     expect(clock.timersLeft).toBe(0);
     expect(await queryUsageRows(files, COUNT)).toEqual([[2, 2, 2]]);
+  });
+
+  it('get new rows although the changes never pause', async () => {
+    const node = await openTestLog();
+    const { usage, clock, files } = createUsageFixture(node, {}, { isEager: true });
+    await usage.start();
+    for (let second = 0; second < USAGE_STATS_COLLECT_DELAY_MS_MAX / 1000; second++) {
+      await appendTestEntries(node, jobOn(0, second));
+      await eventually('it waits', () => clock.timersLeft > 0);
+      expect(existsSync(files)).toBe(false);
+      clock.advance(1000);
+    }
+    await eventually('there is a batch', async () => (await listUsageBatches(files)).length > 0);
+  });
+
+  it('cost a holder no further reads of an account, until it writes to that account itself', async () => {
+    const [home, holder] = [await openTestLog({ node: 'node-a' }), await openTestLog({ node: 'node-b' })];
+    const { usage, rows } = createUsageFixture(holder, { self: 'node-b' });
+    await usage.refresh();
+    const vector = vi.spyOn(holder.log, 'vector');
+    const reads: number[] = [];
+    for (const number of [0, 1]) {
+      await appendTestEntries(home, jobOn(0, number));
+      await copyAccountLog(home.log, holder.log);
+      vector.mockClear();
+      await usage.refresh();
+      reads.push(vector.mock.calls.length);
+    }
+    expect(reads).toEqual([1, 0]);
+    await appendTestEntries(holder, jobOn(0, 2));
+    expect(await rows(COUNT)).toEqual([[1, 1, 1]]);
   });
 
   it('are merged when batches are old, many or large, and less often during a backfill', () => {
