@@ -6,6 +6,7 @@ import { canBatchBlobFetch } from '../../protocol/blobs/fetch-many.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { LinkSpeeds } from '../../protocol/blobs/link-speeds.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
+import { IdlePushStreams } from '../../protocol/blobs/push-streams.js';
 import { dataPlacementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { AccountLogExchangeClient, type AccountLogSendResult } from '../../protocol/log/exchange-client.js';
@@ -79,6 +80,7 @@ export class ReplicationTransport
   private readonly counted = new WeakSet<BlobRef>();
   private readonly exchange: AccountLogExchangeClient;
   private readonly fetcher: BlobFetcher;
+  private readonly idleStreams: IdlePushStreams;
 
   constructor(
     private readonly deps: {
@@ -105,6 +107,7 @@ export class ReplicationTransport
     },
   ) {
     this.exchange = new AccountLogExchangeClient({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
+    this.idleStreams = new IdlePushStreams(deps.clock);
     this.speeds = new LinkSpeeds(deps.clock);
     this.fetcher = new BlobFetcher({
       speeds: this.speeds,
@@ -123,6 +126,7 @@ export class ReplicationTransport
   }
 
   async stop(): Promise<void> {
+    this.idleStreams.stop();
     await this.fetcher.stop();
   }
 
@@ -289,7 +293,7 @@ export class ReplicationTransport
     }
     if (ids.length === 0) return result;
     await pushBlobs(
-      { ...this.deps, pace, speeds: this.speeds },
+      { ...this.deps, pace, speeds: this.speeds, idleStreams: this.idleStreams },
       {
         peer,
         ids,

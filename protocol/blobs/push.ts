@@ -42,6 +42,7 @@ import { IdleTimeoutStream } from './guarded-stream.js';
 import type { LinkSpeeds } from './link-speeds.js';
 import { chunkCount, chunkLength, getBlobManifestByteLength, isValidChunk, manifestToBytes } from './manifest.js';
 import { type BandwidthThrottle, PacedTransfer } from './pace.js';
+import { endPushStream, type IdlePushStreams, type PushStream } from './push-streams.js';
 import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
 export interface BlobPushDeps {
@@ -53,6 +54,8 @@ export interface BlobPushDeps {
   log: Logger;
   pace?: BandwidthThrottle | undefined;
   speeds?: Pick<LinkSpeeds, 'record'> | undefined;
+  /** If undefined, each push opens a stream of its own. */
+  idleStreams?: IdlePushStreams | undefined;
 }
 
 export type BlobPushOutcome =
@@ -74,21 +77,20 @@ export interface PushBlobsArguments {
  */
 export async function pushBlobs(deps: BlobPushDeps, request: PushBlobsArguments, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
-  const openPush = async (first: readonly BlobRef[]) => {
-    const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_TRANSFER_BYTES_MIN;
-    const stream = await runWithTimeout(deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
-      const lane = isLarge ? await deps.fastLane?.open(request.peer, 'sender', limit) : undefined;
-      return lane ?? deps.host.openStream(request.peer, LIBP2P_PROTOCOLS.blob, limit);
-    });
-    return new Push(deps, request, stream, signal);
-  };
+  let isSmall = true;
   try {
     for await (const batch of batches(deps.blobs, request)) {
       signal?.throwIfAborted();
-      push ??= await openPush(batch);
+      isSmall &&= batch.every(({ size }) => size <= SMALL_BLOB_BYTES_MAX) && !isWorthFastChannel(batch);
+      if (push === undefined) {
+        const kept = isSmall ? deps.idleStreams?.take(request.peer) : undefined;
+        push = new Push(deps, request, kept ?? (await openPushStream(deps, request.peer, batch, signal)), signal);
+      }
       await push.offer(batch);
     }
-    await push?.end();
+    if (push === undefined) return;
+    const isKept = isSmall && deps.idleStreams?.keep(request.peer, push.opened);
+    if (!isKept) await endPushStream(push.opened);
   } catch (error) {
     const cause = signal?.aborted ? signal.reason : error;
     push?.abort(asError(cause));
@@ -96,6 +98,25 @@ export async function pushBlobs(deps: BlobPushDeps, request: PushBlobsArguments,
   } finally {
     await push?.close();
   }
+}
+
+function isWorthFastChannel(batch: readonly BlobRef[]): boolean {
+  return batch.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_TRANSFER_BYTES_MIN;
+}
+
+async function openPushStream(
+  { host, fastLane, clock }: BlobPushDeps,
+  peer: string,
+  first: readonly BlobRef[],
+  signal: AbortSignal | undefined,
+): Promise<PushStream> {
+  const { deadlineMs } = LIBP2P_PROTOCOL_LIMITS.blob;
+  const inner = await runWithTimeout(clock, deadlineMs, signal, async (limit) => {
+    const lane = isWorthFastChannel(first) ? await fastLane?.open(peer, 'sender', limit) : undefined;
+    return lane ?? host.openStream(peer, LIBP2P_PROTOCOLS.blob, limit);
+  });
+  const stream = new IdleTimeoutStream(inner, clock, deadlineMs);
+  return { stream, reader: new FrameReader(stream), openedAt: clock.monotonic() };
 }
 
 /** Groups blobs into batches that fit one offer. The holder reserves space for a whole batch. */
@@ -146,11 +167,11 @@ class Push {
   constructor(
     private readonly deps: BlobPushDeps,
     private readonly request: PushBlobsArguments,
-    inner: P2pByteStream,
+    readonly opened: PushStream,
     private readonly signal: AbortSignal | undefined,
   ) {
-    this.stream = new IdleTimeoutStream(inner, deps.clock, LIBP2P_PROTOCOL_LIMITS.blob.deadlineMs);
-    this.reader = new FrameReader(this.stream);
+    this.stream = opened.stream;
+    this.reader = opened.reader;
     this.chunks = new VerifyingBlobChunkReader(deps.blobs);
     this.unwatch = abortStreamOnSignal(this.stream, signal);
   }
@@ -216,13 +237,6 @@ class Push {
       this.chunks.reusing(this.stream),
       batchIntoPackets,
     );
-  }
-
-  /** Closes the stream for writing and waits for the holder to close its side. */
-  async end(): Promise<void> {
-    await this.stream.closeWrite();
-    for await (const _ of this.reader.rest())
-      throw createBlobProtocolError('received data after the last confirmation');
   }
 
   abort(error: Error): void {

@@ -1,8 +1,9 @@
 import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { queryHeldBlobs } from '../../../../protocol/blobs/held.js';
 import { encodeBlobManifest } from '../../../../protocol/blobs/manifest.js';
+import { IdlePushStreams, PUSH_STREAM_REUSE_MS } from '../../../../protocol/blobs/push-streams.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { ITERATIONS_PER_EVENT_LOOP_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
@@ -55,6 +56,26 @@ describe('a push', () => {
       expect(Buffer.compare(bytes, generateTestBytes(sizes[index] as number))).toBe(0);
     }
     expect(net.network.errors).toEqual([]);
+  });
+
+  it('of small blobs reuses a stream, unless that has broken or expired, and is still checked for access', async () => {
+    const clock = new ManualClock(0);
+    home.idleStreams = new IdlePushStreams(clock);
+    const opened = vi.spyOn(home.host, 'openStream');
+    const push = async (size: number) => {
+      const [outcome] = await home.push('holder', [await storeAtHome(generateTestBytes(size))]);
+      return { held: outcome?.held, streams: opened.mock.calls.length };
+    };
+    expect(await push(1)).toEqual({ held: true, streams: 1 });
+    expect(await push(2)).toEqual({ held: true, streams: 1 });
+    expect(await push(MiB)).toEqual({ held: true, streams: 2 });
+    for (const stream of net.network.streams) stream.abort(new Error('the connection was lost'));
+    expect(await push(3)).toEqual({ held: true, streams: 3 });
+    holder.access.mayHold = () => denyBlobAccess('it is leaving');
+    expect(await push(4)).toEqual({ held: false, streams: 3 });
+    clock.advance(systemClock.monotonic() + PUSH_STREAM_REUSE_MS);
+    await net.network.quiet();
+    expect(await push(5)).toEqual({ held: false, streams: 4 });
   });
 
   it('calls the rate limiter before each small part, and fails when the limiter throws', async () => {
