@@ -206,7 +206,7 @@ export class NodePeerNetwork implements LifecycleService {
     this.background = new BackgroundTasks({ log });
     this.heads = new UnreportedAccountLogHeads({
       accountLog: deps.accountLog,
-      onWritten: () => this.registration.news(),
+      onWritten: (canWait) => this.registration.news(canWait),
     });
     const addressesOf = (peer: string) => this.peers.addressesOf(peer);
     const host = dialOnDemand(connected, () => this.peers.contacts, addressesOf);

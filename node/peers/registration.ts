@@ -40,6 +40,7 @@ import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { compareVersions, FIRST_RELEASE_VERSION } from '../../protocol/wire/versions.js';
+import { EarlyHeartbeats } from './early-heartbeats.js';
 import { findExpiry, findRevocation } from './exclusion.js';
 import { nodeRegistrationClientErrors } from './registration-errors.js';
 
@@ -113,8 +114,6 @@ function isCopiedFolderRejection(error: unknown): boolean {
   return isDomainError(error) && COPY_REFUSALS.has(error.code);
 }
 
-/** Delay before new writes are reported in an extra heartbeat. Short, so that a crash leaves few unreported. */
-const EARLY_HEARTBEAT_MS = 100;
 /** Delay before retrying a registration that the coordinator rejected. */
 const REFUSED_PAUSE_MS = 10_000;
 /** Number of consecutive refused connections between two checks of whether this node has been revoked. */
@@ -152,7 +151,7 @@ export class NodeRegistrationClient implements LifecycleService {
   private problem: DomainError | undefined;
   /** The exclusion from before a readmission. It lasts until the registration has told this node what has changed. */
   private formerExclusion: DomainError | undefined;
-  private scheduleHeartbeat: (() => void) | undefined;
+  private earlyHeartbeats: EarlyHeartbeats | undefined;
   private failures = 0;
   private refusals = 0;
   private lastFailure: string | undefined;
@@ -228,8 +227,8 @@ export class NodeRegistrationClient implements LifecycleService {
   }
 
   /** Schedules an early heartbeat to report new writes. Calls in the meantime share it. */
-  news(): void {
-    this.scheduleHeartbeat?.();
+  news(canWait = false): void {
+    this.earlyHeartbeats?.schedule(canWait);
   }
 
   /** Skips the backoff and any outdated dial, because the coordinator has connected or has new addresses. */
@@ -400,17 +399,12 @@ export class NodeRegistrationClient implements LifecycleService {
       channel.abort(new Error('the coordinator stopped sending heartbeats'));
       this.disconnect();
     };
-    let due: Cancel | undefined;
-    this.scheduleHeartbeat = () => {
-      due ??= clock.after(EARLY_HEARTBEAT_MS, () => {
-        due = undefined;
-        this.sendDigest(channel);
-      });
-    };
+    const early = new EarlyHeartbeats(clock, () => this.sendDigest(channel));
+    this.earlyHeartbeats = early;
     return [
       () => {
-        this.scheduleHeartbeat = undefined;
-        due?.();
+        this.earlyHeartbeats = undefined;
+        early.cancel();
       },
       clock.every(Math.min(digestIntervalMs, this.options.heartbeatMs), () => this.sendDigest(channel)),
       // One periodic check is cheaper than resetting a timer for every message.

@@ -5,8 +5,10 @@
 
 import { type ChangedAccountObjectRef, getChangedObjects } from '../../protocol/account/changed-objects.js';
 import { formatSegmentKey } from '../../protocol/account/entry.js';
+import { isJobProgress } from '../../protocol/account/job-progress.js';
 import {
   type AccountLogHead,
+  HEARTBEAT_ACCOUNT_LOG_HEADS_MAX,
   HEARTBEAT_CHANGED_USER_ITEMS_MAX,
   HEARTBEAT_CHANGES_PER_ACCOUNT_MAX,
 } from '../../protocol/calls/register.js';
@@ -30,7 +32,8 @@ export class UnreportedAccountLogHeads implements LifecycleService {
   constructor(
     private readonly deps: {
       accountLog: Pick<AccountLog, 'onApplied'>;
-      onWritten: () => void;
+      /** `canWait` is set if the coordinator need not learn of the change at once. */
+      onWritten: (canWait: boolean) => void;
     },
   ) {}
 
@@ -52,7 +55,10 @@ export class UnreportedAccountLogHeads implements LifecycleService {
           written.things.delete(written.things.keys().next().value as string);
       }
       if (this.changed.size > SEGMENTS_MAX) this.changed.delete(this.changed.keys().next().value as string);
-      this.deps.onWritten();
+      // Until a segment is announced, the repository assumes that a copy of the data folder may have written it.
+      const isNewSegment = entries[0]?.seq === 1;
+      const hasRoom = this.changed.size < HEARTBEAT_ACCOUNT_LOG_HEADS_MAX / 2;
+      this.deps.onWritten(isJobProgress(entries) && !isNewSegment && hasRoom);
     });
   }
 

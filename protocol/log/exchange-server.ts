@@ -16,10 +16,10 @@ import {
   checkSegmentOrigin,
   decodeEntryBatch,
   encodeEntryBatch,
-  journalPositionSchema,
   LISTED_ACCOUNT_LOGS_PAGE_MAX,
   type WireEntryBatch,
 } from './exchange-calls.js';
+import { FollowedJournals } from './followed-journals.js';
 import { getVectorUpTo } from './forks.js';
 import { collectShortBatches } from './short-runs.js';
 
@@ -30,7 +30,6 @@ import { collectShortBatches } from './short-runs.js';
 const ORIGIN_CHECK_CONCURRENCY = LIBP2P_PROTOCOL_LIMITS.directory.outboundStreamsMax;
 /** Entries processed per event loop turn. Verifying and applying them takes about 3 ms. */
 const ENTRIES_PER_TURN = 16;
-const NS_FOLLOWED = 'log.followed';
 
 export interface AccountLogExchangePermissions {
   /** Returns why the peer may not read the account's entries, or undefined if it may. */
@@ -69,12 +68,9 @@ export async function serveAccountLogProtocol(deps: {
   storeId: string;
   policy: AccountLogExchangePermissions;
 }): Promise<void> {
-  const { log, store, policy } = deps;
+  const { log, policy } = deps;
   const pushing = new KeyedMutex();
-  const readPosition = async (peer: string, writer: string): Promise<number> => {
-    const bytes = await store.get(NS_FOLLOWED, `${peer}/${writer}`);
-    return bytes === undefined ? 0 : journalPositionSchema.parse(JSON.parse(Buffer.from(bytes).toString('utf8')));
-  };
+  const followed = new FollowedJournals(deps);
   const receiveRuns = async (peer: string, runs: WireEntryBatch[], offered?: readonly string[]) => {
     const reason = policy.mayPush(peer, offered);
     if (reason !== undefined) throw accountLogExchangeErrors('not-allowed', { reason });
@@ -99,21 +95,19 @@ export async function serveAccountLogProtocol(deps: {
     // Serialise pushes per writer, because a push that the sender timed out and repeated may still be committing.
     defineRpcHandler(accountLogRpcCalls.push, ({ writer, after, through, runs, erased = 0 }, { peer }) =>
       pushing.take(`${peer}/${writer}`, async () => {
-        const stored = await readPosition(peer, writer);
+        const stored = await followed.position(peer, writer);
         // The sender assumes more entries than this holder has. Return the actual position, so that it resends from
         // there.
         if (after > stored) return { position: stored, storeId: deps.storeId };
         const problem = findPushProblem({ writer, after, through, runs, erased });
         if (problem !== undefined) throw accountLogExchangeErrors('incomplete', { writer, reason: problem });
         await receiveRuns(peer, runs);
-        if (through > stored) {
-          await store.commit([{ ns: NS_FOLLOWED, key: `${peer}/${writer}`, value: JSON.stringify(through) }]);
-        }
+        if (through > stored) await followed.advance(peer, writer, through);
         return { position: Math.max(stored, through), storeId: deps.storeId };
       }),
     ),
     defineRpcHandler(accountLogRpcCalls.position, async ({ writer }, { peer }) => ({
-      position: await readPosition(peer, writer),
+      position: await followed.position(peer, writer),
       storeId: deps.storeId,
     })),
     defineRpcHandler(accountLogRpcCalls.offer, async ({ runs }, { peer }) => {

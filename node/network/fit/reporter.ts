@@ -16,6 +16,7 @@ import type {
   AccountLogEntriesAppliedEvent,
   AccountLogWriteLeaseSource,
 } from '../../../protocol/log/account-log.js';
+import { PushAllowance } from '../../../protocol/log/push-allowance.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
@@ -51,7 +52,7 @@ export interface ToolCapabilityReporterDeps {
 const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
 /**
  * The window in which changes to available or needed tools and reference data are batched into one report to the
- * coordinator.
+ * coordinator. It grows to a second under a steady stream of jobs.
  */
 const BATCH_MS = 250;
 const RETRY_MS = 2000;
@@ -92,6 +93,7 @@ export class ToolCapabilityReporter implements LifecycleService {
       }),
     );
     const { clock } = this.deps;
+    const allowance = new PushAllowance();
     this.background.repeat('report tools and needs', {
       clock,
       wakeup: this.wakeup,
@@ -100,7 +102,9 @@ export class ToolCapabilityReporter implements LifecycleService {
         const errors: unknown[] = [];
         const isDone = await this.flush(signal, (error) => errors.push(error));
         throwIfUnexpected(errors);
-        await sleep(clock, isDone ? BATCH_MS : RETRY_MS, signal);
+        allowance.spend(clock.monotonic());
+        const batchMs = Math.max(BATCH_MS, Math.ceil(allowance.delayMs(clock.monotonic())));
+        await sleep(clock, isDone ? batchMs : RETRY_MS, signal);
         return isDone ? 'idle' : 'again';
       },
     });

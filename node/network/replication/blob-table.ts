@@ -13,6 +13,7 @@
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { BlobCountsByHolderSet, type HolderSetBlobTotals } from './holder-sets.js';
 
@@ -80,6 +81,8 @@ export class BlobHolderConfirmationsTable {
   private highest = 0;
   readonly sets = new BlobCountsByHolderSet(this.holders);
   private readonly numbering = new Map<string, Promise<number>>();
+  /** The rows that were last written. A new file's row is read about ten times until the file is safe. */
+  private readonly recentRows = new LruCache<BlobId, BlobHolderConfirmationsRow>(ROWS_PER_BATCH);
   private waiting: PendingChange[] = [];
   private flushing: Promise<void> | undefined;
   /**
@@ -168,8 +171,8 @@ export class BlobHolderConfirmationsTable {
     for (let first = 0; first < ids.length; first += ROWS_PER_BATCH) {
       await Promise.all(
         ids.slice(first, first + ROWS_PER_BATCH).map(async (blob) => {
-          const bytes = await this.store.get(NS_BLOBS, blob);
-          if (bytes !== undefined) rows.set(blob, blobShape.parse(parseStoredJson(bytes)));
+          const row = this.recentRows.get(blob) ?? (await this.readRow(blob));
+          if (row !== undefined) rows.set(blob, row);
         }),
       );
     }
@@ -204,6 +207,11 @@ export class BlobHolderConfirmationsTable {
       this.waiting.push({ blobs, edit, also, resolve, reject });
       this.flushing ??= this.flush();
     });
+  }
+
+  private async readRow(blob: BlobId): Promise<BlobHolderConfirmationsRow | undefined> {
+    const bytes = await this.store.get(NS_BLOBS, blob);
+    return bytes && blobShape.parse(parseStoredJson(bytes));
   }
 
   private async flush(): Promise<void> {
@@ -258,7 +266,10 @@ export class BlobHolderConfirmationsTable {
         totals.add(blob, next);
       }
     }
+    // Until the commit has succeeded, only the store knows which version of a row is valid.
+    for (const blob of after.keys()) this.recentRows.delete(blob);
     await this.store.commit([...ops, ...totals.ops()]);
+    for (const [blob, row] of after) if (row !== undefined) this.recentRows.set(blob, row);
     for (const set of totals.changed.values()) {
       if (set.blobs > 0 && set.isOldestGone) set.oldest = await this.oldest(set.name, set.oldest);
     }

@@ -11,6 +11,7 @@
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { ReadWriteLock } from '../../../protocol/runtime/shared-lock.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
@@ -120,6 +121,11 @@ export class ReplicationLedger implements LifecycleService {
       this.recordStoreId(peer, storeId);
     for await (const [writer, bytes] of store.iterate(NS_CURSOR))
       this.cursors.set(writer, z.number().parse(parseStoredJson(bytes)));
+  }
+
+  stop(): Promise<void> {
+    // A full disk must not fail the stop. Holders report their positions again after the next start.
+    return this.logTable.saveAdvances().catch((error: unknown) => throwIfUnexpected([error]));
   }
 
   /** Drops all blob confirmations, for example when a drained node returns. Must be called before `start`. */
@@ -309,7 +315,8 @@ export class ReplicationLedger implements LifecycleService {
     const known = this.logConfirmation(writer, peer);
     if (known?.position === position && known.storeId === storeId) return;
     await this.lapse(peer, storeId);
-    await this.logTable.saveJournal(writer, peer, { position, storeId, at: this.deps.clock.now() });
+    const { clock } = this.deps;
+    await this.logTable.saveJournal(writer, peer, { position, storeId, at: clock.now() }, clock.monotonic());
     this.recordStoreId(peer, storeId);
     this.listeners.tell({ blobs: [], log: true });
   }

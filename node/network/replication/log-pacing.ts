@@ -1,26 +1,22 @@
 /**
  * Decides when each log partner gets new entries. Under a steady stream of jobs, only the quickest partner of another
  * institution gets each entry immediately, which is all that a response waits for. The others get them in batches.
+ * The mere start of a job waits for the next push even to the quickest, unless a response waits for it.
  */
+
+import { PushAllowance } from '../../../protocol/log/push-allowance.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { PushAllowance } from './push-allowance.js';
 
 /** Weight of the latest push in a partner's average duration. */
 const SMOOTHING = 0.25;
-
-/** Whether a commit only records jobs and their new outputs. Any other may revoke access, and must not wait. */
-export function isJobProgress(entries: readonly { type: string }[]): boolean {
-  return (
-    entries.some(({ type }) => type.startsWith('job.')) &&
-    entries.every(({ type }) => /^(job|invocation)\.|^(dataset|collection)\.created$/.test(type))
-  );
-}
 
 export class LogPartnerPacer {
   private readonly allowance = new PushAllowance();
   private readonly wakeup: WakeupSignal;
   private isUrgent = false;
+  /** Whether all commits since the last push were starts of jobs. Undefined if there were none. */
+  private hasOnlyStarts: boolean | undefined;
   private averageMs: number | undefined;
   private pushingSince: number | undefined;
 
@@ -40,6 +36,18 @@ export class LogPartnerPacer {
     this.review();
   }
 
+  /** Notes a commit of job progress, which may wait for a batch. */
+  noteProgress(isStart: boolean): void {
+    if (!isStart) this.releaseStarts();
+    this.hasOnlyStarts ??= isStart;
+  }
+
+  releaseStarts(): void {
+    if (!this.hasOnlyStarts) return;
+    this.hasOnlyStarts = false;
+    this.review();
+  }
+
   /** Reconsiders the current delay, after another partner has responded or failed. */
   review(): void {
     this.wakeup.wake();
@@ -52,10 +60,11 @@ export class LogPartnerPacer {
       const delayMs = this.allowance.delayMs(now);
       if (delayMs === 0) break;
       const [quickest = this] = this.deps.secondHolders().sort((a, b) => a.expectedMs(now) - b.expectedMs(now));
-      if (quickest === this) break;
+      if (quickest === this && !this.hasOnlyStarts) break;
       await this.wakeup.wait(signal, Math.ceil(delayMs));
     }
     this.isUrgent = false;
+    this.hasOnlyStarts = undefined;
   }
 
   /** Counts and times a push. */

@@ -5,6 +5,7 @@
  * not apply.
  */
 
+import { isJobProgress, isLocalJobStart } from '../../../protocol/account/job-progress.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError, throwIfUnexpected } from '../../../protocol/runtime/errors.js';
@@ -31,7 +32,7 @@ import {
 } from './holders.js';
 import { AccountLogPushCache, buildLegacyAccountLogPush, buildNextAccountLogPush } from './journal-push.js';
 import type { ReplicationLedger } from './ledger.js';
-import { isJobProgress, LogPartnerPacer } from './log-pacing.js';
+import { LogPartnerPacer } from './log-pacing.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
 import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
@@ -128,7 +129,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         // Placement rules may exclude the quickest partner.
         const canWait = isJobProgress(entries) && !this.deps.separate?.has(account);
         for (const { journal, pacer } of this.workers.values()) {
-          if (!canWait) pacer.hurry();
+          if (canWait) pacer.noteProgress(isLocalJobStart(entries));
+          else pacer.hurry();
           journal.wake();
         }
       }),
@@ -221,6 +223,10 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   onProgress(listener: () => void): () => void {
     return this.progressed.add(listener);
+  }
+
+  releaseStarts(): void {
+    for (const { pacer } of this.workers.values()) pacer.releaseStarts();
   }
 
   /** Makes all partners' loops send pending entries immediately, for example when an account is sealed. */

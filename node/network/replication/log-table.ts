@@ -1,10 +1,11 @@
 /**
- * Stores which log entries each holder has confirmed, for the ledger. Changes reach memory only after their fsync. The
- * namespaces, as key → value:
+ * Stores which log entries each holder has confirmed, for the ledger. Changes reach memory only after their fsync,
+ * except as `saveJournal` describes. The namespaces, as key → value:
  * - `ledger.log`: writer/peer → JSON: position, storeId, at
  * - `ledger.foreign`: account/peer → JSON: storeId, digest, entries
  */
 import { z } from 'zod';
+import { PushAllowance } from '../../../protocol/log/push-allowance.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 
@@ -27,6 +28,8 @@ export class LogConfirmationsTable {
   private readonly logs = new Map<string, Map<string, AccountLogCopyConfirmation>>();
   /** The confirmations of segments written by other nodes, by holder and then by account. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
+  private readonly saves = new Map<string, PushAllowance>();
+  private readonly unsaved = new WeakSet<AccountLogCopyConfirmation>();
 
   constructor(private readonly store: KeyValueStore) {}
 
@@ -59,9 +62,32 @@ export class LogConfirmationsTable {
     return this.foreign.get(peer)?.get(account);
   }
 
-  async saveJournal(writer: string, peer: string, confirmation: AccountLogCopyConfirmation): Promise<void> {
-    await this.store.commit([{ ns: NS_LOG, key: `${writer}/${peer}`, value: JSON.stringify(confirmation) }]);
+  /**
+   * Under a steady stream of pushes, an advance is saved once a second. If a crash loses it, the entries count as at
+   * risk until the holder reports its position again. A step back is always saved.
+   */
+  async saveJournal(
+    writer: string,
+    peer: string,
+    confirmation: AccountLogCopyConfirmation,
+    now?: number,
+  ): Promise<void> {
+    const known = this.journalAt(writer, peer);
+    const isAdvance = known?.storeId === confirmation.storeId && known.position < confirmation.position;
+    const saves = this.saves.get(peer) ?? new PushAllowance();
+    this.saves.set(peer, saves);
+    if (isAdvance && now !== undefined && !saves.take(now)) this.unsaved.add(confirmation);
+    else await this.store.commit([createJournalPutOp(writer, peer, confirmation)]);
     getOrCreateMap(this.logs, writer).set(peer, confirmation);
+  }
+
+  saveAdvances(): Promise<void> {
+    const ops: KeyValueWriteOp[] = [];
+    for (const [writer, holders] of this.logs) {
+      for (const [peer, confirmation] of holders)
+        if (this.unsaved.has(confirmation)) ops.push(createJournalPutOp(writer, peer, confirmation));
+    }
+    return this.store.commit(ops);
   }
 
   async saveForeign(account: string, peer: string, confirmation: Foreign): Promise<void> {
@@ -105,6 +131,10 @@ export class LogConfirmationsTable {
     }
     return getQuorumValue(best, copies);
   }
+}
+
+function createJournalPutOp(writer: string, peer: string, confirmation: AccountLogCopyConfirmation): KeyValueWriteOp {
+  return { ns: NS_LOG, key: `${writer}/${peer}`, value: JSON.stringify(confirmation) };
 }
 
 /** Returns the highest log position or entry count that at least `copies` failure domains have confirmed. */

@@ -5,6 +5,7 @@
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
+import { PushAllowance } from '../../../protocol/log/push-allowance.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
@@ -15,7 +16,6 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
 import type { BlobTransferChannel, ReplicaHolder, TransferRateLimiter } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
-import { PushAllowance } from './push-allowance.js';
 import { type BlobPushBatchSizeLimits, BlobPushQueue } from './push-queue.js';
 
 /**

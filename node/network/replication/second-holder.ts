@@ -34,6 +34,8 @@ export interface LogReplicationProgressSource {
    */
   progressOf(account: string, partners: readonly AccountLogReplicaPeer[]): readonly AccountLogReplicaPeer[];
   onProgress(listener: () => void): () => void;
+  /** Sends the starts of jobs that were held back for the next push, because a response waits for them. */
+  releaseStarts?(): void;
 }
 
 interface Write {
@@ -157,6 +159,7 @@ export class WriteReplicationWaiter implements LifecycleService {
     };
     const first = this.pending.find(isAwaited);
     if (first === undefined) return this.lastUnconfirmed <= mark;
+    this.partners?.releaseStarts?.();
     return new Promise((resolve) => {
       const finish = (isConfirmed: boolean) => {
         cancel();

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
-import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../node/network/replication/push-allowance.js';
+import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../protocol/log/push-allowance.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
   advanceClockUntil,

@@ -1,5 +1,6 @@
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { ReplicationLedger, type ReplicationLedgerChange } from '../../../../../node/network/replication/ledger.js';
+import { PUSH_BURST } from '../../../../../protocol/log/push-allowance.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { type KeyValueStore, openStore } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -27,6 +28,24 @@ const domains: Record<string, string> = { p1: 'Freiburg', p2: 'Freiburg', p3: 'M
 const domainOf = (peer: string) => domains[peer];
 
 describe('the ledger', () => {
+  it('saves a stream of log confirmations at the stop, and a step back at once', async () => {
+    const deps = { store: new MemoryStore(), clock: new ManualClock() };
+    const start = async () => {
+      const ledger = new ReplicationLedger(deps);
+      await ledger.start();
+      return ledger;
+    };
+    const saved = async () => (await start()).logConfirmation('w', 'p1')?.position;
+    const ledger = await start();
+    for (let position = 1; position <= 100; position++) await ledger.confirmLog('w', 'p1', position, 's1');
+    expect([ledger.safeLogPosition('w', 1, domainOf), await saved()]).toEqual([100, 1 + PUSH_BURST]);
+    await ledger.confirmLog('w', 'p1', 5, 's1');
+    expect(await saved()).toBe(5);
+    await ledger.confirmLog('w', 'p1', 6, 's1');
+    await ledger.stop();
+    expect(await saved()).toBe(6);
+  });
+
   it('counts a blob as safe with copies in two failure domains, even after a restart', async () => {
     const { ledger, folder, store } = await openLedger();
     await ledger.track([

@@ -3,7 +3,8 @@ import { createServingFailureDomainLookup } from '../../../../../node/network/re
 import { buildNextAccountLogPush } from '../../../../../node/network/replication/journal-push.js';
 import { ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
 import { AccountLogReplicator } from '../../../../../node/network/replication/log-replicator.js';
-import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../node/network/replication/push-allowance.js';
+import { WriteReplicationWaiter } from '../../../../../node/network/replication/second-holder.js';
+import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../protocol/log/push-allowance.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { LIBP2P_PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
 import { encodeJsonMessage } from '../../../../../protocol/wire/rpc.js';
@@ -118,6 +119,30 @@ describe('journal replication', () => {
     holders.of(upToDate()[0] as string).failing = true;
     await submit();
     await replicator.stop();
+  });
+
+  it('sends the start of a job with the next push of a stream, or when a response waits for it', async () => {
+    const { clock, mine, replicator, position, lanes, ledger } = await createFixture();
+    const waiter = new WriteReplicationWaiter({ log: mine.log, ledger, clock, mayPlace: () => true }, { waitMs: 10 });
+    await Promise.all([replicator.start(), waiter.start()]);
+    waiter.use(replicator);
+    const isCopied = () =>
+      replicator.partners().some((peer) => position(peer) === mine.log.writtenBy(Infinity).position);
+    const start = (job: number) => {
+      const payload = { id: toHexEntityId(job), attempt: 1, executor: 'here', startedAt: 1 };
+      return mine.log.append(ACCOUNT, () => [{ type: 'job.started', payload }]);
+    };
+    for (let job = 1; job <= 100; job++) {
+      await mine.log.append(ACCOUNT, () => [jobSubmitted(toHexEntityId(job), toHexEntityId(0xc000))]);
+      await advanceClockUntil(clock, isCopied, 0);
+      await start(job);
+    }
+    expect(lanes.pushed.length).toBeLessThanOrEqual(100 + 3 * PUSH_BURST);
+    expect(await waiter.wait(waiter.mark(), { account: ACCOUNT })).toBe(true);
+    await start(101);
+    clock.advance(PUSH_INTERVAL_MS);
+    await advanceClockUntil(clock, isCopied, 0);
+    await Promise.all([replicator.stop(), waiter.stop()]);
   });
 
   it('can also use nodes of the same institution, replaces one that dies, and does not count them as safe copies', async () => {
