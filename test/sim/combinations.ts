@@ -11,6 +11,7 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { checkNoDataLost, InvariantViolation } from './checks.js';
 import { FILE_INVARIANT_CHECKS } from './file-checks.js';
 import { returnLate } from './incidents/absence.js';
+import { crashInBurst } from './incidents/burst.js';
 import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
 import type { Incident, IncidentScene } from './incidents/incident.js';
 import { useUriElsewhere } from './incidents/moved-uri.js';
@@ -36,6 +37,7 @@ const DRAIN_MS_MAX = 45_000;
 const COLLECTION_MS = 330_000;
 
 const INCIDENTS = {
+  'crash in a burst': crashInBurst,
   'copied folder': rehearseOnCopy,
   'dead disks': abandonDisks({ isLocalOnly: false }),
   "a sibling's dead disks": abandonDisks({ isLocalOnly: true }),
