@@ -19,7 +19,7 @@ import type { LoadTestUser } from './thousand/user.js';
 
 const LOAD_CASES = ['calm', 'killed'] as const;
 export const THOUSAND_USERS_CASES = [...LOAD_CASES, 'cpu', 'page', 'accept'] as const;
-export const THOUSAND_USERS_RELEASES = ['0.2.0', '0.3.0'] as const;
+export const THOUSAND_USERS_RELEASES = ['0.2.0', '0.3.0', '0.4.0'] as const;
 type Case = (typeof LOAD_CASES)[number];
 
 export interface ThousandUsersOptions {
@@ -29,7 +29,7 @@ export interface ThousandUsersOptions {
   users: number;
   jobs: number;
   only?: readonly string[] | undefined;
-  /** The release that also runs the cases `page` and `accept`. */
+  /** The release that also runs the cases `cpu`, `page` and `accept`. */
   against?: (typeof THOUSAND_USERS_RELEASES)[number] | undefined;
   say: (line: string) => void;
   signal: AbortSignal;
@@ -82,11 +82,12 @@ export async function benchThousandUsers(options: ThousandUsersOptions): Promise
     for (const row of rows) figures.add({ ...row, case: name });
     return rows;
   };
-  if (isSelected('cpu')) await runCase('cpu', measureJobCpu);
   const { against } = options;
-  for (const [name, measure] of Object.entries({ page: measurePageLatency, accept: measureAcceptance })) {
-    // Each run needs a new network, because it leaves thousands of jobs in the queues.
-    for (let run = 0; isSelected(name) && run < options.ratioRuns; run++) {
+  const comparedCases = { cpu: measureJobCpu, page: measurePageLatency, accept: measureAcceptance };
+  for (const [name, measure] of Object.entries(comparedCases)) {
+    // A run of `page` or `accept` needs a new network, because it leaves thousands of jobs in the queues.
+    const networks = name === 'cpu' ? 1 : options.ratioRuns;
+    for (let run = 0; isSelected(name) && run < networks; run++) {
       const ours = await runCase(name, measure);
       if (against === undefined) continue;
       const theirs = await runCase(`${name} in ${against}`, measure, ensureReleaseBundled(against));

@@ -57,7 +57,7 @@ export function addJobBenchmarks(program: Command): void {
     .option('--jobs <count>', 'jobs per user', parseCountUpTo(JOBS_PER_TEST_USER_MAX), 10)
     .addOption(new Option('--only <cases...>', 'run only these cases').choices(THOUSAND_USERS_CASES))
     .addOption(
-      new Option('--against <release>', 'compare the cases page and accept with a release').choices(
+      new Option('--against <release>', 'compare the cases cpu, page and accept with a release').choices(
         THOUSAND_USERS_RELEASES,
       ),
     )

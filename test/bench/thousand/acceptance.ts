@@ -1,6 +1,5 @@
 /** Measures how long a network takes to accept a burst of submissions, and the CPU time that each of them costs. */
 import { setMaxListeners } from 'node:events';
-import { USAGE_STATS_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { startCpuCounter } from '../process-tree.js';
 import type { BenchResultRow } from '../rows.js';
@@ -10,8 +9,6 @@ import type { LoadTestUser } from './user.js';
 
 const SETTLE_MS = 120_000;
 const LONE_POLL_MS = 1000;
-/** How long after the last change the coordinator has written its usage rows, which are part of a submission's cost. */
-const USAGE_ROWS_MS = USAGE_STATS_COLLECT_DELAY_MS + 2000;
 
 export async function measureAcceptance(
   cluster: LoadTestCluster,
@@ -34,11 +31,11 @@ export async function measureAcceptance(
     say('the same again while no job may start');
     await cluster.lockJobs();
     await settle();
-    await sleep(systemClock, USAGE_ROWS_MS, signal);
+    await cluster.untilUsageIsCollected();
     const lockedCpuMs = startCpuCounter(cluster.pids);
     await submitBesideReader(users, jobs, signal);
     await settle();
-    await sleep(systemClock, USAGE_ROWS_MS, signal);
+    await cluster.untilUsageIsCollected();
     return [...rows, row('submission_cpu', lockedCpuMs() / submissions)];
   } finally {
     for (const user of users) user.leave();

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DemoNetwork } from '../../../bin/demo/network.js';
 import { killAllPrograms } from '../../../bin/demo/processes.js';
+import { USAGE_STATS_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
 import { createTimeoutSignal, sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { listChildPidsByParent, readPeakMemoryBytes } from '../transfer/programs.js';
 
@@ -25,6 +26,7 @@ const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 /** Period after its start in which the coordinator reassigns no home nodes (`liveness.startGraceMs`). */
 const START_GRACE_MS = 15_000;
 const POLL_MS = 1000;
+const USAGE_COLLECTION_MS = 4000;
 const LOCK_MS_MAX = 60_000;
 /** Configuration file shared by all nodes. The master API key cannot be passed on the command line. */
 const CONFIG = 'nodes.yml';
@@ -156,6 +158,11 @@ export class LoadTestCluster {
     for (const name of LOAD_TEST_NODE_NAMES) {
       while ((await this.network.node(name).status()).jobs.running > 0) await sleep(systemClock, POLL_MS, signal);
     }
+  }
+
+  /** Waits until the usage rows of the last change are written, which are part of a job's cost. */
+  untilUsageIsCollected(): Promise<void> {
+    return sleep(systemClock, USAGE_STATS_COLLECT_DELAY_MS + USAGE_COLLECTION_MS, this.signal);
   }
 
   untilHomesMayMove(): Promise<void> {

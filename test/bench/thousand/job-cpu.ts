@@ -27,11 +27,13 @@ export async function measureJobCpu(
     // Every node runs the same number of jobs before the measurement, whether it is a member or not.
     for (const _ of cluster.site.homeUrls) await runInNetwork();
     await runJobs(loners, jobs, signal);
+    await cluster.untilUsageIsCollected();
     for (let run = 1; run <= runs; run++) {
       // Both counters span the whole run, so that work which a process postpones is counted too.
       const [networkMs, standaloneMs] = [startCpuCounter(cluster.pids), startCpuCounter([standalone.pid])];
       await runInNetwork();
       await runJobs(loners, jobs, signal);
+      await cluster.untilUsageIsCollected();
       const [network, alone] = [networkMs() / (count * jobs), standaloneMs() / (count * jobs)];
       say(`run ${run}: ${network.toFixed(1)} ms in the network, ${alone.toFixed(1)} ms standalone`);
       rows.push(

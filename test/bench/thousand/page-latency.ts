@@ -52,6 +52,7 @@ export async function measurePageLatency(
       row('rest_p99', percentile(rest, 0.99)),
       row('busy_p50', percentile(busy, 0.5)),
       row('busy_p99', percentile(busy, 0.99)),
+      row('p50_to_rest', percentile(busy, 0.5) / percentile(rest, 0.5), '×'),
       row('ratio', percentile(busy, 0.99) / percentile(rest, 0.99), '×'),
     ];
   } finally {
