@@ -164,6 +164,20 @@ it('a tool whose output varies, or that fails only on the volunteer, suspends no
     expect(pc.record?.standing).toBe('active');
   }));
 
+it('a check keeps its outputs if the disk fills up just after they were stored', () =>
+  runWithSponsor(async ({ scene, world, uppsala, submit, finish }) => {
+    await scene.volunteer(uppsala);
+    uppsala.onCommit = (ops) => {
+      uppsala.isFull ||= ops.some((op) => 'value' in op && String(op.value).includes('"ours"'));
+    };
+    const jobs = await submit(3, { tool: 'sampler' });
+    await world.pass(120_000, () => uppsala.isFull);
+    expect(uppsala.isFull).toBe(true);
+    await world.pass(3000);
+    Object.assign(uppsala, { isFull: false, onCommit: () => {} });
+    await finish(jobs);
+  }));
+
 it("a volunteer's first empty result of a tool is checked, although both have passed other checks", () =>
   runWithSponsor(async ({ scene, world, uppsala, submit, finish, isRight }) => {
     const complete = await scene.volunteer(uppsala);
