@@ -293,10 +293,11 @@ export class ReplicationTransport
     }
     if (ids.length === 0) return result;
     await pushBlobs(
-      { ...this.deps, pace, speeds: this.speeds, idleStreams: this.idleStreams },
+      { ...this.deps, pace, speeds: this.speeds },
       {
         peer,
         ids,
+        idleStreams: this.idleStreams,
         onOutcome: (outcome) => {
           if (outcome.held) {
             result.storeId = outcome.storeId;

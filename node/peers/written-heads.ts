@@ -5,7 +5,7 @@
 
 import { type ChangedAccountObjectRef, getChangedObjects } from '../../protocol/account/changed-objects.js';
 import { formatSegmentKey } from '../../protocol/account/entry.js';
-import { isJobProgress } from '../../protocol/account/job-progress.js';
+import { isJobProgress, isLocalJobStart } from '../../protocol/account/job-progress.js';
 import {
   type AccountLogHead,
   HEARTBEAT_ACCOUNT_LOG_HEADS_MAX,
@@ -39,7 +39,8 @@ export class UnreportedAccountLogHeads implements LifecycleService {
 
   async start(): Promise<void> {
     this.release = this.deps.accountLog.onApplied(({ account, entries, own }) => {
-      if (!own) return;
+      // A start may wait for its push. If it were announced before a crash, every copy would look out of date.
+      if (!own || isLocalJobStart(entries)) return;
       for (const entry of entries) {
         const { epoch, writer, seq } = entry;
         const key = formatSegmentKey({ account, epoch, writer });

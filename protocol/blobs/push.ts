@@ -54,8 +54,6 @@ export interface BlobPushDeps {
   log: Logger;
   pace?: BandwidthThrottle | undefined;
   speeds?: Pick<LinkSpeeds, 'record'> | undefined;
-  /** If undefined, each push opens a stream of its own. */
-  idleStreams?: IdlePushStreams | undefined;
 }
 
 export type BlobPushOutcome =
@@ -66,6 +64,8 @@ export type BlobPushOutcome =
 export interface PushBlobsArguments {
   peer: string;
   ids: Iterable<BlobId> | AsyncIterable<BlobId>;
+  /** Lets a series of small pushes share a stream. */
+  idleStreams?: IdlePushStreams | undefined;
   /** Called once per blob, as soon as its outcome is known. */
   onOutcome: (outcome: BlobPushOutcome) => void;
 }
@@ -83,13 +83,13 @@ export async function pushBlobs(deps: BlobPushDeps, request: PushBlobsArguments,
       signal?.throwIfAborted();
       isSmall &&= batch.every(({ size }) => size <= SMALL_BLOB_BYTES_MAX) && !isWorthFastChannel(batch);
       if (push === undefined) {
-        const kept = isSmall ? deps.idleStreams?.take(request.peer) : undefined;
+        const kept = isSmall ? request.idleStreams?.take(request.peer) : undefined;
         push = new Push(deps, request, kept ?? (await openPushStream(deps, request.peer, batch, signal)), signal);
       }
       await push.offer(batch);
     }
     if (push === undefined) return;
-    const isKept = isSmall && deps.idleStreams?.keep(request.peer, push.opened);
+    const isKept = isSmall && request.idleStreams?.keep(request.peer, push.opened);
     if (!isKept) await endPushStream(push.opened);
   } catch (error) {
     const cause = signal?.aborted ? signal.reason : error;

@@ -1,7 +1,7 @@
 /**
  * Spaces out the pushes to a holder that receives a further copy of a steady stream of small changes
  * (docs/design/decisions/094-busy-networks.md). A push costs both sides several fsyncs, however little it carries.
- * Both sides also use it to space out the saving of a journal's confirmed position.
+ * It also spaces out the reports and saved positions that accompany such a stream.
  */
 
 /** The longest time for which changes are collected into one push. */
@@ -16,13 +16,6 @@ export class PushAllowance {
   /** Returns how long a push that is not urgent should wait. */
   delayMs(now: number): number {
     return Math.max(0, this.fullAt - now - (PUSH_BURST - 1) * PUSH_INTERVAL_MS);
-  }
-
-  /** Counts a push if it is due, and returns whether it was. */
-  take(now: number): boolean {
-    if (this.delayMs(now) > 0) return false;
-    this.spend(now);
-    return true;
   }
 
   /** Counts a push. Urgent pushes empty the bucket too, but leave no debt. */

@@ -2,7 +2,7 @@
  * The ledger records which holders have confirmed which blobs and log entries. It is a rebuildable cache of the
  * holders' own inventories, persisted so that counts survive a restart. Each confirmation names the holder's store id,
  * and becomes invalid when that holder is restored or reinstalled.
- * Changes reach memory only after their fsync, so a full disk cannot lose or invent a confirmation. Blobs are stored
+ * A blob's confirmation reaches memory only after its fsync, so a full disk cannot lose or invent one. Blobs are stored
  * only on disk and counted by holder set (blob-table.ts), so the cost of a report or a holder change does not grow with
  * their number. Confirmations of log entries are in log-table.ts. The other namespaces, as key → value:
  * - `ledger.cursor`: writer → the journal position scanned for blobs
@@ -10,8 +10,8 @@
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
+import { PositionWriter } from '../../../protocol/log/position-writer.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { throwIfUnexpected } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { ReadWriteLock } from '../../../protocol/runtime/shared-lock.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
@@ -75,6 +75,7 @@ export interface UnderReplicatedBlobGroup extends ConfirmedBlobHolders {
 export class ReplicationLedger implements LifecycleService {
   private readonly table: BlobHolderConfirmationsTable;
   private readonly logTable: LogConfirmationsTable;
+  private readonly positions: PositionWriter;
   private readonly cursors = new Map<string, number>();
   /** The writers whose cursor was saved since the start. */
   private readonly savedWriters = new Set<string>();
@@ -92,7 +93,8 @@ export class ReplicationLedger implements LifecycleService {
     private readonly options: { storeId?: string } = {},
   ) {
     this.table = new BlobHolderConfirmationsTable(deps.store);
-    this.logTable = new LogConfirmationsTable(deps.store);
+    this.positions = new PositionWriter(deps);
+    this.logTable = new LogConfirmationsTable(deps.store, this.positions);
   }
 
   /**
@@ -124,8 +126,7 @@ export class ReplicationLedger implements LifecycleService {
   }
 
   stop(): Promise<void> {
-    // A full disk must not fail the stop. Holders report their positions again after the next start.
-    return this.logTable.saveAdvances().catch((error: unknown) => throwIfUnexpected([error]));
+    return this.positions.flush();
   }
 
   /** Drops all blob confirmations, for example when a drained node returns. Must be called before `start`. */
@@ -315,8 +316,7 @@ export class ReplicationLedger implements LifecycleService {
     const known = this.logConfirmation(writer, peer);
     if (known?.position === position && known.storeId === storeId) return;
     await this.lapse(peer, storeId);
-    const { clock } = this.deps;
-    await this.logTable.saveJournal(writer, peer, { position, storeId, at: clock.now() }, clock.monotonic());
+    await this.logTable.saveJournal(writer, peer, { position, storeId, at: this.deps.clock.now() });
     this.recordStoreId(peer, storeId);
     this.listeners.tell({ blobs: [], log: true });
   }

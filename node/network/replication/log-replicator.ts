@@ -391,6 +391,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         // its position counts entries that this node did not write, and must not pass as a confirmation.
         if (!isDomainError(error, 'log/chain-broken')) queried.clear();
         progress.failed(error);
+        worker.pacer.hurry();
         // Do not reset this at shutdown, because the node's last announcement must still list its up-to-date partners.
         if (!signal.aborted) progress.hasCaughtUp = false;
         throw error;

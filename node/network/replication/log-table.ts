@@ -1,11 +1,11 @@
 /**
  * Stores which log entries each holder has confirmed, for the ledger. Changes reach memory only after their fsync,
- * except as `saveJournal` describes. The namespaces, as key → value:
+ * but the advance of a journal may be saved later. The namespaces, as key → value:
  * - `ledger.log`: writer/peer → JSON: position, storeId, at
  * - `ledger.foreign`: account/peer → JSON: storeId, digest, entries
  */
 import { z } from 'zod';
-import { PushAllowance } from '../../../protocol/log/push-allowance.js';
+import type { PositionWriter } from '../../../protocol/log/position-writer.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import type { FailureDomainLookup } from './holder-sets.js';
 
@@ -28,10 +28,11 @@ export class LogConfirmationsTable {
   private readonly logs = new Map<string, Map<string, AccountLogCopyConfirmation>>();
   /** The confirmations of segments written by other nodes, by holder and then by account. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
-  private readonly saves = new Map<string, PushAllowance>();
-  private readonly unsaved = new WeakSet<AccountLogCopyConfirmation>();
 
-  constructor(private readonly store: KeyValueStore) {}
+  constructor(
+    private readonly store: KeyValueStore,
+    private readonly positions?: PositionWriter,
+  ) {}
 
   async start(): Promise<void> {
     for await (const [key, bytes] of this.store.iterate(NS_LOG)) {
@@ -62,32 +63,16 @@ export class LogConfirmationsTable {
     return this.foreign.get(peer)?.get(account);
   }
 
-  /**
-   * Under a steady stream of pushes, an advance is saved once a second. If a crash loses it, the entries count as at
-   * risk until the holder reports its position again. A step back is always saved.
-   */
-  async saveJournal(
-    writer: string,
-    peer: string,
-    confirmation: AccountLogCopyConfirmation,
-    now?: number,
-  ): Promise<void> {
+  async saveJournal(writer: string, peer: string, confirmation: AccountLogCopyConfirmation): Promise<void> {
+    const op = { ns: NS_LOG, key: `${writer}/${peer}`, value: JSON.stringify(confirmation) };
     const known = this.journalAt(writer, peer);
     const isAdvance = known?.storeId === confirmation.storeId && known.position < confirmation.position;
-    const saves = this.saves.get(peer) ?? new PushAllowance();
-    this.saves.set(peer, saves);
-    if (isAdvance && now !== undefined && !saves.take(now)) this.unsaved.add(confirmation);
-    else await this.store.commit([createJournalPutOp(writer, peer, confirmation)]);
-    getOrCreateMap(this.logs, writer).set(peer, confirmation);
-  }
-
-  saveAdvances(): Promise<void> {
-    const ops: KeyValueWriteOp[] = [];
-    for (const [writer, holders] of this.logs) {
-      for (const [peer, confirmation] of holders)
-        if (this.unsaved.has(confirmation)) ops.push(createJournalPutOp(writer, peer, confirmation));
+    if (isAdvance && this.positions) await this.positions.advance(op);
+    else {
+      this.positions?.discard(op.key);
+      await this.store.commit([op]);
     }
-    return this.store.commit(ops);
+    getOrCreateMap(this.logs, writer).set(peer, confirmation);
   }
 
   async saveForeign(account: string, peer: string, confirmation: Foreign): Promise<void> {
@@ -105,6 +90,7 @@ export class LogConfirmationsTable {
     const accounts = [...(this.foreign.get(peer) ?? [])].filter(([, one]) => isGone(one));
     const ops: KeyValueWriteOp[] = [];
     for (const [writer] of writers) ops.push({ ns: NS_LOG, key: `${writer}/${peer}`, delete: true });
+    for (const { key } of ops) this.positions?.discard(key);
     for (const [account] of accounts) ops.push({ ns: NS_FOREIGN, key: `${account}/${peer}`, delete: true });
     const apply = () => {
       for (const [, holders] of writers) holders.delete(peer);
@@ -131,10 +117,6 @@ export class LogConfirmationsTable {
     }
     return getQuorumValue(best, copies);
   }
-}
-
-function createJournalPutOp(writer: string, peer: string, confirmation: AccountLogCopyConfirmation): KeyValueWriteOp {
-  return { ns: NS_LOG, key: `${writer}/${peer}`, value: JSON.stringify(confirmation) };
 }
 
 /** Returns the highest log position or entry count that at least `copies` failure domains have confirmed. */

@@ -25,7 +25,7 @@ export async function openSharedStoreReader(
 ): Promise<Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'close'>> {
   const db = await openLevel(folder, 'reader');
   const rejectReopening = () => Promise.reject(new Error('only the owner of a store reopens it'));
-  const store = new LevelStore(folder, { openDb: rejectReopening, tryDisk: rejectReopening }, db);
+  const store = new LevelStore(folder, { openDb: rejectReopening, tryDisk: rejectReopening, clock: undefined }, db);
   return {
     // A blocking read costs a fraction of one in the thread pool, and delays no user on a worker thread.
     get: async (ns, key) => store.getSync(ns, key),

@@ -114,7 +114,7 @@ export interface KeyValueStoreDeps {
   /** Probes the disk, and throws if it is not writable. */
   tryDisk: (folder: string) => Promise<void>;
   /** Given by servers, whose commits from consecutive turns then share a batch (commit-group.ts). */
-  clock?: Pick<Clock, 'monotonic'> | undefined;
+  clock: Pick<Clock, 'monotonic'> | undefined;
 }
 
 export async function openStore(folder: string, deps: Partial<KeyValueStoreDeps> = {}): Promise<KeyValueStore> {

@@ -18,12 +18,16 @@ export const crashInBurst: Incident = async (scene) => {
   const owners: Awaited<ReturnType<typeof createFileOwner>>[] = [];
   while (owners.length < USERS) owners.push(await createFileOwner(scene, home, owners.length > 0 && chance.is(0.3)));
   const submitRounds = async (rounds: number) => {
-    for (let round = 0; round < rounds && home.isRunning; round++)
+    for (let round = 0; round < rounds && home.isRunning; round++) {
       await world.until(Promise.all(owners.map((owner) => owner?.user.tolerating(owner.user.runTool(owner.history)))));
+      await world.pass(JOB_MS);
+    }
   };
   for (const node of world.nodes) node.runMs = JOB_MS;
   await submitRounds(PUSH_BURST + chance.int(0, 5));
-  const victims = [world.coordinator, ...world.nodes].filter(() => chance.is(0.5));
+  const machines = [world.coordinator, ...world.nodes];
+  const first = chance.pick(machines);
+  const victims = machines.filter((machine) => machine === first || chance.is(0.4));
   for (const machine of victims) machine.diesAtWrite = true;
   await submitRounds(ROUNDS_AFTER_CRASH);
   await world.pass(chance.int(0, RECOVERY_MS));

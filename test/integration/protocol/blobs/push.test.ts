@@ -59,7 +59,10 @@ describe('a push', () => {
   });
 
   it('of small blobs reuses a stream, unless that has broken or expired, and is still checked for access', async () => {
-    const clock = new ManualClock(0);
+    const clock = new ManualClock();
+    await net.remove();
+    net = new TransferFixture(clock);
+    [home, holder] = [await net.node('home'), await net.node('holder')];
     home.idleStreams = new IdlePushStreams(clock);
     const opened = vi.spyOn(home.host, 'openStream');
     const push = async (size: number) => {
@@ -73,7 +76,7 @@ describe('a push', () => {
     expect(await push(3)).toEqual({ held: true, streams: 3 });
     holder.access.mayHold = () => denyBlobAccess('it is leaving');
     expect(await push(4)).toEqual({ held: false, streams: 3 });
-    clock.advance(systemClock.monotonic() + PUSH_STREAM_REUSE_MS);
+    clock.advance(PUSH_STREAM_REUSE_MS);
     await net.network.quiet();
     expect(await push(5)).toEqual({ held: false, streams: 4 });
   });

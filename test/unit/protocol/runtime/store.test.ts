@@ -130,7 +130,7 @@ async function all(store: KeyValueStore, ns: string): Promise<string[]> {
 }
 
 /** Simulates a disk that can fill up. While it is full, writes and opening fail as they do in LevelDB. */
-class FullDisk implements KeyValueStoreDeps {
+class FullDisk implements Omit<KeyValueStoreDeps, 'clock'> {
   isFull = false;
   opened = 0;
   private db: LevelDatabase | undefined;
@@ -251,7 +251,7 @@ describe('the store on a full disk', () => {
 });
 
 /** Simulates a failed fsync, after which the write may or may not be on disk. With `isDead`, the disk keeps failing. */
-class FailingSync implements KeyValueStoreDeps {
+class FailingSync implements Omit<KeyValueStoreDeps, 'clock'> {
   next: 'works' | 'kept' | 'lost' = 'works';
   isDead = false;
 

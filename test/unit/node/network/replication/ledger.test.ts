@@ -1,6 +1,6 @@
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { ReplicationLedger, type ReplicationLedgerChange } from '../../../../../node/network/replication/ledger.js';
-import { PUSH_BURST } from '../../../../../protocol/log/push-allowance.js';
+import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../protocol/log/push-allowance.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { type KeyValueStore, openStore } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
@@ -40,10 +40,15 @@ describe('the ledger', () => {
     for (let position = 1; position <= 100; position++) await ledger.confirmLog('w', 'p1', position, 's1');
     expect([ledger.safeLogPosition('w', 1, domainOf), await saved()]).toEqual([100, 1 + PUSH_BURST]);
     await ledger.confirmLog('w', 'p1', 5, 's1');
+    deps.clock.advance(PUSH_INTERVAL_MS);
     expect(await saved()).toBe(5);
-    await ledger.confirmLog('w', 'p1', 6, 's1');
+    for (const position of [6, 7]) await ledger.confirmLog('w', 'p1', position, 's1');
     await ledger.stop();
-    expect(await saved()).toBe(6);
+    expect(await saved()).toBe(7);
+    await ledger.confirmLog('w', 'p1', 8, 's1');
+    await ledger.lapse('p1');
+    await ledger.stop();
+    expect(await saved()).toBeUndefined();
   });
 
   it('counts a blob as safe with copies in two failure domains, even after a restart', async () => {
