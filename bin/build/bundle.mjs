@@ -1,5 +1,5 @@
 // Bundles the two programs, and their child processes and threads, into a few files each. Unbundled, a node loads
-// thousands of modules, which takes half of its startup CPU time. code-cache.mjs loads the bundles. The compiled
+// thousands of modules, which takes half of its startup CPU time. code-cache.cjs loads the bundles. The compiled
 // modules stay in dist/ for programs that import them.
 import { chmodSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -21,10 +21,12 @@ const CHILD_ENTRY_POINTS = [
   'protocol/ops/usage/engine-main',
   'bin/build/read-tools',
 ];
+const DEFINE_REQUIRE =
+  "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);\n";
 
 /**
  * Rewrites a bundle to run as a function body. Cached code cannot use `import()`, so external imports go through a
- * function that code-cache.mjs passes in.
+ * function that code-cache.cjs passes in.
  */
 function adaptForCodeCache(code) {
   const isExternal = (name) => EXTERNAL_PACKAGES.test(name) || isBuiltin(name);
@@ -59,15 +61,18 @@ const { output } = await bundle.write({
 });
 await bundle.close();
 writeFileSync(join(folder, 'LICENSES.txt'), collectLicenses(output));
-copyFileSync(join(root, 'bin/build/code-cache.mjs'), join(folder, 'code-cache.mjs'));
-const { CODE_CACHE_FOLDER, writeCache } = await import(join(folder, 'code-cache.mjs'));
+copyFileSync(join(root, 'bin/build/code-cache.cjs'), join(folder, 'code-cache.cjs'));
+const { CODE_CACHE_FOLDER, writeCache } = await import(join(folder, 'code-cache.cjs'));
 rmSync(dirname(CODE_CACHE_FOLDER), { recursive: true, force: true });
 for (const { name, fileName, isEntry, code } of output) {
   // Rewrite spreads after bundling. A plugin would run before the bundler's last pass, which undoes the rewrite.
   writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));
   writeCache(fileName, setFlagsFromString);
-  if (isEntry)
-    writeFileSync(join(folder, `${name}.js`), `import { load } from './code-cache.mjs';\nload('${fileName}');\n`);
+  if (!isEntry) continue;
+  const start = `require('./code-cache.cjs').load('${fileName}');\n`;
+  writeFileSync(join(folder, `${name}.js`), `${DEFINE_REQUIRE}${start}`);
+  // This program starts for every job, and Node's loader of ES modules would take longer than a small table does.
+  if (name === 'table-main') writeFileSync(join(folder, `${name}.cjs`), start);
 }
 for (const name of PROGRAMS) {
   const file = join(root, `dist/bin/${name}.js`);

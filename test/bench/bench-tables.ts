@@ -14,6 +14,7 @@ import { asDatasetInput, BenchAccount } from './server/account.js';
 import { GalaxyClient } from './server/client.js';
 import { generateTable, TABLE_CASES, type TableCase } from './tables/cases.js';
 import { JobProcessSampler } from './tables/job-sampler.js';
+import { measureTableStarts } from './tables/start.js';
 import { findExecutableInPath } from './transfer/programs.js';
 
 const RELEASE = '0.2.0';
@@ -37,6 +38,8 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
   }
   const scratch = scratchFolder('galaxy-bench-tables-');
   try {
+    say('starting the tools on two lines');
+    const starts = await measureTableStarts(scratch.path, options);
     say(`starting this build and release ${RELEASE}`);
     const release = await startNode(join(scratch.path, 'release'), options, ensureReleaseBuilt(RELEASE));
     const ours = await startNode(join(scratch.path, 'ours'), options);
@@ -65,7 +68,7 @@ export async function benchTables(options: TablesBenchOptions): Promise<BenchRes
         note('release_rss', 'MB', then.peakMb);
       }
     }
-    return results.medians();
+    return [...results.medians(), ...starts];
   } catch (error) {
     throw signal.aborted ? signal.reason : error;
   } finally {

@@ -291,17 +291,18 @@ for (const [name, fromRight] of [
   });
 }
 method('count', 'sub start? end?', (self, args) => counted(self, args));
+// Building these Unicode classes takes milliseconds, which every start of a table tool would otherwise pay.
 for (const [name, pattern] of [
-  ['isdigit', /^[\p{Nd}²³¹⁰⁴-⁹₀-₉]+$/u],
-  ['isdecimal', /^\p{Nd}+$/u],
-  ['isnumeric', /^\p{N}+$/u],
-  ['isalpha', /^\p{L}+$/u],
-  ['isalnum', /^[\p{L}\p{N}]+$/u],
-  ['isspace', ALL_SPACE],
-  ['isidentifier', /^[\p{L}_][\p{L}\p{Nd}_]*$/u],
-  ['isprintable', /^(?: |[^\p{C}\p{Z}])*$/u],
+  ['isdigit', () => /^[\p{Nd}²³¹⁰⁴-⁹₀-₉]+$/u],
+  ['isdecimal', () => /^\p{Nd}+$/u],
+  ['isnumeric', () => /^\p{N}+$/u],
+  ['isalpha', () => /^\p{L}+$/u],
+  ['isalnum', () => /^[\p{L}\p{N}]+$/u],
+  ['isspace', () => ALL_SPACE],
+  ['isidentifier', () => /^[\p{L}_][\p{L}\p{Nd}_]*$/u],
+  ['isprintable', () => /^(?: |[^\p{C}\p{Z}])*$/u],
 ] as const) {
-  method(name, '', (self) => pattern.test(self));
+  method(name, '', (self) => pattern().test(self));
 }
 method('isupper', '', (self) => isCased(self, self.toUpperCase()));
 method('islower', '', (self) => isCased(self, self.toLowerCase()));

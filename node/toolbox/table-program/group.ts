@@ -1,5 +1,4 @@
 /** Group (`Grouping1`): sorts a table, and aggregates one group at a time. */
-import { randomInt } from 'node:crypto';
 import { GroupNumbers } from './group-numbers.js';
 import { GroupTextCounts, GroupTexts } from './group-texts.js';
 import { LineSorter } from './line-sorter.js';
@@ -208,9 +207,13 @@ function aggregateOf(
       return { add: (cell) => texts.add(stripCell(cell)), finish: (emit) => texts.drain(emit) };
     }
     case 'random':
+      // Only this operation pays for loading the cryptography module.
       return folding(
         { seen: 0, chosen: '' },
-        ({ seen, chosen }, cell) => ({ seen: seen + 1, chosen: randomInt(seen + 1) === 0 ? cell : chosen }),
+        ({ seen, chosen }, cell) => ({
+          seen: seen + 1,
+          chosen: process.getBuiltinModule('node:crypto').randomInt(seen + 1) === 0 ? cell : chosen,
+        }),
         ({ chosen }) => stripCell(chosen),
       );
     case 'unique':

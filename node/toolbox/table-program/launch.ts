@@ -6,7 +6,7 @@ export function getTabularToolsLaunchCommand(): string {
   const words = [
     join(packageRoot(), 'node/toolbox/tools/shared/nodejs.sh'),
     process.execPath,
-    join(packageRoot(), 'dist/bundled/program/table-main.js'),
+    join(packageRoot(), 'dist/bundled/program/table-main.cjs'),
   ];
   return `sh ${words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')}`;
 }

@@ -14,12 +14,12 @@ const at = (name = '') => join(scratch.path, 'dist/bundled/program', name);
 beforeEach(() => {
   scratch = scratchFolder();
   mkdirSync(at(), { recursive: true });
-  copyFileSync(new URL('../../../bin/build/code-cache.mjs', import.meta.url), at('code-cache.mjs'));
+  copyFileSync(new URL('../../../bin/build/code-cache.cjs', import.meta.url), at('code-cache.cjs'));
 });
 afterEach(() => scratch.remove());
 
 function run(code: string): string {
-  const program = `import * as cache from './code-cache.mjs'; import fs from 'node:fs'; import v8 from 'node:v8'; ${code}`;
+  const program = `import * as cache from './code-cache.cjs'; import fs from 'node:fs'; import v8 from 'node:v8'; ${code}`;
   return execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
     cwd: at(),
     encoding: 'utf8',

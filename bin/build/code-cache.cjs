@@ -1,27 +1,26 @@
 // Loads the bundled programs through V8's code cache, because parsing their 8 MB takes much of the startup time.
 // Node.js 20 has no such cache for ES modules, so the bundles are CommonJS. bundle.mjs copies this loader next to them.
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-import { Script } from 'node:vm';
+const { mkdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
+const { join } = require('node:path');
+const { Script } = require('node:vm');
 
-const folder = import.meta.dirname;
+const folder = __dirname;
 /**
  * Folder of the code caches. V8 validates only its own version, its flags and the source length, so the path includes
  * the Node.js version and architecture, and each file name includes the bundle's hash.
  */
-export const CODE_CACHE_FOLDER = join(folder, '../../../.cache/code', `${process.version}-${process.arch}`);
+const CODE_CACHE_FOLDER = join(folder, '../../../.cache/code', `${process.version}-${process.arch}`);
 
-const requireExternal = createRequire(import.meta.url);
+const requireExternal = require;
 const modules = new Map();
 
-export function compileBundle(name, cachedData) {
+function compileBundle(name, cachedData) {
   const filename = join(folder, name);
   const source = `(function (exports, require, module, __filename, __dirname, importApart) {${readFileSync(filename, 'utf8')}\n})`;
   return new Script(source, { filename, cachedData });
 }
 
-export function readCodeCache(name) {
+function readCodeCache(name) {
   try {
     return readFileSync(join(CODE_CACHE_FOLDER, name));
   } catch {
@@ -30,7 +29,7 @@ export function readCodeCache(name) {
   }
 }
 
-export function load(name) {
+function load(name) {
   if (!modules.has(name)) {
     const module = { exports: {} };
     modules.set(name, module);
@@ -55,7 +54,7 @@ export function load(name) {
 }
 
 /** Writes a bundle's code cache at build time. Compiles every function eagerly instead of on its first call. */
-export function writeCache(name, setFlags) {
+function writeCache(name, setFlags) {
   setFlags('--no-lazy');
   const script = compileBundle(name);
   // Restore the default first: a cache is valid only for the V8 flags that were set when it was created.
@@ -64,3 +63,5 @@ export function writeCache(name, setFlags) {
   writeFileSync(join(CODE_CACHE_FOLDER, `${name}.new`), script.createCachedData(), { flush: true });
   renameSync(join(CODE_CACHE_FOLDER, `${name}.new`), join(CODE_CACHE_FOLDER, name));
 }
+
+module.exports = { CODE_CACHE_FOLDER, compileBundle, load, readCodeCache, writeCache };
