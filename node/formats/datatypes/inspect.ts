@@ -83,7 +83,9 @@ export async function inspectFile(
   }
   const text = decodeFileStartAsText(prefix.bytes);
   const table = tableForm(is, text);
-  const { counts, fault } = await countLines(file, { packing, form, size, comment: is('sam') ? '@' : '#' }, options);
+  const whole = packing || prefix.truncated ? undefined : prefix.bytes;
+  const comment = is('sam') ? '@' : '#';
+  const { counts, fault } = await countLines(file, { packing, form, size, comment, whole }, options);
   const metadata: JsonObject = {};
   if (counts) {
     metadata.data_lines = counts.lines - counts.comments - counts.blanks;
@@ -159,12 +161,14 @@ interface CountOptions {
   form: DetectedTextEncoding;
   size: number;
   comment: string;
+  /** The file's content, if all of it has been read already. */
+  whole: Buffer | undefined;
 }
 
 /** Counts a file's lines. Returns no counts if it exceeds the limit, and `fault` if its compressed data is corrupt. */
 async function countLines(
   file: string,
-  { packing, form, size, comment }: CountOptions,
+  { packing, form, size, comment, whole }: CountOptions,
   options: FileLineCountingLimits,
 ): Promise<{ counts?: LineCounts; fault?: string }> {
   if (size > options.countedBytesMax) return {};
@@ -189,8 +193,9 @@ async function countLines(
     return {};
   let seen = 0;
   try {
-    const source = packing ? decompressFile(file, packing) : createReadStream(file, { highWaterMark: 256 * 1024 });
-    for await (const bytes of transcodeToUtf8(source, form)) {
+    const read = () =>
+      packing ? decompressFile(file, packing) : createReadStream(file, { highWaterMark: 256 * 1024 });
+    for await (const bytes of transcodeToUtf8(whole ? [whole] : read(), form)) {
       seen += bytes.length;
       if (seen > bytesMax) return {};
       counter.add(bytes);

@@ -160,7 +160,7 @@ export function getCompleteUtf8Length(bytes: Uint8Array): number {
 
 /** Transcodes a stream of text to UTF-8, without a BOM. */
 export async function* transcodeToUtf8(
-  source: AsyncIterable<Buffer>,
+  source: AsyncIterable<Buffer> | Iterable<Buffer>,
   { encoding, markBytes }: DetectedTextEncoding,
 ): AsyncGenerator<Buffer> {
   // A decoder strips the BOM itself; UTF-8 is passed through, so its BOM is skipped below.
