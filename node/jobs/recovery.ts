@@ -23,7 +23,7 @@ import {
   removeStagedInputs,
 } from './run-folder/run-state.js';
 import { getLocalRunPath } from './run-folder/shared-run.js';
-import type { JobExecutor } from './run-spec.js';
+import { JOB_AUTHORITIES_FOLDER, type JobExecutor } from './run-spec.js';
 import { removeRunCgroups } from './runners/resource-limits.js';
 import { listUploadSourcePaths, type PastedTextSpool, rebaseUploadPaths } from './submit/spool.js';
 
@@ -108,8 +108,8 @@ export class StartupJobRecovery {
     const kept = new Set(
       folders.flatMap((folder) => [folder, getJobRunStateFolder(folder)]).map((folder) => basename(folder)),
     );
-    // Preserve the shared HOME folder, which running tools may be using.
-    if (runs.length > 0) kept.add('home');
+    // Preserve the shared HOME folder and the certificates, which running tools may be using.
+    if (runs.length > 0) kept.add('home').add(JOB_AUTHORITIES_FOLDER);
     for (const folder of listJobRunFolders(this.options.jobsFolder)) {
       if (folders.includes(folder)) continue;
       await Promise.all([removeStagedInputs(folder), removeSharedRun(folder)]).catch((err: unknown) => {

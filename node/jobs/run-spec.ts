@@ -386,6 +386,7 @@ export type MessageToJobHandlerProcess =
   | { type: 'prepare'; spec: JobRunSpec }
   | { type: 'run' | 'follow'; spec: JobRunSpec; isPrepared?: boolean }
   | { type: 'cancel'; job: string; attempt: number }
+  | { type: 'remove'; removal: number; folder: string }
   | { type: 'log-level'; level: string };
 
 const run = { job: z.string(), attempt: z.number().int().positive() };
@@ -394,6 +395,7 @@ const run = { job: z.string(), attempt: z.number().int().positive() };
 export const messageFromJobHandlerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ready') }),
   z.object({ type: z.literal('beat') }),
+  z.object({ type: z.literal('removed'), removal: z.number().int(), isRemoved: z.boolean() }),
   z.object({ type: z.literal('started'), ...run, pid: z.number().int().nullable(), at: z.number().int() }),
   /** Reports why the batch system has not started the run yet. */
   z.object({ type: z.literal('queued'), ...run, text: z.string().max(1000) }),
@@ -451,6 +453,8 @@ export interface JobExecutor {
   /** Starts a run. Returns false, with nothing started, if no handler could accept it. */
   run(spec: JobRunSpec, events: JobRunCallbacks): boolean;
   cancel(job: string, attempt: number): void;
+  /** Removes an ended run's folders in another process. Resolves with false if the caller must remove them. */
+  remove?(folder: string): Promise<boolean>;
   /** Registers a listener that is called when slots may have become free. */
   onFree(listener: () => void): () => void;
 }
@@ -488,6 +492,9 @@ export function getJobRunFolderPaths(folder: string) {
     stderr: `${folder}/stderr`,
   };
 }
+
+/** The folder beside the runs that holds their certificate authorities. */
+export const JOB_AUTHORITIES_FOLDER = 'authorities';
 
 /** Environment variable set in every process of a run, used to find processes that left the run's process group. */
 export const JOB_PROCESS_MARKER_ENV_VARIABLE = 'GALAXY_JOB_FOLDER';

@@ -25,7 +25,7 @@ import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import { removeJobRunFolders } from '../run-folder/run-state.js';
-import { getJobRunFolderPaths, type JobRunResult } from '../run-spec.js';
+import { getJobRunFolderPaths, type JobExecutor, type JobRunResult } from '../run-spec.js';
 import { listUploadSourcePaths } from '../submit/spool.js';
 import { uploadOutputName } from '../submit/submission.js';
 import type { PreparedJobRun } from './prepared-run.js';
@@ -40,6 +40,7 @@ export interface FinishedJobFinalizerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
   log: Pick<AccountLog, 'view'>;
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
+  executor: Pick<JobExecutor, 'remove'> | undefined;
   outbox: JobOutcomeRecorder;
   dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
@@ -157,7 +158,9 @@ export class FinishedJobFinalizer {
   /** Removes the current attempt's folder. A failure is only logged, since the next attempt uses another folder. */
   async discard(item: TrackedJob): Promise<void> {
     if (item.attempt === 0) return;
-    await removeJobRunFolders(this.folderOf(item)).catch((err: unknown) => {
+    const folder = this.folderOf(item);
+    if (await this.deps.executor?.remove?.(folder)) return;
+    await removeJobRunFolders(folder).catch((err: unknown) => {
       this.deps.logger.warn({ job: item.job, err }, 'failed to remove a run folder');
     });
   }

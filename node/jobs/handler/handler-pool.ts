@@ -78,6 +78,8 @@ interface HandlerProcess {
   /** The log level last sent to the handler. */
   logLevel: LogLevel;
   runs: Map<string, ActiveRun>;
+  /** The callers that wait for this handler to remove a run, by the number of their request. */
+  removals: Map<number, (isRemoved: boolean) => void>;
   /** Number of runs sent for preparation but not started. Reset on each heartbeat, because some never start. */
   expected: number;
   cancelLease: Cancel;
@@ -96,6 +98,7 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
   private readonly preparedBy = new WeakMap<JobRunSpec['work'], HandlerProcess>();
   private slotsTaken = 0;
   private replaced = 0;
+  private lastRemoval = 0;
   private limitBackend: ResourceLimitBackend = { by: 'none' };
   private support: JobIsolationSupport | undefined;
   private stopped = true;
@@ -211,6 +214,15 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
     if (handler) this.send(handler, { type: 'cancel', job, attempt });
   }
 
+  /** The wait ends with the handler's lease at the latest. Until a silent handler is killed, it could still remove. */
+  async remove(folder: string): Promise<boolean> {
+    const handler = this.leastBusy();
+    if (this.stopped || handler === undefined) return false;
+    const removal = ++this.lastRemoval;
+    this.send(handler, { type: 'remove', removal, folder });
+    return new Promise((resolve) => handler.removals.set(removal, resolve));
+  }
+
   onFree(listener: () => void): () => void {
     return this.listeners.add(listener);
   }
@@ -270,6 +282,7 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
       startedAt: clock.monotonic(),
       logLevel: this.options.logLevel,
       runs: new Map(),
+      removals: new Map(),
       expected: 0,
       cancelLease: () => {},
       ended: new Promise((resolve) => {
@@ -306,7 +319,10 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
     this.watch(handler);
     this.syncLogLevel(handler);
     if (message.type === 'beat') handler.expected = 0;
-    if (message.type !== 'ready' && message.type !== 'beat') {
+    else if (message.type === 'removed') {
+      handler.removals.get(message.removal)?.(message.isRemoved);
+      handler.removals.delete(message.removal);
+    } else if (message.type !== 'ready') {
       const run = handler.runs.get(runKey(message));
       if (message.type === 'started') run?.events.started(message.at);
       else if (message.type === 'waiting') run?.events.waiting();
@@ -348,6 +364,7 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
     this.handlers = this.handlers.filter((other) => other !== handler);
     const runs = [...handler.runs.values()];
     handler.runs.clear();
+    for (const resolve of handler.removals.values()) resolve(false);
     const lost = runs.filter(({ spec }) => spec.work.kind === 'fetch');
     for (const run of runs) if (run.spec.work.kind === 'command') this.detachedRuns.set(runKey(run.spec), run);
     for (const { spec } of lost) {

@@ -44,6 +44,7 @@ import { BATCH_DRIVERS } from '../runners/batch-drivers.js';
 import { buildIsolatedCommand } from '../runners/isolated-start.js';
 import { createCommandExecutor } from '../runners/local.js';
 import { getMachineBootId, LocalJobRunner } from '../runners/local-runner.js';
+import { probeMachine, selectProbeForRun, UNPROBED_MACHINE } from '../runners/machine-probe.js';
 import type { JobRunner, JobRunnerStartContext } from '../runners/runner.js';
 import { type JobLaunchCommand, prepareLaunchCommand, type ToolCommandWorkload } from '../runners/start.js';
 import { runUploadJob } from '../upload/fetch-run.js';
@@ -58,6 +59,7 @@ import {
   isJobRunFolderMissing,
 } from './run-environment.js';
 import { readRunLogs } from './run-log.js';
+import { JobRunRemover } from './run-remover.js';
 
 export interface JobRunSupervisorChannel {
   send(message: MessageFromJobHandlerProcess): void;
@@ -112,7 +114,9 @@ export class JobRunSupervisor {
   private readonly runners: Runners;
   private readonly collector: JobRunResultCollector;
   private readonly network: JobNetworkAccess;
+  private readonly remover: JobRunRemover;
   private stopBeat: Cancel = () => {};
+  private probe = UNPROBED_MACHINE;
   private closed = false;
 
   constructor(
@@ -131,6 +135,7 @@ export class JobRunSupervisor {
       ...(Object.fromEntries(batchRunners) as Record<BatchSystemId, JobRunner>),
     };
     this.network = new JobNetworkAccess(deps.environment ?? {});
+    this.remover = new JobRunRemover({ path });
     this.collector = new JobRunResultCollector({ ...deps, freeBytes }, { path });
   }
 
@@ -140,6 +145,7 @@ export class JobRunSupervisor {
       if (message.type === 'cancel') this.running.get(runKey(message))?.active.stop();
       else if (message.type === 'log-level') this.deps.log.setLevel?.(message.level);
       else if (message.type === 'prepare') this.prepare(message.spec);
+      else if (message.type === 'remove') void this.remove(message);
       else {
         if (!message.isPrepared) this.prepared.delete(runKey(message.spec));
         void this.execute(message.spec, message.type === 'follow');
@@ -148,6 +154,21 @@ export class JobRunSupervisor {
     channel.onClose(() => this.close());
     this.stopBeat = clock.every(this.options.heartbeatMs, () => this.send({ type: 'beat' }));
     this.send({ type: 'ready' });
+    probeMachine(this.options.path).then(
+      (probe) => {
+        this.probe = probe;
+      },
+      (err: unknown) => this.deps.log.warn({ err }, 'failed to probe the machine, so each job probes it'),
+    );
+  }
+
+  private async remove({ removal, folder }: { removal: number; folder: string }): Promise<void> {
+    // After a failure, the node tries for itself and logs the cause.
+    const isRemoved = await this.remover.remove(folder).then(
+      () => true,
+      () => false,
+    );
+    this.send({ type: 'removed', removal, isRemoved });
   }
 
   private close(): void {
@@ -160,6 +181,7 @@ export class JobRunSupervisor {
       else this.collector.leave(spec);
     }
     for (const runner of Object.values(this.runners)) runner.close();
+    this.remover.close();
     this.running.clear();
   }
 
@@ -212,13 +234,14 @@ export class JobRunSupervisor {
   /** Creates the run's folder and files, and returns the command that starts the tool. */
   private setUpRun(spec: JobRunSpec, work: ToolCommandWorkload): JobLaunchCommand {
     const { script, working } = getJobRunFolderPaths(spec.folder);
-    createToolRunFolder(spec, work);
+    const probe = selectProbeForRun(this.probe, spec);
+    createToolRunFolder(spec, work, probe);
     const own = buildToolEnvVarsWithSearchPath(spec, this.options.path, {
       ...work.command.environment,
       ...work.credentials,
     });
-    return this.network.prepare(spec, work, own, (environment) =>
-      prepareLaunchCommand(spec, work, { script, cwd: working, environment, purpose: 'tool' }),
+    return this.network.prepare(spec, work, own, (environment, completed) =>
+      prepareLaunchCommand(spec, completed, { script, cwd: working, environment, purpose: 'tool', probe }),
     );
   }
 

@@ -3,7 +3,7 @@
  * because users can read what a tool prints.
  */
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import {
   buildCertificateVariables,
   buildProxyVariables,
@@ -14,6 +14,7 @@ import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/pr
 import type { JobRunSpec } from '../run-spec.js';
 import { createCommandExecutor } from '../runners/local.js';
 import type { JobLaunchCommand, ToolCommandWorkload } from '../runners/start.js';
+import { SharedCertificateFile } from './certificate-file.js';
 
 type Variables = Record<string, string>;
 
@@ -22,35 +23,41 @@ const PULL_MS = 2 * 60 * 60_000;
 export class JobNetworkAccess {
   private readonly proxies: Variables;
   private readonly proxiesWithCredentials: Variables;
-  private readonly bundle: string | undefined;
+  private readonly bundle: SharedCertificateFile | undefined;
 
   constructor(environment: EnvironmentVariables) {
     this.proxies = buildProxyVariables(environment, { withCredentials: false });
     this.proxiesWithCredentials = buildProxyVariables(environment, { withCredentials: true });
-    this.bundle = readCertificateBundle(environment);
+    const text = readCertificateBundle(environment);
+    this.bundle = text === undefined ? undefined : new SharedCertificateFile(text);
   }
 
-  /** Calls `launch` with the tool's completed environment, and completes that of a container engine. */
+  /** Calls `launch` with the tool's completed environment and mounts, and completes the environment of a container engine. */
   prepare(
-    { folder }: JobRunSpec,
-    { place }: ToolCommandWorkload,
+    { folder, batch }: JobRunSpec,
+    work: ToolCommandWorkload,
     own: Variables,
-    launch: (environment: Variables) => JobLaunchCommand,
+    launch: (environment: Variables, work: ToolCommandWorkload) => JobLaunchCommand,
   ): JobLaunchCommand {
-    if (place?.kind === 'sandbox') return launch(own);
+    const { place } = work;
+    if (place?.kind === 'sandbox') return launch(own, work);
     const variables = { ...this.proxies };
     // A destination that sets a proxy variable in one case overrides the node's in both.
     for (const name of Object.keys(variables)) {
       const override = own[name.toLowerCase()] ?? own[name.toUpperCase()];
       if (override !== undefined) variables[name] = override;
     }
+    if (this.bundle !== undefined && place === undefined && batch === undefined) {
+      const file = this.bundle.ensureIn(dirname(folder));
+      return launch({ ...variables, ...buildCertificateVariables(file), ...own }, withReadable(work, dirname(file)));
+    }
     if (this.bundle !== undefined) {
       // The run's folder is the one place that containers and cluster machines can all read.
       const file = join(folder, 'authorities.pem');
-      writeFileSync(file, this.bundle, { mode: 0o600 });
+      writeFileSync(file, this.bundle.text, { mode: 0o600 });
       Object.assign(variables, buildCertificateVariables(file));
     }
-    const command = launch(place?.network === false ? own : { ...variables, ...own });
+    const command = launch(place?.network === false ? own : { ...variables, ...own }, work);
     return place?.pull ? { ...command, environment: { ...variables, ...command.environment } } : command;
   }
 
@@ -69,4 +76,10 @@ export class JobNetworkAccess {
     signal.throwIfAborted();
     if (exitCode !== 0) throw new Error(`the image ${place.image} could not be pulled: ${redactUrlCredentials(said)}`);
   }
+}
+
+function withReadable(work: ToolCommandWorkload, path: string): ToolCommandWorkload {
+  const { isolation } = work;
+  if (isolation === undefined) return work;
+  return { ...work, isolation: { ...isolation, rules: [...isolation.rules, { path, access: 'read' }] } };
 }

@@ -10,6 +10,7 @@ import {
   JOB_PROCESS_MARKER_ENV_VARIABLE,
   type JobRunSpec,
 } from '../run-spec.js';
+import { UNPROBED_MACHINE } from '../runners/machine-probe.js';
 import type { ToolCommandWorkload } from '../runners/start.js';
 import { buildAliasScript, WRAPPER_JOB_VARIABLES } from '../runners/wrapper-environment.js';
 
@@ -58,7 +59,7 @@ export function isJobRunFolderMissing({ folder }: JobRunSpec): boolean {
 }
 
 /** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
-export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload): void {
+export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload, probe = UNPROBED_MACHINE): void {
   const { command, outputs, links = [] } = work;
   const { folder, localPath } = spec;
   const paths = getJobRunFolderPaths(folder);
@@ -74,7 +75,7 @@ export function createToolRunFolder(spec: JobRunSpec, work: ToolCommandWorkload)
   for (const { file, precreateFolder } of outputs)
     if (precreateFolder) mkdirSync(extraFilesFolder(file), { mode: 0o700 });
   writeFileSync(paths.script, command.script, { mode: 0o600 });
-  if (work.hasWrapperEnvironment) {
+  if (work.hasWrapperEnvironment && (!probe.hasPython || work.renamedPrograms)) {
     mkdirSync(paths.commands, { mode: 0o700 });
     for (const [name, program] of Object.entries({ python: 'python3', ...work.renamedPrograms }))
       writeFileSync(insideFolder(folder, join(paths.commands, name)), buildAliasScript(program), { mode: 0o700 });

@@ -14,6 +14,7 @@ import { ENV_COMMAND_RESET_SIGNALS_FLAG, ENV_PROGRAM } from './supervisor.js';
  * the tool without a grace period. The tool gets the default handlers back.
  */
 export const BUBBLEWRAP_IGNORED_SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
+const IGNORE_SIGNALS = [ENV_PROGRAM, `--ignore-signal=${BUBBLEWRAP_IGNORED_SIGNALS}`];
 export const BUBBLEWRAP_FLAGS = [
   '--unshare-pid',
   '--unshare-ipc',
@@ -35,12 +36,21 @@ export function bubblewrapCommand(
   command: readonly string[],
 ): string[] {
   return [
-    bubblewrap.ignoresSignals ? [ENV_PROGRAM, `--ignore-signal=${BUBBLEWRAP_IGNORED_SIGNALS}`] : [],
+    bubblewrap.ignoresSignals ? IGNORE_SIGNALS : [],
     [bubblewrap.program, ...BUBBLEWRAP_FLAGS],
     bubblewrap.disablesUserNamespaces ? BUBBLEWRAP_SEALING_FLAGS : [],
     mounts,
     command,
   ].flat();
+}
+
+/** For a command that a shell executes: replaces the `env` before bubblewrap with shell code of the same effect. */
+export function ignoreSignalsInShell(argv: readonly string[]): { trap: string; argv: readonly string[] } {
+  if (!IGNORE_SIGNALS.every((word, index) => argv[index] === word)) return { trap: '', argv };
+  return {
+    trap: `trap '' ${BUBBLEWRAP_IGNORED_SIGNALS.replaceAll(',', ' ')}`,
+    argv: argv.slice(IGNORE_SIGNALS.length),
+  };
 }
 
 export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: readonly string[]): readonly string[] {

@@ -24,19 +24,17 @@ import { buildShellExports, quoteShellArguments } from './supervisor.js';
 /** Maximum number of read-only mounts. bubblewrap accepts 9,000 arguments, and its start-up time is quadratic. */
 export const MOUNTS_MAX = 2000;
 
+/** `exec` is as for `writeIsolatedEntry`, and must give the script its default signal handlers back. */
 export function buildIsolatedCommand(
   folder: string,
   isolation: JobIsolationSpec,
   start: JobScriptLaunchRequest,
+  exec = `exec ${quoteShellArguments(withDefaultSignals(isolation.bubblewrap, ['/bin/sh', start.script]))}`,
 ): JobLaunchCommand {
   const { bubblewrap } = isolation;
   const paths = getJobRunFolderPaths(folder);
   const isTool = start.purpose === 'tool';
-  writeIsolatedEntry(
-    folder,
-    start,
-    `exec ${quoteShellArguments(withDefaultSignals(bubblewrap, ['/bin/sh', start.script]))}`,
-  );
+  writeIsolatedEntry(folder, start, exec);
   const resolve = createPathResolver();
   const rules = listIsolationRules(folder, isTool ? isolation : { ...isolation, blobs: [] }).flatMap(
     ({ path, ...rule }) => {
@@ -66,7 +64,8 @@ unset OLDPWD
 exec 3>&2 2>${quoteForShell(isTool ? paths.shellLog : '/dev/null')}
 (
   command ${buildShellExports(start)} 2>/dev/null
-  ${exec} 2>&3 3>&-
+  exec 2>&3 3>&-
+  ${exec}
 )
 exit $?
 `,

@@ -189,7 +189,9 @@ export function applyResourceLimits(spec: JobRunSpec): ResourceLimitShellHooks {
     before: [],
     after: `${MARK_KILLS} <${inMemory(isV1 ? 'memory.oom_control' : 'memory.events')}
 for round in 1 2 3 4 5 6 7 8; do
-  while read -r pid; do kill -KILL "$pid"; done <${inMemory('cgroup.procs')}
+  left=
+  while read -r pid; do left=yes; kill -KILL "$pid"; done <${inMemory('cgroup.procs')}
+  [ -n "$left" ] || break
 done 2>/dev/null`,
     last: `kill -0 "$PPID" 2>/dev/null || rmdir ${all.map(quoteForShell).join(' ')} 2>/dev/null`,
   };

@@ -3,8 +3,8 @@
  * writes the same marker files.
  *
  * Starting programs dominates the cost of a short job, so this script starts only the tool, and uses bash built-ins for
- * process groups, pipes and delays. It forks the tool's process and one per log in advance. A log's `cat` starts with
- * its first byte.
+ * process groups, pipes and delays. It forks only the tool's process for each run, and does so in advance. Its watcher
+ * and two loggers serve all runs, and a log's `cat` starts with its first byte.
  *
  * The script prints a line whenever it is ready, and reads each run's folder from stdin. It exits when stdin closes,
  * and after any run that did not end cleanly, so that no state or pipe leaks into the next run.
@@ -12,6 +12,7 @@
 
 import { getJobRunStateFolder } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
+import { ignoreSignalsInShell } from './bubblewrap.js';
 import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';
 import type { JobLaunchCommand } from './start.js';
@@ -34,6 +35,7 @@ import {
 const BLOCK_BYTES = 1024;
 /** Number of runs after which the supervisor exits, because bash retains memory for each child process. */
 const RUNS_MAX = 1000;
+const LOGGER_START_MS = 10_000;
 /** Variables that bash rejects, overwrites or acts on. For example, it evaluates OPTIND and truncates HISTFILE. */
 const BASH_VARIABLES =
   /^(BASH\w*|COMP_WORDBREAKS|DIRSTACK|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HIST(CMD|CONTROL|FILE|FILESIZE|IGNORE|SIZE|TIMEFORMAT)|LINENO|OPTIND|PIPESTATUS|POSIXLY_CORRECT|PPID|S?RANDOM|SECONDS|SHELLOPTS|SHLVL)$/;
@@ -44,7 +46,12 @@ const STATE = `"$folder"${getJobRunStateFolder('')}`;
  * The reusable supervisor's script.
  *
  * File descriptors: 3 and 4 connect to the handler, 5 writes to the watcher, 6 receives one byte from the watcher and
- * each logger when they finish, 7 and 8 are the pipe that starts the tool, and 10 and 11 are its logs.
+ * each logger when they finish, 7 and 8 are the pipe that starts the tool, 10 and 11 write to the loggers, and 12 and
+ * 13 are the tool's logs.
+ *
+ * Each run gets new log pipes, because a leftover process could hold the old ones. A logger creates its next pipe as
+ * descriptor 9 before it reports that it has finished, and the supervisor opens it through /proc. Since bash 5.1, a
+ * here-string is a pipe that costs no fork.
  *
  * An empty line tells the watcher that the tool has exited. A `read` that times out can lose it, so the `ended` marker
  * counts too. Job control gives the tool a process group without ignoring SIGINT, and makes the shell report fatal
@@ -76,36 +83,43 @@ look() {
   limits
   return 0
 }
+case $BASH_VERSION in
+  [34].* | 5.0.*)
+    take() { exec 9<"$1" && eval "exec \${1##*/}<&-"; }
+    renew() { take <(echo); } ;;
+  *) renew() { exec 9<<<''; } ;;
+esac
 keep() {
   trap '' TERM
   exec 3<&- 4>&- 5>&- 7<&- 8>&- 10>&-
-  IFS= read -r folder || exit
-  if ! exec >"$folder/$1"; then
-    cd ${STATE} && stop room
-  elif IFS= read -r -d '' -n 1 first; then
-    cd ${STATE} && . ./run.sh || exit
-    (ulimit -c 0; ulimit -f "$blocks"; if [ -n "$first" ]; then printf %s "$first"; else printf '\\0'; fi && exec cat)
-    ${LOG_COPY_EXIT_CHECK}
-  fi
-  printf . >&6
+  while exec >/dev/null && cd /proc && renew && read -r <&9 && printf . >&6 && IFS= read -r folder; do
+    if ! exec >"$folder/$1"; then
+      cd ${STATE} && stop room
+    elif IFS= read -r -d '' -n 1 first; then
+      cd ${STATE} && . ./run.sh || exit
+      (ulimit -c 0; ulimit -f "$blocks"; if [ -n "$first" ]; then printf %s "$first"; else printf '\\0'; fi && exec cat)
+      ${LOG_COPY_EXIT_CHECK}
+    fi <&9
+  done
 }
 become() {
-  exec >&10 2>&11 3<&- 4>&- 5>&- 6>&- 8>&- 10>&- 11>&-
+  exec >&12 2>&13 3<&- 4>&- 5>&- 6>&- 8>&- 10>&- 11>&- 12>&- 13>&-
   IFS= read -r folder <&7 || exit
   exec 7<&-
-  printf '%s\\n' "$folder"
-  printf '%s\\n' "$folder" >&2
   . ${STATE}/run.sh || exit 125
   begin
 }
-exec 6<> <(:) && exec 5> >(watch) && exec 7< <(:) && exec 8>/dev/fd/7 && echo >&4 || exit 1
+[ /proc/$$ -ef /proc/self ] && exec 6<> <(:) && exec 5> >(watch) && exec 7< <(:) && exec 8>/dev/fd/7 || exit 1
+exec 10> >(keep stdout) && output=/proc/$!/fd/9 && exec 11> >(keep stderr) && errors=/proc/$!/fd/9 || exit 1
+read -r -t ${LOGGER_START_MS / 1000} -N 2 <&6 || exit 1
 while :; do
-  exec 10> >(keep stdout) && exec 11> >(keep stderr) || exit 1
+  [ -p "$output" ] && [ -p "$errors" ] && exec 12>"$output" 13>"$errors" && echo >&4 || exit 1
   set -m
   become &
   tool=$!
-  exec 10>&- 11>&-
+  exec 12>&- 13>&-
   IFS= read -r folder <&3 && cd ${STATE} && [ ! -e stopped ] && kill -0 "$tool" && exec 2>said || exit 1
+  printf '%s\\n' "$folder" >&10 && printf '%s\\n' "$folder" >&11 || exit 1
   again=yes
   trap 'again=; stop signal' TERM HUP
   printf '%s\\n' "$tool" "$folder" >&5
@@ -132,7 +146,6 @@ while :; do
   cd /proc
   [ -n "$again" ] && [ ! -e ${STATE}/stopped ] && [ $((runs += 1)) -lt ${RUNS_MAX} ] || exit "$code"
   trap - TERM HUP PIPE
-  echo >&4
 done
 `;
 
@@ -146,7 +159,8 @@ export function buildReusableSupervisorInput(
   const variables = Object.entries(start.environment);
   const environment = Object.fromEntries(variables.filter(([name]) => !BASH_VARIABLES.test(name)));
   const others = variables.filter(([name]) => BASH_VARIABLES.test(name)).map(([name, value]) => `${name}=${value}`);
-  const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...start.argv];
+  const command = ignoreSignalsInShell(start.argv);
+  const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...command.argv];
   return `tick=${tickMs / 1000} missable=${Math.ceil(MISSING_JOB_STATE_GRACE_MS.here / tickMs)}
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
 begin() {
@@ -155,6 +169,7 @@ begin() {
   cd ${quoteForShell(getJobRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
   ${buildShellExports({ environment })} 2>/dev/null
+  ${command.trap}
   exec ${quoteShellArguments(argv)}
 }
 limits() {

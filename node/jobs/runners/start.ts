@@ -4,12 +4,14 @@
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { WRAPPER_SCRIPT_HEADER } from '../../toolbox/rendering/script-header.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import { createPrivateFolders, PRIVATE_FOLDERS } from '../isolation/private-folders.js';
 import { writeFileWithoutFollowingLink } from '../run-folder/work-files.js';
 import type { JobRunSpec, JobRunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getJobRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
 import { buildIsolatedBatchCommand } from './batch-isolation.js';
+import { withDefaultSignals } from './bubblewrap.js';
 import { buildContainerCommand } from './container.js';
 import {
   buildEnvironmentScript,
@@ -18,9 +20,11 @@ import {
   type SandboxedJobLaunchRequest,
 } from './enclosed.js';
 import { buildIsolatedCommand } from './isolated-start.js';
+import { type MachineProbe, UNPROBED_MACHINE } from './machine-probe.js';
 import { buildContainerOomCheck } from './resource-limits.js';
 import { buildSandboxCommand, type SandboxSystemFolder } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
+import { quoteShellArguments } from './supervisor.js';
 import { buildLocaleReport, buildWrapperPrelude } from './wrapper-environment.js';
 
 export type ToolCommandWorkload = Extract<JobRunWorkload, { kind: 'command' }>;
@@ -40,9 +44,12 @@ export interface JobScriptLaunchRequest {
   /** The script's environment variables, including PATH. */
   environment: Record<string, string>;
   purpose: SandboxedJobLaunchRequest['purpose'];
+  /** What the script's start need not find out about its machine. */
+  probe?: MachineProbe;
 }
 
-const BASH = 'if [ -z "$BASH_VERSION" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi';
+const CAN_SWITCH_TO_BASH = `[ -z "\${BASH_VERSION:-}" ] && command -v bash >/dev/null 2>&1`;
+const BASH = `if ${CAN_SWITCH_TO_BASH}; then exec bash "$0"; fi`;
 
 export function prepareLaunchCommand(
   spec: JobRunSpec,
@@ -52,7 +59,15 @@ export function prepareLaunchCommand(
   const paths = getJobRunFolderPaths(spec.folder);
   const { place } = work;
   const { environment, cwd, purpose } = start;
-  const script = writeSetUp(spec, work, start);
+  const preparation = prepareSetUp(spec, work, start);
+  if (work.isolation && work.setUp === undefined) {
+    // The sandbox's first shell does it all. Set-up code needs a shell of its own, which signals can reach.
+    const exec = buildScriptExec(work, start, withDefaultSignals(work.isolation.bubblewrap, []));
+    return buildIsolatedCommand(spec.folder, work.isolation, start, [...preparation, exec].join('\n'));
+  }
+  const script = preparation.length === 0 ? start.script : `${paths.setUp}.first`;
+  if (preparation.length > 0)
+    writeFileWithoutFollowingLink(script, [...preparation, buildScriptExec(work, start, []), ''].join('\n'));
   if (work.isolation) return buildIsolatedCommand(spec.folder, work.isolation, { ...start, script });
   if (work.batchIsolation) return buildIsolatedBatchCommand(spec.folder, work.batchIsolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
@@ -142,10 +157,14 @@ export function isVanishedMountError(reason: string): boolean {
 }
 
 /**
- * Returns the script to start: one that prepares the environment and then runs `script`, or else `script` itself. The
- * administrator's set-up code is sourced by bash if available, like tools.
+ * Returns the lines of shell code that prepare the script's environment, and writes the administrator's set-up code,
+ * which they source in bash if available, like tools.
  */
-function writeSetUp(spec: JobRunSpec, work: ToolCommandWorkload, { script, purpose }: JobScriptLaunchRequest): string {
+function prepareSetUp(
+  spec: JobRunSpec,
+  work: ToolCommandWorkload,
+  { purpose, probe = UNPROBED_MACHINE }: JobScriptLaunchRequest,
+): string[] {
   const paths = getJobRunFolderPaths(spec.folder);
   const lines: string[] = [];
   // A missing input must not go unnoticed, as it would in the first command of a pipeline.
@@ -162,12 +181,20 @@ function writeSetUp(spec: JobRunSpec, work: ToolCommandWorkload, { script, purpo
     lines.push(`. ${quoteForShell(paths.setUp)} && cd "$_galaxy_start" || exit 1`, 'trap - EXIT');
   }
   if (work.hasWrapperEnvironment && purpose !== 'index')
-    lines.push(buildWrapperPrelude(paths.commands, work.renamedPrograms !== undefined));
+    lines.push(buildWrapperPrelude(paths.commands, work.renamedPrograms !== undefined, probe.hasUtf8Locale));
   if (work.textInputs && purpose === 'tool') lines.push(buildLocaleReport(paths.byteLocale));
-  if (lines.length === 0) return script;
-  const first = `${paths.setUp}.first`;
-  writeFileWithoutFollowingLink(first, [...lines, `exec /bin/sh ${quoteForShell(script)}`, ''].join('\n'));
-  return first;
+  return lines;
+}
+
+/** Builds the shell code that executes the script, without the `sh` that a wrapper's header would only replace. */
+function buildScriptExec(
+  { command }: ToolCommandWorkload,
+  { script, purpose }: JobScriptLaunchRequest,
+  prefix: readonly string[],
+): string {
+  const execWith = (shell: string) => `exec ${quoteShellArguments([...prefix, shell, script])}`;
+  if (purpose !== 'tool' || !command.script.startsWith(WRAPPER_SCRIPT_HEADER)) return execWith('/bin/sh');
+  return `if ${CAN_SWITCH_TO_BASH}; then ${execWith('bash')}; fi\n${execWith('/bin/sh')}`;
 }
 
 function lastLine(text: string): string {

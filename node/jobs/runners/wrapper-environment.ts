@@ -12,15 +12,17 @@ export function buildAliasScript(program: string): string {
   return `#!/bin/sh\nexec ${quoteForShell(program)} "$@"\n`;
 }
 
+/** Defines a shell function that tests whether the locale `$1` exists and uses UTF-8. It starts a program. */
+export const UTF8_TEST_FUNCTION = `galaxy_is_utf8() {
+  if command -v bash; then LC_ALL=$1 bash --norc -c '[ "\${#0}" = 1 ]' é
+  else [ "$(printf é | LC_ALL=$1 wc -m)" -eq 1 ]; fi
+} >/dev/null 2>&1`;
+
 /**
  * Never names a missing locale, of which Perl and R warn on standard error. LC_ALL stays unset, so that a command's own
  * LANG or LC_CTYPE has an effect. A language's locale only gives the encoding, as it may have a decimal comma.
  */
-const CHOOSE_LOCALE = `galaxy_is_utf8() {
-  if command -v bash; then LC_ALL=$1 bash --norc -c '[ "\${#0}" = 1 ]' é
-  else [ "$(printf é | LC_ALL=$1 wc -m)" -eq 1 ]; fi
-} >/dev/null 2>&1
-[ -n "\${LC_ALL:-}" ] || unset LC_ALL
+const CHOOSE_LOCALE = `[ -n "\${LC_ALL:-}" ] || unset LC_ALL
 [ -n "\${LANG:-}" ] || unset LANG
 if [ -z "\${LC_ALL:-}\${LANG:-}" ]; then
   export LC_COLLATE="\${LC_COLLATE:-C}"
@@ -32,11 +34,25 @@ if [ -z "\${LC_ALL:-}\${LANG:-}" ]; then
   fi
 fi`;
 
-/** Builds the shell code that runs after all set-up code, and supplies only what is still missing. */
-export function buildWrapperPrelude(commandsFolder: string, hasRenamedPrograms: boolean): string {
+/**
+ * Builds the shell code that runs after all set-up code, and supplies only what is still missing. With `hasUtf8Locale`
+ * (machine-probe.ts), it starts no program.
+ */
+export function buildWrapperPrelude(
+  commandsFolder: string,
+  hasRenamedPrograms: boolean,
+  hasUtf8Locale = false,
+): string {
   const isNeeded = hasRenamedPrograms ? 'true' : '! command -v python && command -v python3';
-  return `${CHOOSE_LOCALE}
-if ${isNeeded}; then export PATH="$PATH":${quoteForShell(commandsFolder)}; fi >/dev/null 2>&1`;
+  const folder = quoteForShell(commandsFolder);
+  const writeAlias = `printf %s ${quoteForShell(buildAliasScript('python3'))} >${folder}/python`;
+  // The folder is missing if the machine had a `python` that has since been removed, or that is hidden from the job.
+  return `${hasUtf8Locale ? 'galaxy_is_utf8() { :; }' : UTF8_TEST_FUNCTION}
+${CHOOSE_LOCALE}
+if ${isNeeded}; then
+  [ -d ${folder} ] || { command -p mkdir ${folder} && ${writeAlias} && command -p chmod 700 ${folder}/python; }
+  export PATH="$PATH":${folder}
+fi >/dev/null 2>&1`;
 }
 
 /** Builds the shell code that creates `marker` unless the locale that was finally chosen uses UTF-8. */

@@ -27,6 +27,7 @@ import { createInputFileAccess, withInMemoryFiles } from './input-files.js';
 import { renderInputsJson } from './inputs-json.js';
 import { buildTemplateVariables } from './names.js';
 import { TemplateOutputCollection, type TemplateOutputElement } from './output-values.js';
+import { WRAPPER_SCRIPT_HEADER } from './script-header.js';
 import { createDatasetOriginLookup, createGalaxyAppStub, createTableEntryLookup } from './server-values.js';
 import { TemplateOutputDataset, TemplateUnsetDataset } from './template-values.js';
 
@@ -39,11 +40,6 @@ export interface JobCommandPaths {
   now?: number;
 }
 
-/**
- * Shell code that re-executes the script under bash if available, since wrappers rely on it (`set -o pipefail`,
- * `<(…)`). Scripts start under `sh`, which always exists and suffices for the bundled tools.
- */
-const PREFER_BASH = `if [ -z "\${BASH_VERSION:-}" ] && [ -f "$0" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi`;
 const ESCAPED_TEXT_NOTICE = `echo 'Special characters in a text parameter were replaced, because they could run as code.'\n`;
 const CONFIG_FOLDER = '.configs';
 
@@ -161,7 +157,7 @@ function renderTemplates(
   const outputFolders = plan.outputs.map(({ name }) => dirname(files.outputPath(name)));
   const copying = /\bcp\s/.test(full) ? writableCopies([files.workFolder, ...outputFolders]) : '';
   const rendered: RenderedJobCommand = {
-    script: `#!/bin/sh\n${PREFER_BASH}\n${notice}${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
+    script: `${WRAPPER_SCRIPT_HEADER}${notice}${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
     commandLine: full,
     configFiles: [...Array.from(scratch.files, ([path, text]) => ({ path, text })), ...managerFiles],
     environment,
@@ -281,7 +277,7 @@ function render(
 /** Builds the version script. As in Galaxy, it is not a template: only `$__tool_directory__` is substituted. */
 function versionScript({ text, interpreter }: NonNullable<LoadedTool['versionCommand']>, file: string): string {
   const line = oneLine(text).replaceAll('$__tool_directory__', () => safePath(dirname(file)));
-  return `#!/bin/sh\n${PREFER_BASH}\n${interpreter ? interpreted(line, interpreter, dirname(file)) : line}\n`;
+  return `${WRAPPER_SCRIPT_HEADER}${interpreter ? interpreted(line, interpreter, dirname(file)) : line}\n`;
 }
 
 /** Joins a rendered command into a single line, as Galaxy does. */

@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { findJobProcessesUnderFolder } from '../../../../node/jobs/run-folder/process-sweep.js';
 import { getJobRunStateFilePath, readJobRunMarkerFiles } from '../../../../node/jobs/run-folder/run-state.js';
 import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
@@ -230,6 +230,34 @@ describe('a run whose supervisor', () => {
       state: 'error',
       message: expect.stringContaining('its run was interrupted 3 times'),
     });
+  });
+});
+
+describe('the jobs folder', () => {
+  it('loses a run that a handler removes, or that the node removes if the handler dies first', async () => {
+    await node.start();
+    const remove = vi.spyOn(node.pool, 'remove');
+    await fixture.ended((await fixture.submit('true')).job);
+    expect(await pollForValue(() => remove.mock.settledResults[0]?.value)).toBe(true);
+    expect(readdirSync(node.file('jobs'))).toEqual(['spool']);
+    remove.mockImplementationOnce((folder) => {
+      node.killHandler();
+      return node.pool.remove(folder);
+    });
+    const { job } = await fixture.submit('true');
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+    await pollForValue(() => !existsSync(node.folderOf(job)));
+  });
+
+  it('keeps the authorities of a running tool through a restart', async () => {
+    await node.start();
+    const folder = node.file('jobs/authorities');
+    const { job } = await fixture.submit(`mkdir ${folder}; ${node.held}; rmdir ${folder} && echo kept`);
+    await node.started();
+    await node.stop();
+    await node.start();
+    node.release();
+    expect(await fixture.ended(job)).toMatchObject({ stdout: 'kept\n', attempt: 1 });
   });
 });
 

@@ -130,6 +130,18 @@ describe.runIf(findSupervisorBash())('consecutive runs', () => {
     await waitForPidExit(first.supervisor);
   });
 
+  it('share their loggers, but no log pipe', async () => {
+    const script = 'readlink /proc/$$/fd/1 /proc/$$/fd/2; cat /proc/$PPID/task/$PPID/children >&2';
+    const [first, silent, last] = [await run(script), await run('true'), await run(script)];
+    expect(silent).toMatchObject({ stdout: '', stderr: '' });
+    expect(new Set(`${first.stdout}${last.stdout}`.match(/pipe:.*/g)).size).toBe(4);
+    const [before = [], after = []] = [first, last].map(({ stderr = '' }) => stderr.trim().split(' '));
+    const helpers = after.filter((pid) => before.includes(pid));
+    expect(helpers).toHaveLength(3);
+    runner.close();
+    for (const pid of helpers) await waitForPidExit(Number(pid));
+  });
+
   it('inherit no variables from each other, and no variables or file descriptors from the supervisor', async () => {
     const first = await run('echo $SECRET $UID $RANDOM', { environment: { SECRET: 'a', UID: 'b', RANDOM: 'c' } });
     expect(first).toMatchObject({ stdout: 'a b c\n', stderr: '' });
