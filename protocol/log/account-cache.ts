@@ -5,11 +5,13 @@
  * forward to the account's new view once that is loaded.
  */
 
+import type { AccountRecordKind } from '../account/records.js';
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore } from '../runtime/store/store.js';
+import { readAccountExcerpt } from './account-excerpt.js';
 import { loadAccountFromDisk, verifyAccountLog } from './account-loader.js';
 import {
   type AccountLogSegmentState,
@@ -116,6 +118,27 @@ export class AccountViewCache {
     }
   }
 
+  /** Reads some kinds of records from disk, without caching them. Returns undefined if the caller must use `acquire`. */
+  async readExcerpt(
+    account: string,
+    kinds: readonly AccountRecordKind[],
+  ): Promise<MaterialisedAccountView | undefined> {
+    const { generation } = this;
+    if (!this.isOnlyOnDisk(account)) return undefined;
+    const excerpt = await readAccountExcerpt(this.deps, account, kinds);
+    if (generation !== this.generation || !this.isOnlyOnDisk(account) || !excerpt?.isCurrent()) return undefined;
+    const { view, row, unsavedRow } = excerpt;
+    this.times.found(row.applied);
+    // Loading chooses and saves the time that is shown instead of a future one.
+    if (row.applied > this.times.ceiling) return undefined;
+    view.secrets = this.deps.secrets;
+    view.shownTimes.substitute = row.substitute;
+    view.shownTimes.reset(this.times.ceiling, row.applied);
+    // No write to the account is pending, and later ones are ordered after this one.
+    if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
+    return view;
+  }
+
   release(state: InMemoryAccountLogState): void {
     state.users--;
     this.residents.released(state);
@@ -199,6 +222,12 @@ export class AccountViewCache {
     } finally {
       if (generation === this.generation) this.loading.delete(account);
     }
+  }
+
+  /** Whether the stored rows are all that is known about an account. */
+  private isOnlyOnDisk(account: string): boolean {
+    if (this.residents.get(account) || this.evicted.get(account)?.deref() || this.loading.has(account)) return false;
+    return !this.damaged.has(account) && !this.deps.isErased?.(account);
   }
 
   private noteChecked(account: string): void {

@@ -63,7 +63,10 @@ export interface AccountLogEntriesAppliedEvent {
 
 export interface AccountViewOptions {
   inPassing: boolean;
-  /** The only kinds of records that the caller reads. A log that must copy records from another thread omits the rest. */
+  /**
+   * The only kinds of records that the caller reads. The log may then return a snapshot without the rest, instead of
+   * loading the account or copying it from another thread.
+   */
   kinds?: readonly AccountRecordKind[];
 }
 

@@ -20,6 +20,8 @@ export interface StoredAccountSummary {
   tally: AccountTotals | undefined;
   /** An upper bound on the time of the account's last change on this node. */
   changedUntil: number;
+  /** Set by `all` if the account is erased, and its rows await their deletion. */
+  isErased?: true;
 }
 
 export interface AccountSummaryReaderDeps {
@@ -28,6 +30,8 @@ export interface AccountSummaryReaderDeps {
   refolding: Pick<OutdatedAccountViewRebuilder, 'noneIsOld'>;
   /** Loads an account without evicting active ones. */
   view: (account: string) => Promise<AccountView>;
+  // Programs written against 0.4.0 omit `isErased`, so its absence is tolerated.
+  isErased: (account: string) => boolean;
 }
 
 export class AccountSummaryReader {
@@ -39,7 +43,8 @@ export class AccountSummaryReader {
     for await (const [account, bytes] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.account)) {
       const row = this.parseCurrentRow(account, bytes);
       if (row === undefined) isAnyOld = true;
-      yield toSummary(account, row);
+      const summary = toSummary(account, row);
+      yield this.deps.isErased?.(account) ? { ...summary, isErased: true } : summary;
     }
     if (!isAnyOld) this.deps.refolding.noneIsOld();
   }

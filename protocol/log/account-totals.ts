@@ -25,6 +25,14 @@ export const accountTotalsSchema = z.object({
   openExports: count.optional(),
   /** The number of unpurged histories. */
   histories: count,
+  /**
+   * The number of histories that are not deleted, purged or archived. Versions up to 0.4.0 drop it and the next two
+   * fields whenever they write the row. They then stay absent until an excerpt restores them (account-excerpt.ts).
+   */
+  activeHistories: count.optional(),
+  /** An upper bound on the creation times of the histories. */
+  newestHistoryAt: z.number().optional(),
+  isPurged: z.literal(true).optional(),
   datasets: count,
   /** The total size of the account's files, if known. */
   bytes: count.optional(),
@@ -39,7 +47,7 @@ export type AccountTotals = z.output<typeof accountTotalsSchema>;
 const ADDED_UP_RECORDS_MAX = 10_000;
 
 export function createEmptyAccountTotals(): AccountTotals {
-  return { jobs: 0, openJobs: 0, invocations: 0, openInvocations: 0, histories: 0, datasets: 0 };
+  return { jobs: 0, openJobs: 0, invocations: 0, openInvocations: 0, histories: 0, activeHistories: 0, datasets: 0 };
 }
 
 /** Adds a record to the totals or subtracts it. Records whose creation entry has not arrived are ignored. */
@@ -47,6 +55,7 @@ export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRe
   if (record?.created === undefined) return;
   if (listClearSecrets(record).length > 0) tally.clearSecrets = (tally.clearSecrets ?? 0) + by || undefined;
   if (isRoleSource(record)) tally.roleSources = (tally.roleSources ?? 0) + by || undefined;
+  addToHistoryListTotals(tally, record, by);
   if (record.kind === 'dataset') tally.datasets += by;
   else if (record.kind === 'job') {
     tally.jobs += by;
@@ -59,6 +68,14 @@ export function addRecordToTotals(tally: AccountTotals, record: StampedAccountRe
     tally.invocations += by;
     if (isInvocationInProgress(toPlainRecord(record) as unknown as InvocationRecord)) tally.openInvocations += by;
   }
+}
+
+function addToHistoryListTotals(tally: AccountTotals, { kind, last, once }: StampedAccountRecord, by: 1 | -1): void {
+  if (tally.activeHistories === undefined) return;
+  if (kind === 'account' && once.purged) tally.isPurged = true;
+  if (kind !== 'history') return;
+  if (!once.purged && !last.deleted?.[1] && !last.archived?.[1]) tally.activeHistories += by;
+  tally.newestHistoryAt = Math.max(tally.newestHistoryAt ?? 0, Number(last.createdAt?.[1] ?? 0));
 }
 
 /** Whether a record is a library, a copy out of one, an output that was rerun in place, or has deferred content. */

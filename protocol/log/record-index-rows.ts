@@ -141,13 +141,22 @@ export async function readRecordIndex(
     getChangeRows(outlines).add(number, changed);
   }
   const times = new StoredChangeTimes({ store, rows }, account, outlines);
+  await readHistoryChangeTimes({ store, rows }, account, times);
+  return { outlines, times, last: changes.at(-1)?.number ?? 0, joining: [] };
+}
+
+/** Adds the change time of each of the account's histories to `times`. */
+export async function readHistoryChangeTimes(
+  { store, rows }: IndexReaderDeps,
+  account: string,
+  times: Map<string, number>,
+): Promise<void> {
   for await (const [key, bytes] of store.iterate(
     ACCOUNT_LOG_DB_NAMESPACES.changed,
     keyRangeUnder(`${account}/history`),
   )) {
     times.set(key.slice(account.length + 1), parseChangeTime(rows, key, bytes));
   }
-  return { outlines, times, last: changes.at(-1)?.number ?? 0, joining: [] };
 }
 
 /** Change times by `kind/id`. Those of collections are read on demand, because most are nested and never listed. */

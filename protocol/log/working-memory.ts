@@ -6,6 +6,7 @@
  * then discarded once more.
  */
 
+import type { AccountRecordKind, AccountView } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
@@ -99,7 +100,16 @@ export class CachedAccountOperationRunner {
     run: (state: InMemoryAccountLogState) => Promise<T>,
     purpose: AccountCacheLoadReason = 'write',
   ): Promise<T> {
-    const promise = this.tryWork(account, run, purpose);
+    return this.track(this.tryWork(account, run, purpose));
+  }
+
+  /** Returns a view that has at least these kinds of records. It loads the account only if an excerpt would not do. */
+  async excerpt(account: string, kinds: readonly AccountRecordKind[]): Promise<AccountView> {
+    const excerpt = this.stopped ? undefined : await this.track(this.cache.readExcerpt(account, kinds));
+    return excerpt ?? this.work(account, async (state) => state.view, 'pass');
+  }
+
+  private track<T>(promise: Promise<T>): Promise<T> {
     const settled = promise.then(
       () => {},
       () => {},

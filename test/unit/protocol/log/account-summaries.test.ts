@@ -68,7 +68,7 @@ const STEPS: DraftLogEntry[][] = [
 ];
 const FINAL_TOTALS: AccountTotals = {
   ...{ jobs: 3, openJobs: 1, invocations: 2, openInvocations: 1 },
-  ...{ histories: 1, datasets: 3, bytes: 40 },
+  ...{ histories: 1, activeHistories: 1, newestHistoryAt: 1, datasets: 3, bytes: 40 },
 };
 
 function countedIn(view: AccountView): Partial<AccountTotals> {
