@@ -147,7 +147,7 @@ export class StoreAccountLog implements AccountLog {
     const { store } = deps;
     const view = (account: string) => this.view(account, { inPassing: true, kinds: ['account'] });
     const refolding = new OutdatedAccountViewRebuilder({ store, rows: this.rows, load: view, isErased });
-    this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view });
+    this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view, isErased });
     this.shareable = new OwnerAndSharingIndex({ store, refolding });
     this.needs = new BlobReferenceIndex({ store, refolding });
   }
@@ -161,6 +161,7 @@ export class StoreAccountLog implements AccountLog {
   }
 
   view(account: string, options?: AccountViewOptions): Promise<AccountView> {
+    if (options?.inPassing && options.kinds) return this.memory.excerpt(account, options.kinds);
     return this.memory.work(account, async (state) => state.view, options?.inPassing ? 'pass' : 'read');
   }
 
