@@ -87,7 +87,7 @@ export async function* findMergedAnonymousAccounts(
   for await (const counted of log.census.all()) {
     const record = await log.census.recordOf(counted);
     if (record === undefined || !isAnonymousAccount(record)) continue;
-    const histories = [...(await log.view(record.id, { inPassing: true })).list('history')];
+    const histories = [...(await log.view(record.id, { inPassing: true, kinds: ['history'] })).list('history')];
     if (histories.some(({ id }) => view.get('history', deriveCopyId(id, view.account)))) yield record.id;
   }
 }

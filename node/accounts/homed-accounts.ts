@@ -4,6 +4,7 @@
  */
 import {
   type AccountRecord,
+  type AccountRecordKind,
   type AccountView,
   isAccountPurged,
   isAnonymousAccount,
@@ -26,6 +27,8 @@ export interface AccountScanFilter {
    * caller that wants only the newest results can raise the cutoff during the scan.
    */
   changedSince?: (() => number) | undefined;
+  /** The only kinds of records that the caller reads, apart from the account record. The views may lack the others. */
+  kinds?: readonly AccountRecordKind[] | undefined;
 }
 
 export class HomeAccountScanner {
@@ -46,7 +49,7 @@ export class HomeAccountScanner {
     }
   }
 
-  async *views({ ownerOf, has = () => true, changedSince }: AccountScanFilter = {}): AsyncIterable<AccountView> {
+  async *views({ ownerOf, has = () => true, changedSince, kinds }: AccountScanFilter = {}): AsyncIterable<AccountView> {
     if (ownerOf) {
       const account = await this.deps.accountLog.ownerOf(ownerOf);
       if (account !== undefined && this.isHome(account)) yield* this.unlessPurged(account);
@@ -60,7 +63,7 @@ export class HomeAccountScanner {
       if (changedSince && changedUntil < changedSince()) return;
       // Cached accounts load without I/O, so yield to the event loop periodically.
       if (index % VIEWS_PER_YIELD === VIEWS_PER_YIELD - 1) await yieldToEventLoop();
-      yield* this.unlessPurged(account);
+      yield* this.unlessPurged(account, kinds);
     }
   }
 
@@ -68,8 +71,8 @@ export class HomeAccountScanner {
     return this.deps.accountLog.view(account, { inPassing: true });
   }
 
-  private async *unlessPurged(account: string): AsyncIterable<AccountView> {
-    const view = await this.view(account);
+  private async *unlessPurged(account: string, kinds?: readonly AccountRecordKind[]): AsyncIterable<AccountView> {
+    const view = await this.deps.accountLog.view(account, { inPassing: true, kinds: kinds && ['account', ...kinds] });
     if (!isAccountPurged(view)) yield view;
   }
 

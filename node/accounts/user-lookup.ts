@@ -33,7 +33,8 @@ export class UserLookup {
   /** Whether a user was erased, or purged according to the local copy of the account log. */
   async isRemoved(account: string): Promise<boolean> {
     return (
-      this.deps.isErased?.(account) || isAccountPurged(await this.deps.accountLog.view(account, { inPassing: true }))
+      this.deps.isErased?.(account) ||
+      isAccountPurged(await this.deps.accountLog.view(account, { inPassing: true, kinds: ['account'] }))
     );
   }
 
@@ -43,7 +44,8 @@ export class UserLookup {
       return (await this.deps.directory.byId(account))?.email;
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      return (await this.deps.accountLog.view(account, { inPassing: true })).get('account', account)?.email;
+      return (await this.deps.accountLog.view(account, { inPassing: true, kinds: ['account'] })).get('account', account)
+        ?.email;
     }
   }
 }

@@ -64,7 +64,8 @@ export async function createSignInAndNotifyServices(core: NodeCore, siteUrl: () 
     elsewhere: () => neighbours.now.accountCalls,
   });
   const namesOf = async (account: string) =>
-    (await log.view(account, { inPassing: true })).get('account', account) ?? neighbours.directory.byId(account);
+    (await log.view(account, { inPassing: true, kinds: ['account'] })).get('account', account) ??
+    neighbours.directory.byId(account);
   const ldap = new LdapService({ accounts, namesOf, store: core.store, clock, log: logger }, options);
   core.monitor?.metrics?.gauge(
     'galaxy_ldap_problems',

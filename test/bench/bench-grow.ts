@@ -6,6 +6,7 @@ import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { measureAccounts } from './grow/accounts.js';
+import { ADMIN_SITES, generateAdminSite, measureAdminPage } from './grow/admin.js';
 import { type GeneratedAnalysis, generateAnalysis } from './grow/analysis.js';
 import { FIRST_HOME_NAME, MovingNetwork, measureFirstPage } from './grow/first-page.js';
 import { type AccountGenerator, type GeneratedUser, generateDataFolder } from './grow/folder.js';
@@ -22,7 +23,7 @@ import { computeFirstPageRatios, computeWorkRatios, getBenchPartName, listMissed
 import { generateCreationUsers, measureCreation, measureLargeRunForm, measureRunForm } from './grow/work.js';
 import { alignTableCells, type BenchResultRow, BenchResults } from './rows.js';
 
-export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages', 'start', 'move', 'create', 'form'] as const;
+export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages', 'start', 'move', 'create', 'form', 'admin'] as const;
 
 export interface GrowthBenchOptions {
   runs: number;
@@ -75,6 +76,7 @@ export async function benchDataGrowth(
     if (options.only.includes('start') || options.only.includes('move')) await growth.firstPages();
     if (options.only.includes('create')) await growth.creation();
     if (options.only.includes('form')) await growth.runForms();
+    if (options.only.includes('admin')) await growth.adminPages();
   } finally {
     await rm(scratch, { recursive: true, force: true, maxRetries: 5 });
   }
@@ -249,6 +251,27 @@ class GrowBench {
         const cpuMs = await measureRunForm(node, { owner: large, steps: many });
         for (const metric of ['steps', 'datasets']) noteMany(metric, 'CPU ms', cpuMs);
       });
+    }
+  }
+
+  async adminPages(): Promise<void> {
+    const { runs, say, signal } = this.options;
+    for (const site of ADMIN_SITES) {
+      const folder = join(this.scratch, `admin-${site.accounts}-${site.items}`);
+      const note = this.createRecorder(`admin-${site.accounts * site.items}`);
+      say(`admin: ${site.accounts} accounts with ${site.items} datasets each`);
+      const admin = await generateDataFolder(folder, (maker) => generateAdminSite(maker, site), signal);
+      await withNode({ folder, signal }, waitForIdleAfterStart);
+      for (let run = 1; run <= runs; run++) {
+        await withNode({ folder, signal }, async (node) => {
+          await waitForIdleAfterStart(node);
+          const { firstMs, repeatedMs } = await measureAdminPage(node, admin, site);
+          for (const metric of site.metrics) {
+            note(`admin_page_${metric}`, 'CPU ms', firstMs);
+            note(`admin_page_${metric}_again`, 'CPU ms', repeatedMs);
+          }
+        });
+      }
     }
   }
 

@@ -47,7 +47,7 @@ export class UserAdministration {
     const isRemote = users.every((id) => accounts.isHome(id)) ? undefined : await accounts.remote.fetchAll();
     const records: AccountRecord[] = [];
     for (const id of users.filter((one) => accounts.isHome(one) || isRemote?.(one))) {
-      const record = (await this.deps.accountLog.view(id, { inPassing: true })).get('account', id);
+      const record = (await this.deps.accountLog.view(id, { inPassing: true, kinds: ['account'] })).get('account', id);
       if (record !== undefined) records.push(redactIfPurged(record));
     }
     return records;

@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { type AccountView, getLastChangeTime, type InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
-import { applyOffsetAndLimit } from '../../data/histories/query.js';
+import { PageCollector } from '../../data/histories/page-collector.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import {
@@ -200,6 +200,11 @@ function waitingSteps(
   );
 }
 
+interface ListedInvocation {
+  view: AccountView;
+  record: InvocationRecord;
+}
+
 async function list(
   deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>,
   caller: ApiCaller,
@@ -212,22 +217,26 @@ async function list(
   const omitsNested = isStrict && workflow && !WORKFLOW_UUID_PATTERN.test(workflow) && !query.job_id;
   const nested = query.include_nested_invocations ?? !omitsNested;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
-  const all: { view: AccountView; record: InvocationRecord }[] = [];
+  // A workflow's UUID is in its definition, which only the whole account has.
+  const readsExcerpts = caller.admin && !user && !query.job_id && !WORKFLOW_UUID_PATTERN.test(workflow ?? '');
   const filter: AccountScanFilter = {
     ownerOf: query.job_id || query.history_id,
     has: (tally) => (query.include_terminal === false ? tally.openInvocations : tally.invocations) > 0,
+    kinds: readsExcerpts ? ['invocation'] : undefined,
   };
+  const page = new PageCollector(createOrder(query), query.offset ?? undefined, query.limit ?? undefined);
+  let total = 0;
   for await (const view of iterateVisibleAccountViews(accounts, caller, user, filter)) {
-    const fits = createFilter(invocations, view, query);
-    for (const record of invocations.list(view, { nested })) if (fits(record)) all.push({ view, record });
+    const records = invocations.list(view, { nested }).filter(createFilter(invocations, view, query));
+    total += records.length;
+    await page.add(records.map((record) => ({ view, record })));
   }
-  const isSorted = query.sort_by === 'create_time' || query.sort_by === 'update_time';
-  const at = (record: InvocationRecord) =>
-    query.sort_by === 'update_time' ? getLastChangeTime(record) : record.createdAt;
-  all.sort((a, b) => at(b.record) - at(a.record) || (a.record.id < b.record.id ? 1 : -1));
-  // As in Galaxy, the default is newest first, but an explicit `sort_by` is ascending unless `sort_desc` is set.
-  if (isSorted && !query.sort_desc) all.reverse();
-  const shown = applyOffsetAndLimit(all, query.offset ?? undefined, query.limit ?? undefined);
+  const shown: ListedInvocation[] = [];
+  for (const one of await page.finish()) {
+    const view = readsExcerpts ? await accounts.homed.view(one.view.account) : one.view;
+    // The account may have been erased during the scan.
+    if (view.get('invocation', one.record.id)) shown.push({ view, record: one.record });
+  }
   const newestIn = new Map(
     [...new Set(shown.map(({ view }) => view))].map((view) => [view, getLatestWorkflowVersionIds(view)]),
   );
@@ -237,7 +246,16 @@ async function list(
       ? serializeInvocationDetails(invocations.get(view, record.id), jobs, options)
       : serializeInvocationSummary(view, record, options);
   });
-  return { total: all.length, answers };
+  return { total, answers };
+}
+
+function createOrder(query: ListQuery): (a: ListedInvocation, b: ListedInvocation) => number {
+  const isSorted = query.sort_by === 'create_time' || query.sort_by === 'update_time';
+  const at = (record: InvocationRecord) =>
+    query.sort_by === 'update_time' ? getLastChangeTime(record) : record.createdAt;
+  // As in Galaxy, the default is newest first, but an explicit `sort_by` is ascending unless `sort_desc` is set.
+  const sign = isSorted && !query.sort_desc ? -1 : 1;
+  return (a, b) => sign * (at(b.record) - at(a.record) || (a.record.id < b.record.id ? 1 : -1));
 }
 
 function createFilter(

@@ -23,6 +23,7 @@ import { ItemSharingService } from '../sharing/shareables.js';
 import { HistorySharingService } from '../sharing/sharing.js';
 import { buildShareableUpdate } from '../sharing/sharing-start.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
+import { listAllHistories } from './all-histories.js';
 import { historyErrors } from './errors.js';
 import { generateHistoryItemCopySteps } from './item-copies.js';
 import { requireMutable, requireOwnHistory } from './mutable.js';
@@ -37,7 +38,7 @@ export interface IdSource {
 }
 
 export interface HistoriesDeps extends Pick<SharedItemOwnerLookupDeps, 'libraryHost' | 'refreshRights'> {
-  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times' | 'census'>;
   changes?: BulkAccountLogWriter;
   ids: IdSource;
   clock: Clock;
@@ -378,7 +379,9 @@ export class Histories {
 
   /** Lists the histories of all users, for administrators. */
   async everyones(query: HistoryListQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
-    return this.refreshAndSelect(await this.shareables.all(), query);
+    // Programs written against 0.4.0 may pass a log without `census`.
+    if (this.deps.log.census === undefined) return this.refreshAndSelect(await this.shareables.all(), query);
+    return listAllHistories(this.deps, query);
   }
 
   count(view: AccountView): number {

@@ -20,11 +20,27 @@ export interface HistoryListQuery {
   includesExported?: boolean;
 }
 
+export interface CompiledHistoryQuery {
+  matches(history: HistoryWithOwner): boolean;
+  compare(a: HistoryWithOwner, b: HistoryWithOwner): number;
+  /** Whether it selects all histories that are not deleted or archived, the most recently created first. */
+  isDefault: boolean;
+}
+
+const DEFAULT_ORDER = 'create_time-dsc';
+
 export function selectHistories(
   owned: readonly HistoryWithOwner[],
   query: HistoryListQuery,
   activity: LiveJobStates,
 ): { histories: HistoryWithOwner[]; total: number } {
+  const { matches, compare } = compileHistoryQuery(query, activity);
+  const matching = owned.filter(matches).sort(compare);
+  return { histories: applyOffsetAndLimit(matching, query.offset, query.limit), total: matching.length };
+}
+
+/** @throws `histories/bad-filter`, `histories/bad-order` */
+export function compileHistoryQuery(query: HistoryListQuery, activity: LiveJobStates): CompiledHistoryQuery {
   const fields = fieldsWith(activity);
   const { filters, words } = splitSearch(query.search ?? '');
   const names = [...(query.q ?? []), ...filters.map(([name]) => name)];
@@ -40,11 +56,14 @@ export function selectHistories(
     names.push('archived');
     values.push('false');
   }
-  const matching = (keepsExported ? owned.filter(isKept) : owned)
-    .filter(compileFilters(fields, names, values))
-    .filter((one) => hasAllWords(one, words));
-  matching.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
-  return { histories: applyOffsetAndLimit(matching, query.offset, query.limit), total: matching.length };
+  const passesFilters = compileFilters(fields, names, values);
+  const { order = DEFAULT_ORDER } = query;
+  const hasDefaultFilters = names.join() === 'deleted,archived' && values.join().toLowerCase() === 'false,false';
+  return {
+    matches: (one) => (!keepsExported || Boolean(isKept(one))) && passesFilters(one) && hasAllWords(one, words),
+    compare: compileOrder(fields, order),
+    isDefault: hasDefaultFilters && words.length === 0 && order === DEFAULT_ORDER,
+  };
 }
 
 /**

@@ -32,7 +32,7 @@ export async function summarizeLinkedInPlaceFiles(
   const summary: LinkedInPlaceFilesSummary = { files: 0, bytes: 0, datasets: 0, owners: [] };
   for (const account of accounts) {
     signal?.throwIfAborted();
-    const view = await log.view(account);
+    const view = await log.view(account, { inPassing: true });
     const files: { name: string; uri: string }[] = [];
     for (const dataset of view.list('dataset')) {
       const file = dataset.purged ? undefined : getPrimaryFile(getDatasetContent(view, dataset));

@@ -41,7 +41,7 @@ export async function registerPreJoinAccounts(
         const { email, username, passwordHash } = mine;
         await deps.network.claim({ account, email, username, passwordHash });
       }
-      const view = await deps.log.view(account, { inPassing: true });
+      const view = await deps.log.view(account, { inPassing: true, kinds: ['account', 'key', 'identity'] });
       for (const { hash, revoked } of listApiKeyAndIdentityHashes(view)) {
         await deps.network.putKey({ account, hash, revoked });
       }

@@ -105,7 +105,7 @@ async function reportAccount(
   account: string,
   lease: string,
 ): Promise<UserDirectoryAccount | undefined> {
-  const view = await log.view(account, { inPassing: true });
+  const view = await log.view(account, { inPassing: true, kinds: ['account', 'key', 'identity'] });
   const record = view.get('account', account);
   // The account's log has not arrived yet.
   if (record === undefined) return undefined;

@@ -11,6 +11,7 @@ const RATIOS = {
 } as const;
 /** How much more ten times the work may cost. */
 const TENFOLD_GROWTH_MAX = 12;
+const ADMIN_PAGE_GROWTH_MAX = 2;
 const WAIT_MS_MAX = 50;
 /** No request within the limits may block another user for longer. */
 const BLOCKED_MS_MAX = 2000;
@@ -41,9 +42,9 @@ export function computeFirstPageRatios(rows: readonly BenchResultRow[]): BenchRe
   });
 }
 
-/** Returns how many times more CPU time ten times as many created items, or a form's steps or datasets, take. */
+/** Returns how many times more CPU time ten times as many created items, a form's steps or datasets, or a site's datasets take. */
 export function computeWorkRatios(rows: readonly BenchResultRow[]): BenchResultRow[] {
-  return ['create', 'form'].flatMap((part) => {
+  return ['create', 'form', 'admin'].flatMap((part) => {
     const metrics = new Set(rows.filter((row) => getBenchPartName(row) === part).map(({ metric }) => metric));
     return [...metrics].flatMap((metric) => {
       const { least, most } = findEndCases(rows, part, metric);
@@ -66,7 +67,8 @@ export function listMissedTargets(rows: readonly BenchResultRow[]): string[] {
     }
   }
   for (const { case: name, metric, value } of rows) {
-    const growthMax = { ratio: FIRST_PAGE_GROWTH_MAX, tenfold: TENFOLD_GROWTH_MAX }[name];
+    const tenfold = metric.startsWith('admin_page') ? ADMIN_PAGE_GROWTH_MAX : TENFOLD_GROWTH_MAX;
+    const growthMax = { ratio: FIRST_PAGE_GROWTH_MAX, tenfold }[name];
     if (growthMax !== undefined && value > growthMax)
       missed.push(`Missed: ${metric} grows ${value} ×; the target is ${growthMax} ×.`);
     const waitMax = name.startsWith('form-') ? BLOCKED_MS_MAX : WAIT_MS_MAX;

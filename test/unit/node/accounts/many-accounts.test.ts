@@ -32,6 +32,8 @@ const USERS = 30;
 const WAITING_USER = 20;
 /** Index of the user who has a workflow invocation in progress. */
 const INVOKING_USER = 21;
+/** Indexes of the users who have a finished invocation. */
+const INVOKED_USERS = [10, 11, 12];
 
 const scratch = scratchFolder();
 const count = new AccountLoadCounter();
@@ -48,7 +50,7 @@ function createEntries(user: number): DraftLogEntry[] {
   const [history, job, dataset] = [historyOf(user), jobOf(user), toHexEntityId(0x3000 + user)];
   const submitted = jobSubmitted(job, dataset);
   const invocation = {
-    id: toHexEntityId(0x4000),
+    id: toHexEntityId(0x4000 + user),
     createdAt: 1,
     workflow: toHexEntityId(1),
     version: toHexEntityId(2),
@@ -63,6 +65,12 @@ function createEntries(user: number): DraftLogEntry[] {
       ? []
       : [jobEnded(job, { outputs: { out: singleFileContent(`bafkr4i${'a'.repeat(52)}`, user + 1) } })]),
     ...(user === INVOKING_USER ? [{ type: 'invocation.created', payload: invocation }] : []),
+    ...(INVOKED_USERS.includes(user)
+      ? [
+          { type: 'invocation.created', payload: invocation },
+          { type: 'invocation.ended', payload: { id: invocation.id, state: 'scheduled', endedAt: 2 } },
+        ]
+      : []),
   ];
 }
 
@@ -162,4 +170,13 @@ it('listing all users’ jobs loads only accounts that can have matching jobs', 
   const { body } = await get<{ id: string }[]>('/api/jobs?limit=3&offset=1', keys.admin);
   expect(body.map(({ id }) => id)).toEqual([29, 28, 27].map(jobOf));
   expect(takeLoaded()).toEqual([29, 28, 27]);
+});
+
+it('listing all users’ histories or invocations loads only the accounts on the page', async () => {
+  const histories = await get('/api/histories?all=true&limit=2&offset=14', keys.admin);
+  expect(histories.body).toMatchObject([14, 15].map((user) => ({ id: historyOf(user), count: 1 })));
+  expect(takeLoaded()).toEqual([14, 15]);
+  const invocations = await get('/api/invocations?limit=1&offset=2', keys.admin);
+  expect(invocations.body).toMatchObject([{ history_id: historyOf(11) }]);
+  expect(takeLoaded()).toEqual([11]);
 });
