@@ -20,10 +20,16 @@ const SEGMENTS_PER_ACCOUNT_MAX = 64;
 /** Maximum changed items tracked per segment. The latest are retained, since older ones are usually replicated. */
 const ITEMS_PER_SEGMENT_MAX = 200;
 
+/**
+ * Limits for the whole network, of about 100 MB each. The limits above multiply to far more than a heap holds. What was
+ * reported longest ago is dropped first, since it has usually been replicated.
+ */
+const TOTAL_LIMITS = { segmentsMax: 300_000, itemsMax: 400_000 };
+
 interface Head {
   peer: string;
   seq: number;
-  /** The items changed in this segment, or undefined if the node does not report them. */
+  /** The items changed in this segment, or undefined if the node does not report them or they were dropped. */
   things: Map<string, ChangedAccountObjectRef & { seq: number }> | undefined;
 }
 
@@ -36,6 +42,12 @@ export interface UnreplicatedAccountChangeCounts {
 export class NodeAccountLogPositionTracker {
   /** Account → segment → head, ordered from least to most recently reported. */
   private readonly accounts = new Map<string, Map<string, Head>>();
+  /** The heads that list items, ordered from least to most recently reported. */
+  private readonly itemised = new Set<Head>();
+  private segmentCount = 0;
+  private itemCount = 0;
+
+  constructor(private readonly limits = TOTAL_LIMITS) {}
 
   observe(peer: string, heads: readonly AccountLogHead[]): void {
     for (const { seq, things, ...key } of heads) {
@@ -45,12 +57,16 @@ export class NodeAccountLogPositionTracker {
       const name = formatSegmentKey(key);
       const known = segments.get(name);
       if (known === undefined || known.seq < seq) {
-        segments.set(name, { peer, seq, things: things && mergeItems(known?.things, things) });
+        const earlier = known && this.takeItems(known);
+        const head = { peer, seq, things: things && mergeItems(earlier, things) };
+        segments.set(name, head);
+        if (known === undefined) this.segmentCount += 1;
+        if (head.things?.size) this.itemised.add(head);
+        this.itemCount += head.things?.size ?? 0;
       }
-      const oldest = segments.keys().next().value;
-      if (segments.size > SEGMENTS_PER_ACCOUNT_MAX && oldest !== undefined) segments.delete(oldest);
+      this.trimSegments(segments, SEGMENTS_PER_ACCOUNT_MAX);
     }
-    while (this.accounts.size > ACCOUNTS_MAX) this.accounts.delete(this.accounts.keys().next().value as string);
+    this.trim();
   }
 
   /** Whether the registered process of this peer has reported writing the segment. */
@@ -82,6 +98,36 @@ export class NodeAccountLogPositionTracker {
       if (changes > 0) missing.set(peer, { changes, things: counts });
     }
     return missing;
+  }
+
+  private trim(): void {
+    for (const [account, segments] of this.accounts) {
+      if (this.accounts.size <= ACCOUNTS_MAX && this.segmentCount <= this.limits.segmentsMax) break;
+      this.trimSegments(segments, 0);
+      this.accounts.delete(account);
+    }
+    for (const head of this.itemised) {
+      if (this.itemCount <= this.limits.itemsMax) break;
+      this.takeItems(head);
+    }
+  }
+
+  private trimSegments(segments: Map<string, Head>, segmentsMax: number): void {
+    for (const [name, head] of segments) {
+      if (segments.size <= segmentsMax) break;
+      this.takeItems(head);
+      segments.delete(name);
+      this.segmentCount -= 1;
+    }
+  }
+
+  /** Removes and returns a head's items. Its missing changes are then counted in log entries. */
+  private takeItems(head: Head): Head['things'] {
+    const { things } = head;
+    this.itemCount -= things?.size ?? 0;
+    this.itemised.delete(head);
+    head.things = undefined;
+    return things;
   }
 }
 

@@ -105,6 +105,20 @@ describe('changes stranded on a dead node', () => {
     expect(describeStrandedChanges({ name: '', changes: 1, things: undefined })).toBe('1 change');
   });
 
+  it('are tracked within limits for the whole network, dropping first what was reported longest ago', () => {
+    const heads = new NodeAccountLogPositionTracker({ segmentsMax: 3, itemsMax: 2 });
+    const report = (account: number, seq: number) =>
+      heads.observe('brno', [{ ...KEY, account: id(account), seq, things: [{ kind: 'history', id: id(9), seq }] }]);
+    const countChanges = () => [1, 2, 3, 4].map((account) => heads.missing(id(account), {}).get('brno')?.changes);
+    for (const account of [1, 2]) for (const seq of [5, 6, 7]) report(account, seq);
+    expect(countChanges()).toEqual([1, 1, undefined, undefined]);
+    report(1, 8);
+    report(3, 7);
+    expect(countChanges()).toEqual([1, 7, 1, undefined]);
+    report(4, 7);
+    expect(countChanges()).toEqual([8, undefined, 1, 1]);
+  });
+
   it('are reported within limits, preferring the latest, with the remaining accounts in the next heartbeat', async () => {
     const peer = await node();
     const many = HEARTBEAT_CHANGES_PER_ACCOUNT_MAX + 5;
