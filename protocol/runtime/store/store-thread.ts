@@ -4,6 +4,7 @@
  * The worker holds nothing but caches. It is ended when it hangs or the store needs the database for itself, and the
  * next call starts another. See docs/design/decisions/093-repository-thread.md.
  */
+import { getHeapStatistics } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import type { Cancel, Clock } from '../clock.js';
 import { defineErrors, describeError, isDomainError } from '../errors.js';
@@ -131,7 +132,9 @@ export class StoreThread<Remote extends ThreadHandlers> {
 
   private spawn(workerData: StoreWorkerData<unknown>): RunningWorker {
     const { clock, log } = this.deps;
-    const worker = new Worker(this.options.entry, { workerData });
+    // The worker holds the caches, so it gets as large a heap as this thread.
+    const resourceLimits = { maxOldGenerationSizeMb: Math.floor(getHeapStatistics().heap_size_limit / 2 ** 20) };
+    const worker = new Worker(this.options.entry, { workerData, resourceLimits });
     const calls = new ThreadCalls<StoreWorkerCalls>(worker);
     const own: StoreOwnerCalls = {
       commit: (ops, failures) => this.commit(ops, failures),
