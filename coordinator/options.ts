@@ -203,7 +203,7 @@ export const COORDINATOR_OPTIONS = {
   'repository.memoryBytes': defineOption(
     bytes.min(ACCOUNT_CACHE_BYTES_MIN),
     ACCOUNT_CACHE_BYTES_DEFAULT,
-    'Approximate memory for caching recently updated accounts, in bytes. Other accounts are loaded from disk when new log entries arrive.',
+    'Approximate memory for caching recently updated accounts, in bytes. Other accounts are loaded from disk when new log entries arrive. The default is reduced to half of the heap if that is less.',
   ),
   'repository.scrubDays': defineLiveOption(
     z.number().min(1).max(3650),

@@ -236,7 +236,7 @@ export const NODE_OPTIONS = {
   'storage.memoryBytes': defineOption(
     bytes.min(ACCOUNT_CACHE_BYTES_MIN),
     ACCOUNT_CACHE_BYTES_DEFAULT,
-    'Approximate memory for caching recently used accounts, in bytes. Other accounts are loaded from disk on demand.',
+    'Approximate memory for caching recently used accounts, in bytes. Other accounts are loaded from disk on demand. The default is reduced to half of the heap if that is less.',
   ),
   'usage.keepDays': defineOption(
     z.number().int().min(1).max(36_500).nullable(),

@@ -41,7 +41,7 @@ const folder = join(root, 'dist/bundled/program');
 const bundle = await rolldown({
   cwd: root,
   input: Object.fromEntries(
-    [...PROGRAMS.map((name) => `bin/${name}`), ...CHILD_ENTRY_POINTS].map((path) => [
+    [...PROGRAMS.map((name) => `bin/${name}`), 'bin/cli/heap', ...CHILD_ENTRY_POINTS].map((path) => [
       basename(path),
       `dist/${path}.js`,
     ]),
@@ -64,12 +64,16 @@ writeFileSync(join(folder, 'LICENSES.txt'), collectLicenses(output));
 copyFileSync(join(root, 'bin/build/code-cache.cjs'), join(folder, 'code-cache.cjs'));
 const { CODE_CACHE_FOLDER, writeCache } = await import(join(folder, 'code-cache.cjs'));
 rmSync(dirname(CODE_CACHE_FOLDER), { recursive: true, force: true });
+const heapBundle = output.find(({ name, isEntry }) => isEntry && name === 'heap').fileName;
 for (const { name, fileName, isEntry, code } of output) {
   // Rewrite spreads after bundling. A plugin would run before the bundler's last pass, which undoes the rewrite.
   writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));
   writeCache(fileName, setFlagsFromString);
   if (!isEntry) continue;
-  const start = `require('./code-cache.cjs').load('${fileName}');\n`;
+  const sizeHeap = PROGRAMS.includes(name)
+    ? `if (process.argv[2] === 'start') load('${heapBundle}').sizeHeap('${name}');\n`
+    : '';
+  const start = `const { load } = require('./code-cache.cjs');\n${sizeHeap}load('${fileName}');\n`;
   writeFileSync(join(folder, `${name}.js`), `${DEFINE_REQUIRE}${start}`);
   // This program starts for every job, and Node's loader of ES modules would take longer than a small table does.
   if (name === 'table-main') writeFileSync(join(folder, `${name}.cjs`), start);

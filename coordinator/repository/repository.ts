@@ -12,7 +12,11 @@ import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type AccountLogExchangePermissions, serveAccountLogProtocol } from '../../protocol/log/exchange-server.js';
-import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
+import {
+  ACCOUNT_CACHE_BYTES_DEFAULT,
+  bytesToCachedRecordCount,
+  fitAccountCacheToHeap,
+} from '../../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { findSelfSignedLeaseProblem } from '../../protocol/log/origin.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
@@ -118,7 +122,7 @@ export class CoordinatorDataRepository implements LifecycleService {
           return isAtHome ? [] : (forwarding?.mark(key.account, 'entries') ?? []);
         },
       },
-      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(memoryBytes) },
+      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(fitAccountCacheToHeap(memoryBytes, log)) },
     );
     await blobs.start?.();
     await accounts.start?.();

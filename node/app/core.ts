@@ -10,7 +10,7 @@ import { prepareBlobFolder } from '../../protocol/blobs/shared-folder.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { listStoredImportedServers } from '../../protocol/log/imported-servers.js';
-import { bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
+import { bytesToCachedRecordCount, fitAccountCacheToHeap } from '../../protocol/log/memory-bound.js';
 import { createLogSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
@@ -352,6 +352,7 @@ async function openData(
     originOf,
   });
   const evicted = await EvictedLocalOnlyAccountLogs.open(store, placement);
+  const cacheBytes = fitAccountCacheToHeap(options['storage.memoryBytes'], logger);
   const log = lifecycle.add(
     'account log',
     await openAccountLog(
@@ -366,7 +367,7 @@ async function openData(
         isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
-      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(options['storage.memoryBytes']) },
+      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(cacheBytes) },
     ),
   );
   log.onApplied(({ entries, own }) => {

@@ -11,8 +11,15 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
-import { killAllPrograms, runProgramToExit, type SpawnedProgram, scratchFolder } from '../support/processes.js';
 import {
+  killAllPrograms,
+  runProgramToExit,
+  type SpawnedProgram,
+  scratchFolder,
+  spawnProgram,
+} from '../support/processes.js';
+import {
+  buildNodeStartArguments,
   CHEAP_HASHING_SETTING,
   eventually,
   getTestPassword,
@@ -393,4 +400,36 @@ it('`pool on` and `pool off` work on a stopped and on a running node', async () 
   await pool('off');
   const { stdout } = await command(folder, ['config', 'show', '--json']);
   expect(JSON.parse(stdout)).toMatchObject({ 'jobs.offload': false, 'jobs.lend': false });
+});
+
+describe('the heap of a node', () => {
+  /** Pretends that the machine has 64 GiB. On SIGUSR2, it reports the limits of the process and of a limited thread. */
+  const PROBE = `
+    const { Worker, isMainThread } = require('node:worker_threads');
+    require('node:os').totalmem = () => 2 ** 36;
+    process.constrainedMemory = () => 0;
+    const readGib = 'Math.floor(require("node:v8").getHeapStatistics().heap_size_limit / 2 ** 30)';
+    if (isMainThread) process.on('SIGUSR2', () => {
+      const options = { eval: true, resourceLimits: { maxOldGenerationSizeMb: 64 } };
+      new Worker('require("node:worker_threads").parentPort.postMessage(' + readGib + ')', options).on('message', (thread) =>
+        require('node:fs').writeFileSync(__filename + '.report', JSON.stringify({ main: eval(readGib), thread })));
+    });`;
+
+  it.each([
+    ['the machine’s memory, where Node.js allows it', '', 'execve' in process ? 16 : expect.any(Number)],
+    ['the operator’s flag', '--max-old-space-size=3072', 3],
+  ])('is sized by %s, and threads keep their own limits', async (_name, flag, main) => {
+    const folder = newFolder();
+    const probe = `${folder}.cjs`;
+    writeFileSync(probe, PROBE);
+    const environment = { NODE_OPTIONS: `--require ${probe} ${flag}` };
+    const program = spawnProgram('galaxy-node', buildNodeStartArguments({ folder, listen: ADDRESS }), { environment });
+    const { pid } = await program.ready;
+    expect(pid).toBe(program.child.pid);
+    process.kill(pid, 'SIGUSR2');
+    const report = `${probe}.report`;
+    await eventually('the limits are reported', () => existsSync(report) && readFileSync(report).length > 0);
+    expect(JSON.parse(readFileSync(report, 'utf8'))).toEqual({ main, thread: 0 });
+    expect(await program.stop()).toMatchObject({ code: 0 });
+  });
 });

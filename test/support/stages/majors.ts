@@ -28,8 +28,8 @@ const IN_PROCESS = [
   'node/remote/client-asset.test.ts',
 ];
 const E2E = ['test/e2e/members.test.ts', 'test/e2e/process.test.ts'];
-/** Title filter for the end-to-end tests: joining, and data and credentials across a restart and a crash. */
-const E2E_NAMES = 'admits node number|invitation that was used|keeps sessions, API keys';
+/** Title filter for the end-to-end tests: joining, the heap, and data and credentials across a restart and a crash. */
+const E2E_NAMES = 'admits node number|invitation that was used|keeps sessions, API keys|the heap of a node';
 
 function main(): number {
   // vitest ignores a filter that matches nothing, so a moved file would silently drop out.
