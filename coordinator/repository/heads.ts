@@ -21,14 +21,17 @@ const SEGMENTS_PER_ACCOUNT_MAX = 64;
 const ITEMS_PER_SEGMENT_MAX = 200;
 
 /**
- * Limits for the whole network, of about 100 MB each. The limits above multiply to far more than a heap holds. What was
- * reported longest ago is dropped first, since it has usually been replicated.
+ * A limit for the whole network, of about 100 MB. The limits above multiply to far more than a heap holds. What was
+ * reported longest ago is dropped first, since it has usually been replicated. The positions stay, because they show
+ * whether a copy lacks a revocation.
  */
-const TOTAL_LIMITS = { segmentsMax: 300_000, itemsMax: 400_000 };
+const TOTAL_LIMITS = { itemsMax: 400_000 };
 
 interface Head {
   peer: string;
   seq: number;
+  /** The items of the entries up to this one were dropped. */
+  unlistedUntil: number;
   /** The items changed in this segment, or undefined if the node does not report them or they were dropped. */
   things: Map<string, ChangedAccountObjectRef & { seq: number }> | undefined;
 }
@@ -44,7 +47,6 @@ export class NodeAccountLogPositionTracker {
   private readonly accounts = new Map<string, Map<string, Head>>();
   /** The heads that list items, ordered from least to most recently reported. */
   private readonly itemised = new Set<Head>();
-  private segmentCount = 0;
   private itemCount = 0;
 
   constructor(private readonly limits = TOTAL_LIMITS) {}
@@ -58,9 +60,13 @@ export class NodeAccountLogPositionTracker {
       const known = segments.get(name);
       if (known === undefined || known.seq < seq) {
         const earlier = known && this.takeItems(known);
-        const head = { peer, seq, things: things && mergeItems(earlier, things) };
+        const head = {
+          peer,
+          seq,
+          unlistedUntil: known?.unlistedUntil ?? 0,
+          things: things && mergeItems(earlier, things),
+        };
         segments.set(name, head);
-        if (known === undefined) this.segmentCount += 1;
         if (head.things?.size) this.itemised.add(head);
         this.itemCount += head.things?.size ?? 0;
       }
@@ -83,13 +89,13 @@ export class NodeAccountLogPositionTracker {
   /** Returns, by PeerId, the user-visible changes that nodes have reported and that `vector` lacks. */
   missing(account: string, vector: VersionVector): Map<string, UnreplicatedAccountChangeCounts> {
     const lacking = new Map<string, { unnamed: number; things: ChangedAccountObjectRef[] }>();
-    for (const [segment, { peer, seq, things }] of this.accounts.get(account) ?? []) {
+    for (const [segment, { peer, seq, unlistedUntil, things }] of this.accounts.get(account) ?? []) {
       const has = vector[segment]?.seq ?? 0;
       if (seq <= has) continue;
       const lacks = lacking.get(peer) ?? { unnamed: 0, things: [] };
       lacking.set(peer, lacks);
-      if (things === undefined) lacks.unnamed += seq - has;
-      else for (const thing of things.values()) if (thing.seq > has) lacks.things.push(thing);
+      lacks.unnamed += Math.max(0, (things === undefined ? seq : unlistedUntil) - has);
+      for (const thing of things?.values() ?? []) if (thing.seq > has) lacks.things.push(thing);
     }
     const missing = new Map<string, UnreplicatedAccountChangeCounts>();
     for (const [peer, { unnamed, things }] of lacking) {
@@ -102,12 +108,13 @@ export class NodeAccountLogPositionTracker {
 
   private trim(): void {
     for (const [account, segments] of this.accounts) {
-      if (this.accounts.size <= ACCOUNTS_MAX && this.segmentCount <= this.limits.segmentsMax) break;
+      if (this.accounts.size <= ACCOUNTS_MAX) break;
       this.trimSegments(segments, 0);
       this.accounts.delete(account);
     }
     for (const head of this.itemised) {
       if (this.itemCount <= this.limits.itemsMax) break;
+      head.unlistedUntil = head.seq;
       this.takeItems(head);
     }
   }
@@ -117,7 +124,6 @@ export class NodeAccountLogPositionTracker {
       if (segments.size <= segmentsMax) break;
       this.takeItems(head);
       segments.delete(name);
-      this.segmentCount -= 1;
     }
   }
 

@@ -106,7 +106,7 @@ describe('changes stranded on a dead node', () => {
   });
 
   it('are tracked within limits for the whole network, dropping first what was reported longest ago', () => {
-    const heads = new NodeAccountLogPositionTracker({ segmentsMax: 3, itemsMax: 2 });
+    const heads = new NodeAccountLogPositionTracker({ itemsMax: 2 });
     const report = (account: number, seq: number) =>
       heads.observe('brno', [{ ...KEY, account: id(account), seq, things: [{ kind: 'history', id: id(9), seq }] }]);
     const countChanges = () => [1, 2, 3, 4].map((account) => heads.missing(id(account), {}).get('brno')?.changes);
@@ -116,7 +116,9 @@ describe('changes stranded on a dead node', () => {
     report(3, 7);
     expect(countChanges()).toEqual([1, 7, 1, undefined]);
     report(4, 7);
-    expect(countChanges()).toEqual([8, undefined, 1, 1]);
+    expect(countChanges()).toEqual([8, 7, 1, 1]);
+    report(2, 20);
+    expect(countChanges()).toEqual([8, 8, 7, 1]);
   });
 
   it('are reported within limits, preferring the latest, with the remaining accounts in the next heartbeat', async () => {
