@@ -214,7 +214,7 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
     if (handler) this.send(handler, { type: 'cancel', job, attempt });
   }
 
-  /** The wait ends with the handler's lease at the latest. Until a silent handler is killed, it could still remove. */
+  /** Waits until the handler has answered or exited, because until then it could still be removing files. */
   async remove(folder: string): Promise<boolean> {
     const handler = this.leastBusy();
     if (this.stopped || handler === undefined) return false;

@@ -47,7 +47,9 @@ export class JobNetworkAccess {
       const override = own[name.toLowerCase()] ?? own[name.toUpperCase()];
       if (override !== undefined) variables[name] = override;
     }
-    if (this.bundle !== undefined && place === undefined && batch === undefined) {
+    // Only isolation keeps a tool from changing whom other jobs trust. Set-up code may add authorities to its copy.
+    const mayShare = work.isolation !== undefined && work.setUp === undefined && !place && !batch;
+    if (this.bundle !== undefined && mayShare) {
       const file = this.bundle.ensureIn(dirname(folder));
       return launch({ ...variables, ...buildCertificateVariables(file), ...own }, withReadable(work, dirname(file)));
     }

@@ -140,7 +140,7 @@ describe.each([
     expect(await run(line)).toEqual({ exitCode: 0, stdout: 'alive\n', stderr: '' });
   });
 
-  test('shares one file of authorities, which no tool changes for the next', async () => {
+  test('gets a file of authorities, shared under isolation, which no tool changes for the next', async () => {
     writeFileSync(at('own.pem'), rootCertificates[0] ?? '');
     network = new JobNetworkAccess({ NODE_EXTRA_CA_CERTS: at('own.pem') });
     const file = (await run('printf %s "$SSL_CERT_FILE"')).stdout;
@@ -148,6 +148,7 @@ describe.each([
     const { stdout: bundle } = await run('cat "$SSL_CERT_FILE"');
     expect(bundle).toContain(rootCertificates[0]);
     expect(statSync(file).ctimeMs).toBe(written);
+    expect((await run('printf %s "$SSL_CERT_FILE"')).stdout === file).toBe(isIsolated);
     expect((await run('printf x 1<>"$SSL_CERT_FILE"')).exitCode).toBe(isIsolated ? 1 : 0);
     expect((await run('cat "$SSL_CERT_FILE"')).stdout).toBe(bundle);
     appendFileSync(file, 'more');
