@@ -204,7 +204,7 @@ groups:
           description: >-
             The process will crash if its heap reaches the limit.
           action: >-
-            Restart it with a higher limit, for example NODE_OPTIONS=--max-old-space-size=8192. Report a bug if usage
+            Restart it with NODE_OPTIONS=--max-old-space-size=MIB, above the present limit. Report a bug if usage
             keeps growing.
 
       - alert: GalaxyFileDescriptorsLow
