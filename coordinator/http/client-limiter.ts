@@ -13,7 +13,7 @@ import { gatewayErrors } from '../errors.js';
 export const QUEUED_REQUESTS_PER_CLIENT_MAX = 1024;
 export const GATEWAY_REQUEST_QUEUE_TIMEOUT_MS = 30_000;
 /** The gateway carries the submissions of all nodes, so it pauses less than a node does. */
-const SUBMISSION_PACE = { idleShare: 0.3, pauseMsMax: 10 };
+const SUBMISSION_PACE = { groupMs: 8, idleShare: 0.3, pauseMsMax: 30 };
 /** Number of queued and running submissions from which the nodes are asked to pace them. */
 const BURST_SUBMISSIONS_MIN = 64;
 

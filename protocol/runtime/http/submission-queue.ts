@@ -1,7 +1,8 @@
 /**
  * Lets other requests overtake a burst of job submissions (docs/design/decisions/094-busy-networks.md). Submissions
- * start one at a time, and while other requests arrive, only after the event loop has been idle. The queue does not
- * wait for a submission to finish, so a slow one cannot block it.
+ * start one in each turn of the event loop. While other requests arrive, they start in groups, each of which shares a
+ * commit and a push and is followed by idle time.
+ * The queue does not wait for a submission to finish, so a slow one cannot block it.
  */
 import type { IncomingMessage } from 'node:http';
 import { type Clock, sleep, yieldToEventLoop } from '../clock.js';
@@ -21,7 +22,10 @@ const CROWDED_MS = 1000;
 const OTHERS_ACTIVE_MS = 5000;
 /** The longest time for which arriving submissions postpone the next start. */
 const ARRIVALS_MS_MAX = 100;
-const PROBE_MS = 2;
+/** Limits a group whose submissions look cheap because they wait for something, such as their account's log. */
+const GROUP_SIZE_MAX = 32;
+/** Each probe wakes the process, so shorter ones would cost a good part of what the submissions do. */
+const PROBE_MS = 10;
 /** How late a timer may fire on an idle event loop. */
 const PROBE_LATE_MS = 1;
 
@@ -47,7 +51,9 @@ export function getSubmissionSlots(slots: number): number {
 export interface SubmissionPace {
   /** The share of the time that the event loop should be idle during a burst. */
   idleShare: number;
-  /** The longest pause between two submissions, so that other work cannot starve them. */
+  /** The time after which a group takes no further submission. */
+  groupMs: number;
+  /** The longest time from one group to the next, so that other work cannot starve them. */
   pauseMsMax: number;
 }
 
@@ -99,14 +105,22 @@ export class SubmissionQueue {
   }
 
   private async run(): Promise<void> {
-    const { waiting } = this;
+    const { waiting, pace } = this;
+    const { clock } = this.deps;
     this.isRunning = true;
+    let group = { since: clock.monotonic(), size: 0 };
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      const now = this.deps.clock.monotonic();
+      const now = clock.monotonic();
       const isPaced = next.isInBurst || (waiting.length >= BURST_MIN && this.hasOtherRequests);
       next.start(isPaced && now - next.since >= BACKED_UP_MS);
       if (waiting.length > QUEUED_MAX || now - next.since >= SUBMISSION_WAIT_MS_MAX) continue;
-      await (isPaced ? this.pause(now) : yieldToEventLoop());
+      await yieldToEventLoop();
+      if (isPaced) {
+        const hasRoom = ++group.size < GROUP_SIZE_MAX && clock.monotonic() - group.since < pace.groupMs;
+        if (hasRoom && waiting.length > 0) continue;
+        await this.pause(group.since);
+      }
+      group = { since: clock.monotonic(), size: 0 };
     }
     this.isRunning = false;
   }
@@ -119,7 +133,7 @@ export class SubmissionQueue {
       queued = this.waiting.length;
       await yieldToEventLoop();
     }
-    // A timer that fires on time shows that both the event loop and a core are free.
+    // A timer that fires on time is a sample in which both the event loop and a core were free.
     for (let idleMs = 0; idleMs < this.pace.idleShare * elapsedMs() && elapsedMs() < this.pace.pauseMsMax; ) {
       const before = elapsedMs();
       await sleep(clock, PROBE_MS);

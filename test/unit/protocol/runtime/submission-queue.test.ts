@@ -9,7 +9,7 @@ import {
 import { KeyedSemaphore } from '../../../../protocol/wire/http-tunnel.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-const PACE = { idleShare: 0.5, pauseMsMax: 80 };
+const PACE = { groupMs: 20, idleShare: 0.5, pauseMsMax: 80 };
 
 describe('job submissions', () => {
   it('are the requests that run a tool or a workflow', () => {
@@ -55,6 +55,20 @@ describe('job submissions', () => {
       clock.advance(turnMs);
     }
     expect(Number(starts[8]) - Number(starts[3])).toBe(5 * pauseMs);
+  });
+
+  it.each([
+    ['its time is over', 6, 4],
+    ['it is full', 0, 32],
+  ])('start in a group that ends when %s', async (_, costMs, size) => {
+    const clock = new ManualClock();
+    const queue = new SubmissionQueue({ clock }, PACE);
+    let started = 0;
+    for (let number = 0; number < 100; number++) {
+      void queue.turn(true).then(() => clock.advance(started++ === 0 ? 6 : costMs));
+    }
+    while (clock.timersLeft === 0) await yieldToEventLoop();
+    expect(started).toBe(size);
   });
 
   it('count as crowded only while many different users wait long', () => {
