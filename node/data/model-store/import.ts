@@ -13,7 +13,7 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { getUrlIfSafeToStore } from '../datasets/origin-uri.js';
 import { hasOutdatedMetadata } from '../datasets/outdated-metadata.js';
 import { parseTimestampToMs } from '../histories/query.js';
-import { applyArchiveAccess } from '../sharing/derivation.js';
+import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
 import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } from './attributes.js';
 import { ClippedFields, dropLargestValues } from './clipped-fields.js';
@@ -82,7 +82,7 @@ export function* generateHistoryImport(
   const ofCollections = new ClippedFields();
   for (const one of store.collections) labelsOf(one, ofCollections);
   if (ofCollections.hasAny) clipped.add('names or tags of collections');
-  const others = applyArchiveAccess({ type: 'history.created', payload }, target.access).payload;
+  const others = applyDefaultAccess({ type: 'history.created', payload }, target.access).payload;
   const noted = clipped.withNote('annotation', clipped.fitBeside('annotation', annotation ?? '', others), 65_535);
   if (noted) payload.annotation = noted;
   yield { type: 'history.created', payload };
@@ -206,7 +206,7 @@ export function buildDatasetImportDrafts(
     const [created] = splitLongFileLists([
       createDraftEntry('dataset.created', { ...payload, ...producer, annotation: '' }),
     ]);
-    const others = created ? applyArchiveAccess(created, target.access).payload : {};
+    const others = created ? applyDefaultAccess(created, target.access).payload : {};
     payload.annotation = clipped.fitBeside('annotation', payload.annotation, others);
   }
   payload.content.info = clipped.withNote('Info', info, 4096);
