@@ -16,6 +16,8 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/blobs/partial.ts#readSavedChunkBitmap': 'the data folder',
   'protocol/blobs/read-ahead.ts#readAhead': 'local blobs',
   'protocol/blobs/recover.ts#readFully': 'local files',
+  'protocol/log/account-excerpt.ts#readAccountExcerpt': 'the local store',
+  'protocol/log/record-index-rows.ts#readHistoryChangeTimes': 'the local store',
   'protocol/log/account-loader.ts#verifyAccountLog': 'the local store',
   'protocol/log/draft-check.ts#validateDraftEntry': 'entries from this process',
   'protocol/log/record-index-rows.ts#readRecordIndex': 'the local store',
