@@ -4,22 +4,22 @@
  * sender repeat entries.
  */
 import type { Cancel, Clock } from '../runtime/clock.js';
+import { BackgroundTasks } from '../runtime/lifecycle.js';
+import { silentLogger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { PushAllowance } from './push-allowance.js';
 
 export class PositionWriter {
   private readonly allowances = new Map<string, PushAllowance>();
   private readonly unsaved = new Map<string, { op: KeyValueWriteOp; cancel: Cancel }>();
+  private readonly background = new BackgroundTasks({ log: silentLogger });
 
   constructor(private readonly deps: { store: Pick<KeyValueStore, 'commit'>; clock: Clock }) {}
 
   /** Resolves when the row is saved, or when its saving has been postponed. All rows must have one namespace. */
   async advance(op: KeyValueWriteOp): Promise<void> {
-    const { clock } = this.deps;
-    const delayMs = Math.ceil(this.allowances.get(op.key)?.delayMs(clock.monotonic()) ?? 0);
-    if (delayMs === 0) return this.save(op);
-    const cancel = this.unsaved.get(op.key)?.cancel ?? clock.after(delayMs, () => void this.savePostponed(op.key));
-    this.unsaved.set(op.key, { op, cancel });
+    if (this.getDelayMs(op.key) === 0) return this.save(op);
+    this.unsaved.set(op.key, { op, cancel: this.unsaved.get(op.key)?.cancel ?? this.saveWhenDue(op.key) });
   }
 
   /** Drops a row's postponed value. Call it before the row is written or deleted in another way. */
@@ -30,6 +30,25 @@ export class PositionWriter {
 
   async flush(): Promise<void> {
     await Promise.all([...this.unsaved.keys()].map((key) => this.savePostponed(key)));
+  }
+
+  private getDelayMs(key: string): number {
+    return Math.ceil(this.allowances.get(key)?.delayMs(this.deps.clock.monotonic()) ?? 0);
+  }
+
+  private saveWhenDue(key: string): Cancel {
+    const { clock } = this.deps;
+    const discarded = new AbortController();
+    this.background.repeat('save a journal position', {
+      clock,
+      until: discarded.signal,
+      firstDelayMs: this.getDelayMs(key),
+      pass: async () => {
+        await this.savePostponed(key);
+        return 'done' as const;
+      },
+    });
+    return () => discarded.abort();
   }
 
   private async savePostponed(key: string): Promise<void> {

@@ -14,6 +14,7 @@ it('saves the position of a steadily pushed journal once a second, and keeps it 
   for (let position = 1; position <= 100; position++) await followed.advance('peer', 'w', position);
   expect(await positions()).toEqual({ running: 100, restarted: PUSH_BURST });
   deps.clock.advance(PUSH_INTERVAL_MS);
+  await expect.poll(positions).toEqual({ running: 100, restarted: 100 });
   deps.clock.advance(PUSH_INTERVAL_MS);
   deps.store.failure = new Error('full');
   await expect(followed.advance('peer', 'w', 102)).rejects.toThrow('full');
