@@ -241,7 +241,7 @@ export class AccountLogExchangeClient {
 }
 
 /** Whether the error rejects only one segment, so that the others can still be pulled. */
-function isSegmentRejection(error: unknown): boolean {
+export function isSegmentRejection(error: unknown): boolean {
   return isDomainError(error) && /^(log|exchange)\//.test(error.code) && error.code !== 'log/stopped';
 }
 

@@ -142,6 +142,10 @@ export class ReplicationLedger implements LifecycleService {
     return this.restoredWriters.has(writer);
   }
 
+  markRestored(writer: string): Promise<void> {
+    return this.deps.store.commit([json(NS_OWN, 'restored', [...this.restoredWriters.add(writer)])]);
+  }
+
   /** Returns the position up to which a writer's journal has been scanned for blobs to track. */
   cursor(writer: string): number {
     return this.cursors.get(writer) ?? 0;

@@ -35,6 +35,7 @@ import type { ReplicationLedger } from './ledger.js';
 import { LogPartnerPacer } from './log-pacing.js';
 import { AccountLogReplicaPeerProgress } from './partner-progress.js';
 import { chooseHolders, chooseSameInstitutionHolders } from './placement.js';
+import { RollbackRecovery } from './rollback-recovery.js';
 import type { AccountLogReplicaPeer, LogReplicationProgressSource } from './second-holder.js';
 
 export interface AccountLogReplicatorOptions {
@@ -80,6 +81,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
   private readonly foreign: InheritedAccountLogReplicator;
   private readonly pushes: AccountLogPushCache;
   private readonly deferring: LegacyPeerLogReplicationChannel;
+  private readonly rollback: RollbackRecovery;
   private readonly toCount: WakeupSignal;
   private readonly progressed = new Listeners();
   private paused: boolean;
@@ -114,6 +116,8 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
     });
     const log = separate?.without((account) => separate.isOutsideJournal(account)) ?? deps.log;
     this.pushes = new AccountLogPushCache({ log, partners: () => this.workers.size });
+    const onRecovered = (account: string) => this.onForeignEntries(account);
+    this.rollback = new RollbackRecovery({ ...deps, background: this.background, onRecovered });
     this.toCount = new WakeupSignal(deps.clock);
     this.deferring = new LegacyPeerLogReplicationChannel({
       ...deps,
@@ -404,7 +408,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
 
   private async sendPending(
     peer: string,
-    { progress, pacer }: Worker,
+    { progress, pacer, controller }: Worker,
     queried: Set<string>,
     width: number,
     signal: AbortSignal,
@@ -419,6 +423,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         const { position, storeId } = await this.withDeadline(signal, (limit) =>
           progress.track(writer, lane.position(peer, writer, limit)),
         );
+        if (position > last) this.rollback.begin(peer, writer, controller.signal);
         await this.confirm(writer, peer, position, storeId);
         queried.add(writer);
       }

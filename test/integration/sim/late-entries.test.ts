@@ -147,6 +147,24 @@ it('a restored node sends the repository the post-backup entries that it recover
     },
   }));
 
+it('a node recovers its later changes if a snapshot is taken and put back while the coordinator is down', () =>
+  runSimScenario({
+    nodes: 3,
+    async play(scene) {
+      const { world } = scene;
+      const home = scene.node('Uppsala');
+      const anna = await scene.user('anna', home);
+      world.coordinator.kill();
+      const backup = home.backUp();
+      anna.staysAt = home;
+      await scene.upload(anna);
+      await scene.untilSafe(anna, home);
+      scene.putBack(home, backup);
+      await scene.restart(home);
+      await scene.restart(world.coordinator);
+    },
+  }));
+
 it('a former home shows an upload as at risk until the new home has it', () =>
   runSimScenario({
     nodes: 4,
