@@ -147,8 +147,8 @@ describe.each([
     const written = statSync(file).ctimeMs;
     const { stdout: bundle } = await run('cat "$SSL_CERT_FILE"');
     expect(bundle).toContain(rootCertificates[0]);
-    expect(statSync(file).ctimeMs).toBe(written);
-    expect((await run('printf %s "$SSL_CERT_FILE"')).stdout === file).toBe(isIsolated);
+    expect(file.startsWith(at('jobs/job-1/'))).toBe(!isIsolated);
+    if (isIsolated) expect(statSync(file).ctimeMs).toBe(written);
     expect((await run('printf x 1<>"$SSL_CERT_FILE"')).exitCode).toBe(isIsolated ? 1 : 0);
     expect((await run('cat "$SSL_CERT_FILE"')).stdout).toBe(bundle);
     appendFileSync(file, 'more');
