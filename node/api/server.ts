@@ -89,7 +89,7 @@ export interface ApiServer {
 }
 
 const HEADERS_TIMEOUT_MS = 30_000;
-const SUBMISSION_PACE = { groupMs: 20, idleShare: 0.65, pauseMsMax: 400 };
+const SUBMISSION_PACE = { groupMs: 50, idleShare: 0.55, pauseMsMax: 400 };
 const STOP_GRACE_MS = 5_000;
 
 export async function createApiServer(deps: ApiServerDeps, options: ApiServerOptions): Promise<ApiServer> {

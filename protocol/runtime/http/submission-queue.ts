@@ -1,7 +1,7 @@
 /**
  * Lets other requests overtake a burst of job submissions (docs/design/decisions/094-busy-networks.md). Submissions
- * start one in each turn of the event loop. While other requests arrive, they start in groups, each of which shares a
- * commit and a push and is followed by idle time.
+ * start one in each turn of the event loop. While other requests arrive, they start in groups, each of which shares
+ * commits and pushes and is followed by idle time.
  * The queue does not wait for a submission to finish, so a slow one cannot block it.
  */
 import type { IncomingMessage } from 'node:http';
