@@ -13,7 +13,7 @@ import type { SingleAccountLogPushChannel } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 
 export class RollbackRecovery {
-  /** The recoveries in progress, by partner and writer, each with the signal that ends it. */
+  /** The recoveries that have begun, by partner and writer, each with the signal that ends it. */
   private readonly running = new Map<string, AbortSignal>();
 
   constructor(
