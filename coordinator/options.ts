@@ -188,7 +188,7 @@ export const COORDINATOR_OPTIONS = {
   'repository.s3.cacheBytes': defineOption(
     bytes,
     10 * 2 ** 30,
-    'Size of the local cache of recently used S3 files, in bytes. The cache is in the data folder.',
+    'Size of the local cache of recently used S3 files, in bytes. The cache is in the data folder, and keeps at most 200,000 files.',
   ),
   'repository.rebuildBytesPerSecond': defineLiveOption(
     z.number().int().min(1000),

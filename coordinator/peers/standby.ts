@@ -100,6 +100,7 @@ async function logState(
 }
 
 async function fileState({ repository, blobRules }: StandbyRpcHandlerDeps, standby: string, blob: string) {
+  await repository.blobs.checkFiles?.([blob]);
   if (!repository.blobs.has(blob)) return 'missing';
   return (await blobRules.whyNotGiven(blob, standby)) === undefined ? 'held' : 'withheld';
 }

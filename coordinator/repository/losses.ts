@@ -1,8 +1,8 @@
 /**
  * Tracks files that the repository confirmed and then lost. Each new loss changes the store id once. The ids of the
  * lost files are persisted until they are recovered; a count would not work, because some return while others are lost.
- * Losses are detected at startup and by comparison with the bucket. A single file that is corrupted later is repaired
- * by the scrub, which is cheaper than invalidating every confirmation.
+ * Losses are detected at startup and by comparison with the folder or bucket. A file that is corrupted later is
+ * repaired by the scrub, which is cheaper than invalidating every confirmation.
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -12,7 +12,7 @@ import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 export interface RepositoryLostBlobTrackerDeps {
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
-  repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'> };
+  repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'countDamaged' | 'comparison'> };
   terms: Pick<CoordinatorRestoreDetector, 'renewStore'>;
   /** Called after the store id changes, so that connected members can be notified. */
   onRenewed?: () => void;
@@ -36,7 +36,7 @@ export class RepositoryLostBlobTracker {
   async look(): Promise<void> {
     const { blobs } = this.deps.repository;
     const { isUnderWay = false, missing = 0 } = blobs.comparison?.() ?? {};
-    // Wait for the bucket comparison to finish; until then, lost files appear to be present.
+    // Wait for the comparison to finish; until then, lost files appear to be present.
     if (isUnderWay) return;
     const recovered = [...this.known].filter((blob) => blobs.has(blob));
     await this.write(recovered.map((key) => ({ ns: COORDINATOR_STORE_NAMESPACES.lost, key, delete: true })));
@@ -47,9 +47,16 @@ export class RepositoryLostBlobTracker {
 
   private async renewForNew(): Promise<void> {
     const { repository, terms, onRenewed, log } = this.deps;
-    const lost = repository.blobs.damaged().filter(({ id }) => !this.known.has(id));
-    if (lost.length === 0) return;
-    log.warn({ files: lost.length }, 'repository files are missing or damaged; fetching them from the nodes');
+    const damaged = repository.blobs.damaged();
+    const lost = damaged.filter(({ id }) => !this.known.has(id));
+    // A very large loss is not listed whole, so the rest of it may be new.
+    const isCounted = !repository.blobs.comparison?.().isUnderWay;
+    const unlisted = isCounted ? Math.max(0, (repository.blobs.countDamaged?.().files ?? 0) - damaged.length) : 0;
+    if (lost.length + unlisted === 0) return;
+    log.warn(
+      { files: lost.length + unlisted },
+      'repository files are missing or damaged; fetching them from the nodes',
+    );
     // Change the repository's store id before recording the lost files, so that a crash at worst changes the id twice.
     await terms.renewStore();
     onRenewed?.();

@@ -37,7 +37,10 @@ export interface CoordinatorStorageRebuildSources {
 
 export interface CoordinatorStorageRebuilderDeps extends Pick<RepositoryLostBlobTrackerDeps, 'onRenewed'> {
   store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
-  repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
+  repository: {
+    blobs: Pick<BlobStore, 'has' | 'damaged' | 'listDamaged' | 'comparison'>;
+    accounts: Pick<AccountLog, 'needs'>;
+  };
   terms: Pick<CoordinatorRestoreDetector, 'storeId' | 'renewStore'> &
     Partial<Pick<CoordinatorRestoreDetector, 'notice'>>;
   directory: Pick<CoordinatorAccountDirectory, 'homeOf'>;
@@ -72,6 +75,8 @@ const POLL_INTERVAL_MS = 2000;
 /** Delay before the repository's rebuild retries a failed fetch from the members. */
 const RETRY_MS = 60_000;
 const QUERY_BATCH_SIZE = 4096;
+/** With more files to fetch than this, they are listed a second time instead of being kept in memory. */
+const WANTED_FILES_MAX = 200_000;
 const QUERY_CONCURRENCY = 32;
 
 const stored = z.object({
@@ -103,6 +108,7 @@ interface Search {
 export class CoordinatorStorageRebuilder implements LifecycleService {
   private readonly losses: RepositoryLostBlobTracker;
   private search: Search | undefined;
+  private wasComparing = false;
   /** Member → when it is asked again after a failure. */
   private readonly failed = new Map<string, number>();
   private readonly background: BackgroundTasks;
@@ -184,13 +190,17 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     await this.askMembers(signal);
     const { state } = this;
     if (state === undefined || state.isOver) return;
+    // The comparison of the files may find further losses, so the last search must begin after its end.
+    const isComparing = this.deps.repository.blobs.comparison?.().isUnderWay === true;
+    if (this.wasComparing && !isComparing) this.search = undefined;
+    this.wasComparing = isComparing;
     if (this.search === undefined || this.isOutdated(this.search)) {
       this.search = undefined;
       this.search = await this.fetchFiles(signal);
     }
     const { absent, againAtMs } = this.search;
     const isAsked = state.asked.length > 0 && !this.members().some((peer) => this.awaitsLogsOf(peer));
-    if (!isAsked || (this.left > 0 && (againAtMs !== undefined || absent.length > 0))) return;
+    if (!isAsked || isComparing || (this.left > 0 && (againAtMs !== undefined || absent.length > 0))) return;
     await this.save({ ...state, damaged: this.deps.repository.blobs.damaged().length, isOver: true });
     if (this.left > 0) log.error({ files: this.left }, 'some lost repository files were not found on any member');
     log.info(this.recovered, 'repository rebuild finished');
@@ -280,12 +290,20 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
 
   private async fetchFiles(signal: AbortSignal): Promise<Search> {
     const absent = this.absent();
-    const wanted = await this.wanted();
     let isAnswered = true;
-    this.left = wanted.length;
+    let expected = 0;
+    const batches: string[][] = [];
+    for await (const some of this.listWanted(signal)) {
+      expected += some.length;
+      if (expected <= WANTED_FILES_MAX) batches.push(some);
+    }
+    this.left = expected;
     this.nowhere = 0;
-    for (let at = 0; at < wanted.length; at += QUERY_BATCH_SIZE) {
-      const some = wanted.slice(at, at + QUERY_BATCH_SIZE);
+    let listed = 0;
+    for await (const some of expected <= WANTED_FILES_MAX ? batches : this.listWanted(signal)) {
+      listed += some.length;
+      this.left += Math.max(0, listed - expected);
+      expected = Math.max(expected, listed);
       const available = this.members();
       const { holders, answers } = await this.holdersOf(some, signal);
       isAnswered &&= answers === available.length;
@@ -296,6 +314,8 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
         else if (await this.fetchFile(blob, peers, stop)) this.left -= 1;
       });
     }
+    // Files that arrived since they were counted were not listed again.
+    this.left -= expected - listed;
     const hasFailed = !isAnswered || this.left > this.nowhere;
     return {
       absent: [...new Set([...absent, ...this.absent()])],
@@ -304,13 +324,20 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
   }
 
   /** Lists the files to fetch: damaged ones, and missing ones that no live home node will push. */
-  private async wanted(): Promise<string[]> {
+  private async *listWanted(signal: AbortSignal): AsyncIterable<string[]> {
     const { blobs, accounts } = this.deps.repository;
-    const wanted = new Set(blobs.damaged().map(({ id }) => id));
-    for await (const { blob, neededBy } of accounts.needs.all()) {
-      if (!blobs.has(blob) && ![...neededBy].some((account) => this.hasHome(account))) wanted.add(blob);
+    const damaged = new Set(blobs.damaged().map(({ id }) => id));
+    const batch: string[] = [];
+    for await (const { id } of blobs.listDamaged?.() ?? blobs.damaged()) {
+      signal.throwIfAborted();
+      if (batch.push(id) === QUERY_BATCH_SIZE) yield batch.splice(0);
     }
-    return [...wanted];
+    for await (const { blob, neededBy } of accounts.needs.all()) {
+      signal.throwIfAborted();
+      if (damaged.has(blob) || [...neededBy].some((account) => this.hasHome(account)) || blobs.has(blob)) continue;
+      if (batch.push(blob) === QUERY_BATCH_SIZE) yield batch.splice(0);
+    }
+    if (batch.length > 0) yield batch;
   }
 
   private async holdersOf(

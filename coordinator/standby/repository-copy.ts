@@ -128,6 +128,7 @@ export class StandbyAccountLogAndBlobSync {
   private async copyFiles(blobs: string[], signal: AbortSignal): Promise<void> {
     const { host, key, repository, sources } = this.deps;
     const { states } = await callPeer(host, key.peerId, standbyReplicationCalls.files, { blobs }, signal);
+    await repository.blobs.checkFiles?.(blobs);
     const onlyHere: string[] = [];
     await forEach(blobs, async (blob, index) => {
       const isHere = repository.blobs.has(blob);

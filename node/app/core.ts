@@ -333,7 +333,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
 /** Opens the account log and the blob store. */
 async function openData(
   { options, live, runtime, folder, key, lifecycle }: CoreBase,
-  { store, storeFolder, sharedFolder, blobFolder }: Storage,
+  { store, info, storeFolder, sharedFolder, blobFolder }: Storage,
   { membership, leases, guests, tombstones, unclaimed, secrets, neighbours }: Ownership,
 ) {
   const { clock, random, logger } = runtime;
@@ -379,6 +379,7 @@ async function openData(
       { store, clock, log: logger, random },
       live.follow(() => ({
         folder: blobFolder,
+        start: info,
         owner: { dataFolder: folder.path, peerId: key.peerId },
         shared: sharedFolder === null ? undefined : { workFolder: folder.path },
         minFreeBytes: options['storage.minFreeBytes'],

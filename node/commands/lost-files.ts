@@ -31,7 +31,7 @@ export interface LostFileReport {
 export interface LostFileSearchDeps {
   log: Pick<AccountLog, 'needs' | 'view'>;
   store: Pick<KeyValueStore, 'iterate'>;
-  blobs: Pick<BlobStore, 'has'>;
+  blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
   missingFiles: Pick<MissingFileTracker, 'search'>;
   isServed(account: string): boolean;
 }
@@ -59,6 +59,7 @@ export async function findLostFiles(deps: LostFileSearchDeps, signal: AbortSigna
   const absent: string[] = [];
   for await (const { blob, neededBy } of log.needs.all()) {
     signal.throwIfAborted();
+    await blobs.checkFiles?.([blob]);
     if (blobs.has(blob) || ![...neededBy].some(isServed)) continue;
     if (absent.push(blob) === FILE_SEARCH_BATCH_SIZE) await search(absent.splice(0));
   }

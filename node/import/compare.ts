@@ -52,7 +52,7 @@ export class AccountComparer {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'ownerOf' | 'view'> | undefined;
-      blobs: Pick<BlobStore, 'has'>;
+      blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
       marks: GalaxyTableMarks;
     },
     private readonly context: Pick<GalaxyImportContext, 'database' | 'idOf' | 'isFinal' | 'signal'>,
@@ -126,15 +126,16 @@ export class AccountComparer {
         const old = isUnknown ? here : row.gone ? 0 : Number(row.size);
         this.add('bytes', old, here, `${isHere ? 'size' : 'absent'} ${table} ${row.id}`);
         // This reads the record, so earlier runs rely on the units, which check their own blobs.
-        if (view && this.context.isFinal) this.checkFiles(view, id, { table, row: row.id });
+        if (view && this.context.isFinal) await this.checkFiles(view, id, { table, row: row.id });
       }
       await yieldToEventLoop();
     }
   }
 
-  private checkFiles(view: AccountView, id: string, about: Pick<ImportFinding, 'table' | 'row'>): void {
+  private async checkFiles(view: AccountView, id: string, about: Pick<ImportFinding, 'table' | 'row'>): Promise<void> {
     const record = view.get('dataset', id);
     const files = (record && !record.purged && getDatasetContent(view, record)?.files) || [];
+    await this.deps.blobs.checkFiles?.(files.map(({ blob }) => blob));
     if (files.every(({ blob }) => this.deps.blobs.has(blob))) return;
     const detail = 'One of its files is no longer on this node.';
     this.findings.push({ rule: 'comparison-failed', ...about, detail, isTemporary: true });

@@ -1,6 +1,5 @@
 /** Builds the summary of a run: whether it matched, its problems and, for a dry run, the space and time needed. */
 import { join } from 'node:path';
-import { INDEXED_BLOBS_MAX } from '../../protocol/blobs/blob-index.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { DIRECTORY_CALLS_PER_ACCOUNT } from './accounts/account-importer.js';
@@ -60,9 +59,6 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     needs &&
       needs.bytes > needs.freeBytes &&
       `The import may need ${formatBytes(needs.bytes - needs.freeBytes)} more than is free. See --in-place and \`galaxy-node storage add\`.`,
-    isDryRun &&
-      deps.blobs.usage().blobs + files.totals().newFiles > INDEXED_BLOBS_MAX &&
-      `The import may exceed the ${INDEXED_BLOBS_MAX} different files that a node can store.`,
     !isDryRun && missing,
     changed.length > 0 &&
       `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,

@@ -51,7 +51,7 @@ interface UnitRow {
 export interface UnitWriterDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
-  blobs: Pick<BlobStore, 'has'>;
+  blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
   isErased(account: string): boolean;
   /** Called for each unit with its number of datasets. */
   onUnit(datasets: number): void;
@@ -150,6 +150,7 @@ export class AccountUnitWriter {
     const before = this.rows.get(key);
     const digest = hash('sha256', JSON.stringify([MAPPING_VERSION, this.context.settings.requiresSignIn, unit.source]));
     this.seen.add(key);
+    if (before !== undefined) await this.deps.blobs.checkFiles?.(before.blobs);
     if (before?.digest === digest && before.blobs.every((blob) => this.deps.blobs.has(blob))) {
       totals.skipped += 1;
       for (const finding of before.findings) this.findings.push(finding);

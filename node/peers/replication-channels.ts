@@ -216,6 +216,7 @@ export class ReplicationTransport
     size?: number,
   ): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
+    await blobs.checkFiles?.([blob]);
     if (blobs.has(blob)) return;
     const local = this.rules ? await this.localSources(this.rules, blob) : [];
     const known = given.length > 0 ? given : local.filter(({ peer }) => !spared?.has(peer));

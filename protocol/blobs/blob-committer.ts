@@ -16,10 +16,9 @@ import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { SmallBlobFsyncQueue } from './backlog.js';
 import type { BlobId, BlobRef } from './blob.js';
-import { type BlobIndex, INDEXED_BLOBS_MAX } from './blob-index.js';
+import type { BlobIndex } from './blob-index.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode, mapDiskFullError, writeReadOnlyFile } from './disk.js';
-import { blobErrors } from './errors.js';
 import type { StorageFolderSet } from './folder-set.js';
 import { storageErrors } from './storage-errors.js';
 import type { StorageFolder } from './storage-folder.js';
@@ -59,6 +58,7 @@ export interface DeferredBlobFsyncDeps {
 
 type PendingCommit = (BlobFileToCommit | InMemoryBlobToCommit) & {
   path: string;
+  place: string | undefined;
   /** Whether the file has already been renamed, and its folder synced. */
   isMoved: boolean;
   resolve: () => void;
@@ -94,7 +94,11 @@ export class BlobCommitter {
 
   /** Returns a blob's file path. The 256 subfolders are named after the end of the id, since all ids share a prefix. */
   path(id: BlobId): string {
-    return this.deps.folders?.of(id).fileOf(id) ?? `${this.folder}/${id.slice(-2)}/${id}`;
+    return this.deps.folders?.of(id).fileOf(id) ?? this.firstPath(id);
+  }
+
+  private firstPath(id: BlobId): string {
+    return `${this.folder}/${id.slice(-2)}/${id}`;
   }
 
   quarantinePath(id: BlobId): string {
@@ -135,7 +139,8 @@ export class BlobCommitter {
 
   /** Commits a blob. If it already exists, renews its retention, leaves the source file in place and returns false. */
   async place(placement: BlobFileToCommit | InMemoryBlobToCommit): Promise<boolean> {
-    const { folders } = this.deps;
+    const { folders, index } = this.deps;
+    await index.records.read(placement.blob);
     const checking = this.checkExisting?.(placement.blob);
     if (checking !== undefined) await checking;
     if (!folders?.hasSeveral) return this.placeIn(undefined, placement);
@@ -146,7 +151,7 @@ export class BlobCommitter {
   }
 
   private async placeIn(folder: StorageFolder | undefined, placement: BlobFileToCommit | InMemoryBlobToCommit) {
-    const { index, keeping, folders } = this.deps;
+    const { index, keeping } = this.deps;
     while (true) {
       const other = this.placing.get(placement.blob);
       if (other !== undefined) await other.catch(() => {});
@@ -159,21 +164,15 @@ export class BlobCommitter {
     if (folder?.use === 'emptied')
       throw storageErrors('unavailable', { folder: folder.path, reason: 'it was emptied' });
     this.deps.small?.backlog.forget(placement.blob);
-    if (folder !== undefined) folders?.assign(placement, folder);
     const added = folder?.isFirst === false ? folder : undefined;
     const placed = 'file' in placement ? this.placeFile(placement, added) : this.placeBytes(placement, added);
     this.placing.set(placement.blob, placed);
     try {
-      await placed;
+      await (added?.whileReceiving(() => placed) ?? placed);
       return true;
     } finally {
-      if (added !== undefined) folders?.confirm(placement, added);
       this.placing.delete(placement.blob);
     }
-  }
-
-  isPlacing(id: BlobId): boolean {
-    return this.placing.has(id);
   }
 
   /** Runs `work` while no file of the blob is being committed. `work` must not call `place`. */
@@ -194,7 +193,7 @@ export class BlobCommitter {
       await folder.guard(rename(path, placement.file)).catch(() => {});
       throw error;
     }
-    await this.enqueue(placement, path);
+    await this.enqueue(placement, folder);
   }
 
   private placeFile(placement: BlobFileToCommit, added?: StorageFolder): Promise<void> {
@@ -219,7 +218,7 @@ export class BlobCommitter {
     const { small } = this.deps;
     if (!small?.backlog.hasRoom) return false;
     try {
-      await small.create(this.path(blob), bytes);
+      await small.create(this.firstPath(blob), bytes);
       return true;
     } catch (error) {
       // The existing file may be intact and synced, so only a synced file may replace it.
@@ -239,10 +238,10 @@ export class BlobCommitter {
     }
   }
 
-  private enqueue(placement: BlobFileToCommit | InMemoryBlobToCommit, movedTo?: string): Promise<void> {
-    const path = movedTo ?? this.path(placement.blob);
+  private enqueue(placement: BlobFileToCommit | InMemoryBlobToCommit, movedTo?: StorageFolder): Promise<void> {
+    const path = movedTo?.fileOf(placement.blob) ?? this.firstPath(placement.blob);
     return new Promise<void>((resolve, reject) => {
-      this.waiting.push({ resolve, reject, path, isMoved: movedTo !== undefined, ...placement });
+      this.waiting.push({ resolve, reject, path, place: movedTo?.place, isMoved: movedTo !== undefined, ...placement });
       this.flushing ??= this.flush();
     });
   }
@@ -259,11 +258,11 @@ export class BlobCommitter {
       const moved = await this.move(this.waiting.splice(0, groupLength(this.waiting)));
       if (moved.length === 0) continue;
       try {
-        if (index.blobs + moved.length > INDEXED_BLOBS_MAX) throw blobErrors('index-full', { max: INDEXED_BLOBS_MAX });
         const folders = new Set(
           moved.filter((waiting) => 'file' in waiting && !waiting.isMoved).map(({ path }) => dirname(path)),
         );
         await Promise.all([...folders].map((folder) => this.syncs.run(() => this.deps.disk.syncFolder(folder))));
+        for (const { blob } of moved) await index.records.read(blob);
         const healed = moved.filter((waiting) => index.damage(waiting.blob) !== undefined);
         await index.record(moved, clock.now());
         await this.dropHealed(healed);

@@ -1,118 +1,214 @@
 /**
- * The index of local blobs. Records are in the store; ids and sizes are also in memory (about 130 bytes each), so `has`
- * needs no disk access. Manifests have their own namespace so that startup does not read them, and very large ones are
- * split. A small blob's content is also stored in a row until its file is synced (backlog.ts).
+ * The index of local blobs: which are available, and why the others are not. Records are read on demand
+ * (record-table.ts). Manifests have their own namespace so that scans do not read them, and very large ones are split.
+ * A small blob's content is also stored in a row until its file is synced (backlog.ts). A recorded blob is damaged if
+ * - its record says that it is quarantined;
+ * - a note in memory says that its file was not found;
+ * - it is stranded: its record names a folder that is missing or unknown. That takes no memory, however much is lost.
+ * The synchronous methods throw while the store is being reopened, unless `records.read` has cached the record.
  */
-import { z } from 'zod';
-import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
+
+import type { KeyValueWriteOp } from '../runtime/store/store.js';
 import type { BlobId, BlobRef, BlobRefWithLastKeptTime, DamagedBlob } from './blob.js';
 import { blobErrors } from './errors.js';
 import { getBlobManifestByteLength, hashSmallBlob } from './manifest.js';
+import {
+  BLOB_INDEX_DB_NAMESPACE,
+  type BlobRecord,
+  type BlobRecordStore,
+  BlobRecordTable,
+  FIRST_FOLDER_ID,
+  getRecordPlace,
+  parseBlobRecord,
+  QUARANTINE_PLACE,
+  type RecordChange,
+  type RecordEdit,
+  type RecordTableLimits,
+} from './record-table.js';
+import { type FileTotals, RecordTally } from './record-tally.js';
 import type { SmallFileIo } from './small-files.js';
 
-export const BLOB_INDEX_DB_NAMESPACE = 'blob';
+export { BLOB_INDEX_DB_NAMESPACE };
 export const BLOB_MANIFEST_DB_NAMESPACE = 'blob-manifest';
 export const SMALL_BLOB_CONTENT_DB_NAMESPACE = 'blob-bytes';
 /** Maximum size of a small blob, for which writing the content twice is cheaper than syncing its file and folder. */
 export const SMALL_BLOB_BYTES_MAX = 32 * 1024;
-/** A `Map` takes 2^24 entries. With more records, the index could never be loaded again. */
-export const INDEXED_BLOBS_MAX = 16_000_000;
+/** Takes the place of a folder in the record of a file that was not found. */
+const NO_FOLDER = 'none';
 const PIECE_BYTES = 1024 * 1024;
 /** Minimum interval between updates of a blob's retention timestamp. */
 const RENEWAL_INTERVAL_MS = 60_000;
 
-const recordSchema = z.object({
-  size: z.number().int().min(0),
-  /** When the blob was stored, or last confirmed to a caller that relies on it. */
-  addedAt: z.number(),
-  state: z.enum(['here', 'quarantined']),
-  reason: z.string().optional(),
-});
+export interface BlobIndexLimits extends RecordTableLimits {
+  /** The number of damaged blobs of each kind, missing or stranded, that are kept in memory. */
+  listedDamages: number;
+  /** A store with at most this many records is compared with its folders before it serves. */
+  smallStoreRecords: number;
+  /** The pause after each page of a comparison in the background. */
+  pauseMs: number;
+}
 
-type BlobRecord = z.output<typeof recordSchema>;
+export const BLOB_INDEX_LIMITS: BlobIndexLimits = {
+  cachedRecords: 100_000,
+  pageSize: 256,
+  listedDamages: 10_000,
+  smallStoreRecords: 5000,
+  pauseMs: 1,
+};
 
 export interface BlobToIndex extends BlobRef {
   manifest: Uint8Array;
   /** The blob's content, if its file has not been synced. */
   bytes?: Uint8Array;
+  /** The storage folder that has the file. Defaults to the first. */
+  place?: string | undefined;
 }
 
 export interface BlobIndexDeps {
-  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'> & Partial<Pick<KeyValueStore, 'getSync'>>;
+  store: BlobRecordStore;
   files?: Pick<SmallFileIo, 'either'>;
 }
 
 export class BlobIndex {
-  private readonly sizes = new Map<BlobId, number>();
-  private readonly damages = new Map<BlobId, DamagedBlob>();
-  /** The damages that are in the store, and not only in memory. */
-  private readonly recordedDamages = new WeakSet<DamagedBlob>();
-  private total = 0;
+  readonly records: BlobRecordTable;
+  /** Returns why the blobs of a storage folder are stranded, if they are. */
+  explainStranded: (place: string) => string | undefined = () => undefined;
+  private readonly notes = new Map<BlobId, { damage: DamagedBlob; record: BlobRecord | undefined }>();
+  private readonly notedTally = new RecordTally();
+  /** The quarantined and stranded blobs that have been seen. */
+  private readonly seenDamaged = new Map<BlobId, BlobRecord>();
+  /** Blobs whose records are being deleted. */
+  private readonly leaving = new Set<BlobId>();
 
-  private constructor(private readonly deps: BlobIndexDeps) {}
+  private constructor(
+    private readonly deps: BlobIndexDeps,
+    private readonly limits: BlobIndexLimits,
+  ) {
+    this.records = new BlobRecordTable(deps.store, limits);
+    this.records.changes.add((change) => this.follow(change));
+  }
 
-  static async load(deps: BlobIndexDeps): Promise<BlobIndex> {
-    const index = new BlobIndex(deps);
-    for await (const [id, value] of deps.store.iterate(BLOB_INDEX_DB_NAMESPACE)) {
-      const record = readRecord(id, value);
-      if (record.state === 'here') index.remember(id, record.size);
-      else {
-        const damage = { id, size: record.size, reason: record.reason ?? 'unknown' };
-        index.damages.set(id, damage);
-        index.recordedDamages.add(damage);
-      }
-    }
+  static async open(deps: BlobIndexDeps, limits: BlobIndexLimits): Promise<BlobIndex> {
+    const index = new BlobIndex(deps, limits);
+    await index.records.open();
     return index;
   }
 
+  /** Reads the whole index into memory, for programs written against 0.2.0, which may call `ids`. */
+  static load(deps: BlobIndexDeps): Promise<BlobIndex> {
+    return BlobIndex.open(deps, { ...BLOB_INDEX_LIMITS, cachedRecords: Number.POSITIVE_INFINITY });
+  }
+
   get blobs(): number {
-    return this.sizes.size;
+    return this.sumPlaces((reason) => reason === undefined).files;
   }
 
   get bytes(): number {
-    return this.total;
+    return this.sumPlaces((reason) => reason === undefined).bytes;
+  }
+
+  get hasStranded(): boolean {
+    return this.sumPlaces((reason) => reason !== undefined && reason !== QUARANTINE_PLACE).files > 0;
+  }
+
+  /** Counts the blobs of a storage folder, apart from those whose files were not found. */
+  totalsOf(place: string): FileTotals {
+    const [recorded, noted] = [this.records.tally.totalsOf(place), this.notedTally.totalsOf(place)];
+    return { files: Math.max(0, recorded.files - noted.files), bytes: Math.max(0, recorded.bytes - noted.bytes) };
+  }
+
+  countStranded(reason: string): FileTotals {
+    return this.sumPlaces((other) => other === reason);
+  }
+
+  /** Counts the damaged blobs, except those that are stranded for the given reason. */
+  countDamaged(except?: string): FileTotals {
+    const sum = this.sumPlaces((reason) => reason !== undefined && reason !== except);
+    for (const { files, bytes } of this.notedTally.totals.values()) {
+      sum.files += files;
+      sum.bytes += bytes;
+    }
+    return sum;
   }
 
   has(id: BlobId): boolean {
-    return this.sizes.has(id);
+    return this.findAvailable(id) !== undefined;
   }
 
   size(id: BlobId): number | undefined {
-    return this.sizes.get(id);
+    return this.findAvailable(id)?.size;
   }
 
-  ids(): IterableIterator<BlobId> {
-    return this.sizes.keys();
+  /** Returns the storage folder of an available blob. */
+  placeOf(id: BlobId): string | undefined {
+    const record = this.findAvailable(id);
+    return record && getRecordPlace(record);
+  }
+
+  /** Only for an index that `load` returned. */
+  *ids(): IterableIterator<BlobId> {
+    for (const id of this.records.residentIds()) if (this.has(id)) yield id;
   }
 
   damage(id: BlobId): DamagedBlob | undefined {
-    return this.damages.get(id);
+    return this.describeDamage(id, this.records.get(id));
   }
 
+  isNoted(id: BlobId): boolean {
+    return this.notes.has(id);
+  }
+
+  /** Returns the damaged blobs that have been seen, with a limited number of stranded ones. */
   damaged(): DamagedBlob[] {
-    return [...this.damages.values()];
+    for (const [id, record] of this.seenDamaged) if (!this.explainRecord(record)) this.seenDamaged.delete(id);
+    const ids = new Set([...this.seenDamaged.keys(), ...this.notes.keys()]);
+    return [...ids].flatMap((id) => this.describeDamage(id, this.seenDamaged.get(id)) ?? []);
+  }
+
+  /** Lists all damaged blobs. It reads the records only if `damaged` lacks some. */
+  async *listDamaged(): AsyncGenerator<DamagedBlob, void, undefined> {
+    const seen = this.damaged();
+    if (seen.length >= this.countDamaged().files) return yield* seen;
+    for await (const page of this.records.pages()) {
+      for (const [id, record] of page) {
+        const damage = this.observe(id, record) && this.damage(id);
+        if (damage) yield damage;
+      }
+    }
+  }
+
+  /** Returns whether a scanned record is that of a damaged blob, which `damaged` then includes if it can. */
+  observe(id: BlobId, scanned: BlobRecord): boolean {
+    if (this.describeDamage(id, scanned) === undefined) return false;
+    if (this.mayList(scanned)) this.findAvailable(id);
+    return true;
   }
 
   /** Records new blobs in one fsynced batch. */
-  async record(blobs: readonly BlobToIndex[], addedAt: number): Promise<void> {
-    const ops: KeyValueWriteOp[] = [];
-    for (const { blob, size, manifest, bytes } of blobs) {
+  record(blobs: readonly BlobToIndex[], addedAt: number): Promise<void> {
+    const edits = blobs.map(({ blob, size, manifest, bytes, place }): RecordEdit => {
+      const ops: KeyValueWriteOp[] = [];
       if (bytes !== undefined) ops.push({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key: blob, value: bytes });
-      ops.push({ ns: BLOB_INDEX_DB_NAMESPACE, key: blob, value: JSON.stringify({ size, addedAt, state: 'here' }) });
       for (let start = 0, piece = 0; start < manifest.length; start += PIECE_BYTES, piece++) {
         const value = manifest.subarray(start, start + PIECE_BYTES);
         ops.push({ ns: BLOB_MANIFEST_DB_NAMESPACE, key: pieceKey(blob, piece), value });
       }
-    }
-    await this.deps.store.commit(ops);
-    for (const { blob, size } of blobs) {
-      this.remember(blob, size);
-      this.damages.delete(blob);
-    }
+      const change = () => withPlace({ size, addedAt, state: 'here' }, place);
+      return { id: blob, change, ops, onSaved: () => this.undoDamage(blob) };
+    });
+    return this.records.edit(edits);
+  }
+
+  /** Records that a blob's file is in another storage folder. Does nothing to a quarantined or deleted blob. */
+  relocate(id: BlobId, place: string): Promise<void> {
+    const change: RecordEdit['change'] = (record) =>
+      record?.state === 'here' && getRecordPlace(record) !== place ? withPlace(record, place) : record;
+    return this.records.edit([{ id, change }]);
   }
 
   async manifestBytes(id: BlobId): Promise<Uint8Array> {
-    const size = this.sizes.get(id);
+    await this.records.read(id);
+    const size = this.size(id);
     if (size === undefined) throw blobErrors('not-found', { blob: id });
     const length = getBlobManifestByteLength(size);
     const pieces: Uint8Array[] = [];
@@ -141,86 +237,131 @@ export class BlobIndex {
 
   /** Returns when the blob was stored or its retention was last renewed. Undefined if the blob is absent. */
   async keptAt(id: BlobId): Promise<number | undefined> {
-    const size = this.sizes.get(id);
-    const value = size === undefined ? undefined : await this.get(BLOB_INDEX_DB_NAMESPACE, id, size);
-    return value && readRecord(id, value).addedAt;
+    await this.records.read(id);
+    return this.findAvailable(id)?.addedAt;
   }
 
   /** Renews the blobs' retention timestamps, which protects them from deletion for a grace period. */
   async promise(ids: readonly BlobId[], now: number): Promise<void> {
-    const due: BlobId[] = [];
+    const change: RecordEdit['change'] = (record) => (record?.state === 'here' ? { ...record, addedAt: now } : record);
+    const edits: RecordEdit[] = [];
     for (const id of ids) {
       const keptAt = await this.keptAt(id);
-      if (keptAt !== undefined && Math.abs(now - keptAt) >= RENEWAL_INTERVAL_MS) due.push(id);
+      if (keptAt !== undefined && Math.abs(now - keptAt) >= RENEWAL_INTERVAL_MS) edits.push({ id, change });
     }
-    const ops = due.flatMap((id): KeyValueWriteOp[] => {
-      const size = this.sizes.get(id);
-      // The blob was quarantined after its record was read.
-      if (size === undefined) return [];
-      const record: BlobRecord = { size, addedAt: now, state: 'here' };
-      return [{ ns: BLOB_INDEX_DB_NAMESPACE, key: id, value: JSON.stringify(record) }];
-    });
-    if (ops.length > 0) await this.deps.store.commit(ops);
+    await this.records.edit(edits);
   }
 
-  /** Removes a blob from the index: immediately in memory, and durably once the promise resolves. */
+  /** Removes a blob from the index: immediately for readers, and durably once the promise resolves. */
   async forget(id: BlobId): Promise<void> {
-    const size = this.sizes.get(id);
-    if (size === undefined) return;
-    this.sizes.delete(id);
-    this.total -= size;
-    try {
-      await this.deps.store.commit(removalOps(id, size));
-    } catch (error) {
-      this.remember(id, size);
-      throw error;
-    }
+    const size = this.size(id);
+    if (size !== undefined) await this.deleteRecord(id, size);
   }
 
   async forgetDamage(id: BlobId): Promise<void> {
-    const damage = this.damages.get(id);
+    const damage = this.damage(id);
     if (damage === undefined) return;
-    // Forget it in memory first, so that a returning storage folder cannot bring back a blob without a record.
-    this.damages.delete(id);
-    try {
-      await this.deps.store.commit(removalOps(id, damage.size));
-    } catch (error) {
-      if (!this.has(id)) this.damages.set(id, damage);
-      throw error;
-    }
+    await this.deleteRecord(id, damage.size);
+    this.undoDamage(id);
   }
 
   /** Marks a blob as quarantined. The record is retained to show that this node should have the blob. */
-  async recordDamage(damage: DamagedBlob, addedAt: number): Promise<void> {
-    const record: BlobRecord = { size: damage.size, addedAt, state: 'quarantined', reason: damage.reason };
-    await this.deps.store.commit([{ ns: BLOB_INDEX_DB_NAMESPACE, key: damage.id, value: JSON.stringify(record) }]);
-    this.noteDamage(damage);
-    this.recordedDamages.add(damage);
+  recordDamage({ id, size, reason }: DamagedBlob, addedAt: number): Promise<void> {
+    return this.records.edit([{ id, change: () => ({ size, addedAt, state: 'quarantined', reason }) }]);
   }
 
   /** Marks a blob as damaged in memory only, since a missing file may reappear at the next start (a late mount). */
   noteDamage(damage: DamagedBlob): void {
-    const size = this.sizes.get(damage.id);
-    if (size !== undefined) this.total -= size;
-    this.sizes.delete(damage.id);
-    this.damages.set(damage.id, damage);
+    const record = this.records.get(damage.id);
+    this.undoDamage(damage.id);
+    this.notes.set(damage.id, { damage, record });
+    if (record !== undefined) this.notedTally.add(damage.id, getRecordPlace(record), record.size, 1);
   }
 
-  /** Reverts `noteDamage` for a blob whose file has reappeared. Returns false if its record says that it is damaged. */
-  undoDamage(id: BlobId): boolean {
-    const damage = this.damages.get(id);
-    if (damage === undefined || this.recordedDamages.has(damage)) return false;
-    this.damages.delete(id);
-    this.remember(id, damage.size);
-    return true;
+  /** Like `noteDamage`, but strands the blob if memory has too many notes. `relocate` brings it back. */
+  async noteMissing(damage: DamagedBlob): Promise<void> {
+    if (this.records.isResident || this.notes.size < this.limits.listedDamages) this.noteDamage(damage);
+    else await this.relocate(damage.id, NO_FOLDER);
   }
 
-  /** Lists blobs in id order. Blobs added during iteration may or may not be included. */
+  /** Reverts `noteDamage`. */
+  undoDamage(id: BlobId): void {
+    const record = this.notes.get(id)?.record;
+    this.notes.delete(id);
+    if (record !== undefined) this.notedTally.add(id, getRecordPlace(record), record.size, -1);
+  }
+
+  /** Lists the available blobs in id order. Changes during iteration may or may not be included. */
   async *list(after?: BlobId): AsyncGenerator<BlobRefWithLastKeptTime, void, undefined> {
-    const range = after === undefined ? {} : { gt: after };
-    for await (const [blob, value] of this.deps.store.iterate(BLOB_INDEX_DB_NAMESPACE, range)) {
-      const size = this.sizes.get(blob);
-      if (size !== undefined) yield { blob, size, keptAt: readRecord(blob, value).addedAt };
+    for await (const page of this.records.pages(after)) {
+      for (const [blob, scanned] of page) {
+        const record = this.records.refresh(blob, scanned);
+        if (record && this.isAvailable(blob, record)) yield { blob, size: record.size, keptAt: record.addedAt };
+      }
+    }
+  }
+
+  /** Lists the available and the damaged blobs in id order. */
+  async *listRecorded(): AsyncGenerator<BlobRef, void, undefined> {
+    for await (const page of this.records.pages()) for (const [blob, { size }] of page) yield { blob, size };
+  }
+
+  private findAvailable(id: BlobId): BlobRecord | undefined {
+    const record = this.records.get(id);
+    if (record === undefined || this.isAvailable(id, record)) return record;
+    this.rememberIfDamaged(id, record);
+    return undefined;
+  }
+
+  private isAvailable(id: BlobId, record: BlobRecord): boolean {
+    return !this.leaving.has(id) && !this.notes.has(id) && this.explainRecord(record) === undefined;
+  }
+
+  private describeDamage(id: BlobId, record: BlobRecord | undefined): DamagedBlob | undefined {
+    if (this.leaving.has(id)) return undefined;
+    const noted = this.notes.get(id)?.damage;
+    if (noted !== undefined || record === undefined) return noted;
+    const reason = this.explainRecord(record);
+    return reason === undefined ? undefined : { id, size: record.size, reason };
+  }
+
+  private explainRecord({ state, reason = 'unknown', folder }: BlobRecord): string | undefined {
+    if (state === 'quarantined') return reason;
+    return folder === undefined ? undefined : this.explainStranded(folder);
+  }
+
+  private mayList({ state }: BlobRecord): boolean {
+    return state === 'quarantined' || this.seenDamaged.size < this.limits.listedDamages;
+  }
+
+  private rememberIfDamaged(id: BlobId, record: BlobRecord): void {
+    if (this.explainRecord(record) !== undefined && this.mayList(record)) this.seenDamaged.set(id, record);
+  }
+
+  private follow({ id, before, after }: RecordChange): void {
+    if ((before && getRecordPlace(before)) !== (after && getRecordPlace(after))) this.undoDamage(id);
+    this.seenDamaged.delete(id);
+    if (after !== undefined) this.rememberIfDamaged(id, after);
+  }
+
+  /** Sums the places that are selected by the reason for which their blobs are unavailable. */
+  private sumPlaces(isCounted: (reason: string | undefined) => boolean): FileTotals {
+    const sum = { files: 0, bytes: 0 };
+    for (const place of this.records.tally.totals.keys()) {
+      if (!isCounted(place === QUARANTINE_PLACE ? place : this.explainStranded(place))) continue;
+      const { files, bytes } = this.totalsOf(place);
+      sum.files += files;
+      sum.bytes += bytes;
+    }
+    return sum;
+  }
+
+  private async deleteRecord(id: BlobId, size: number): Promise<void> {
+    this.leaving.add(id);
+    try {
+      await this.records.edit([{ id, change: () => undefined, ops: removalOps(id, size) }]);
+    } finally {
+      this.leaving.delete(id);
     }
   }
 
@@ -232,17 +373,11 @@ export class BlobIndex {
     // Fall back to the asynchronous `get`, which waits if the store is being reopened.
     return files.either(() => store.getSync?.(ns, key), inThread).catch(inThread);
   }
-
-  private remember(id: BlobId, size: number): void {
-    if (this.sizes.has(id)) return;
-    this.sizes.set(id, size);
-    this.total += size;
-  }
 }
 
 /** Returns the blob, intact or damaged, that a store row records. Undefined if the row is not a blob record. */
 export function parseBlobRecordRow({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
-  return ns === BLOB_INDEX_DB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
+  return ns === BLOB_INDEX_DB_NAMESPACE ? { blob: key, size: parseBlobRecord(key, value).size } : undefined;
 }
 
 /** Returns the id of the small blob whose content a store row holds. Undefined for other rows. */
@@ -254,16 +389,12 @@ function pieceKey(id: BlobId, piece: number): string {
   return `${id}/${String(piece).padStart(6, '0')}`;
 }
 
-function readRecord(id: BlobId, value: Uint8Array): BlobRecord {
-  try {
-    return recordSchema.parse(JSON.parse(Buffer.from(value).toString('utf8')));
-  } catch (cause) {
-    throw blobErrors('bad-record', { blob: id }, { cause });
-  }
+function withPlace(record: BlobRecord, place: string | undefined): BlobRecord {
+  return { ...record, folder: place === FIRST_FOLDER_ID ? undefined : place };
 }
 
 function removalOps(id: BlobId, size: number): KeyValueWriteOp[] {
-  const ops: KeyValueWriteOp[] = [{ ns: BLOB_INDEX_DB_NAMESPACE, key: id, delete: true }];
+  const ops: KeyValueWriteOp[] = [];
   if (size <= SMALL_BLOB_BYTES_MAX) ops.push({ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key: id, delete: true });
   for (let start = 0, piece = 0; start < getBlobManifestByteLength(size); start += PIECE_BYTES, piece++) {
     ops.push({ ns: BLOB_MANIFEST_DB_NAMESPACE, key: pieceKey(id, piece), delete: true });

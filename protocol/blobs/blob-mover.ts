@@ -1,9 +1,10 @@
 /**
  * Moves blobs between storage folders: out of a folder that is being emptied, and off the first disk when it runs out
  * of space for uploads and jobs.
- * A move copies the file, syncs and verifies the copy, renames it into place and switches readers to it. The old file
- * becomes surplus (surplus-files.ts). Nothing is recorded: a crash leaves at most a duplicate, which startup finds.
+ * A move copies the file, syncs and verifies the copy, renames it into place and records its new folder. The old file
+ * becomes surplus (surplus-files.ts). A crash leaves at most a duplicate, which the next comparison finds.
  */
+
 import { link, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
@@ -18,11 +19,12 @@ import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
 import { removeStagingFolders } from './folder-marker.js';
-import type { StorageFolderSet } from './folder-set.js';
+import { MISSING_FILE_REASON, type StorageFolderSet } from './folder-set.js';
 import type { FileAndStreamBlobWriter } from './intake.js';
 import { verifyBlobContent } from './integrity.js';
 import { computeBlobId, isBlobId } from './manifest.js';
-import { hashFile, MISSING_FILE_REASON } from './recover.js';
+import { getRecordPlace } from './record-table.js';
+import { hashFile } from './recover.js';
 import { storageErrors } from './storage-errors.js';
 import type { StorageFolder } from './storage-folder.js';
 
@@ -32,7 +34,7 @@ const CONCURRENCY = 2;
 export interface BlobMoverDeps {
   folders: StorageFolderSet;
   blobs: Pick<BlobStore, 'read' | 'quarantine'>;
-  index: Pick<BlobIndex, 'has' | 'size' | 'ids' | 'damage'>;
+  index: Pick<BlobIndex, 'has' | 'size' | 'records' | 'relocate' | 'damage'>;
   shelf: Pick<BlobCommitter, 'exclusively'>;
   keeping: Pick<BlobDeletionLock, 'whileKept'>;
   intake: Pick<FileAndStreamBlobWriter, 'copyAside'>;
@@ -53,10 +55,10 @@ export class BlobMover {
    * @throws The first error, after trying the other files
    */
   async empty(from: StorageFolder, signal: AbortSignal): Promise<void> {
-    const ids = this.listBlobs(from);
+    const ids = this.listBlobs(from, signal);
     let failure: unknown;
     const work = async () => {
-      for (let next = ids.next(); !next.done; next = ids.next()) {
+      for (let next = await ids.next(); !next.done; next = await ids.next()) {
         if (signal.aborted || from.use !== 'emptying' || !from.isReadable) return;
         await this.move(next.value, from, (to) => to !== from, signal).catch((error: unknown) => {
           failure ??= error;
@@ -70,7 +72,8 @@ export class BlobMover {
 
   /** Whether nothing is left in an added folder. `onUnknown` gets each blob file that the store does not know. */
   async isEmpty(folder: StorageFolder, onUnknown: (id: BlobId) => Promise<void>): Promise<boolean> {
-    const isUnused = () => folder.isWritable && folder.blobs.size + folder.surplus.size === 0 && folder.space.isIdle;
+    const isUnused = () =>
+      folder.isWritable && this.deps.folders.isUnused(folder) && folder.surplus.size === 0 && folder.space.isIdle;
     if (!isUnused()) return false;
     const list = async (name: string) => (await folder.guard(readdir(join(folder.root, name)))).filter(isBlobId);
     let left = (await list('quarantine')).length;
@@ -103,7 +106,7 @@ export class BlobMover {
     const { folders, index } = this.deps;
     const { first } = folders;
     let moved = 0;
-    for (const id of this.listBlobs(first)) {
+    for await (const id of this.listBlobs(first, signal)) {
       signal.throwIfAborted();
       if (moved >= bytes || first.use !== 'open') break;
       const size = index.size(id) ?? 0;
@@ -123,10 +126,17 @@ export class BlobMover {
 
   private readonly isOtherDisk: FolderFilter = ({ disk }) => disk?.device !== this.deps.folders.first.disk?.device;
 
-  private *listBlobs(folder: StorageFolder): Generator<BlobId, void, undefined> {
+  private async *listBlobs(folder: StorageFolder, signal: AbortSignal): AsyncGenerator<BlobId, void, undefined> {
     const { folders, index } = this.deps;
     if (folders.contentOf(folder).files === 0) return;
-    for (const id of folder.isFirst ? index.ids() : folder.blobs.keys()) if (this.isIn(folder, id)) yield id;
+    for await (const page of index.records.pages()) {
+      if (signal.aborted) return;
+      for (const [id, record] of page) {
+        if (getRecordPlace(record) !== folder.place) continue;
+        await index.records.read(id);
+        if (this.isIn(folder, id)) yield id;
+      }
+    }
   }
 
   private isIn(folder: StorageFolder, id: BlobId): boolean {
@@ -134,7 +144,7 @@ export class BlobMover {
   }
 
   private async move(blob: BlobId, from: StorageFolder, isAllowed: FolderFilter, signal: AbortSignal): Promise<void> {
-    const { folders, index, shelf, keeping, disk, clock } = this.deps;
+    const { index, shelf, keeping, disk, clock } = this.deps;
     const size = index.size(blob) ?? 0;
     const commit = async (to: StorageFolder, copy: string) => {
       if (!this.isIn(from, blob)) return;
@@ -142,7 +152,7 @@ export class BlobMover {
       to.surplus.set(blob, { since: clock.monotonic() });
       await to.guard(rename(copy, to.fileOf(blob)).then(() => disk.syncFolder(dirname(to.fileOf(blob)))));
       if (!this.isIn(from, blob) || !to.isReadable) return;
-      folders.assign({ blob, size }, to);
+      await index.relocate(blob, to.place);
       to.surplus.delete(blob);
       from.surplus.set(blob, { since: clock.monotonic(), isReplaced: true });
       this.deps.onMoved(blob);

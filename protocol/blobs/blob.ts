@@ -111,10 +111,15 @@ export interface BlobStore extends LifecycleService {
   /** Returns why the bucket is only read, or null if it is this data folder's. Only available with a bucket. */
   ownerProblem?(): string | null;
   /**
-   * Returns whether the index is being reconciled with the bucket, and the number of blobs found missing since startup.
-   * Only available with a bucket.
+   * Returns whether the index is being reconciled with the folders or the bucket, and the number of blobs found missing
+   * since startup.
    */
   comparison?(): { isUnderWay: boolean; missing: number };
+  /**
+   * Until the folders have been compared, `has` reports what is recorded. This makes it right for some blobs at once,
+   * by looking at their files. `keep` and `verify` do so themselves.
+   */
+  checkFiles?(ids: readonly BlobId[]): Promise<void>;
   /**
    * Verifies and imports a blob from another node that uses the same shared folder. Returns false if none has an intact
    * copy.
@@ -169,8 +174,17 @@ export interface BlobStore extends LifecycleService {
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Re-verifies a damaged blob's file, and serves the blob again if the file is intact. */
   reinstate(id: BlobId): Promise<BlobRecheckResult>;
-  /** Lists the blobs that must be fetched again because they are quarantined or their file is missing. */
+  /**
+   * Lists the blobs that must be fetched again because they are quarantined or their file is missing. It lacks those
+   * that the comparison has not reached, and most of a very large loss.
+   */
   damaged(): readonly DamagedBlob[];
+  /** Like `damaged`, but without a limit. */
+  listDamaged?(): AsyncIterable<DamagedBlob>;
+  /** Counts the damaged blobs, apart from those of a missing folder that may return. */
+  countDamaged?(): { files: number; bytes: number };
+  /** Lists the intact and the damaged blobs in id order. */
+  listRecorded?(): AsyncIterable<BlobRef>;
   /** Lists blobs in id order, starting after the given id. */
   list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime>;
   /**

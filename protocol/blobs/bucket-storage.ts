@@ -7,6 +7,7 @@
  * After a bucket failure, new blobs are rejected for a back-off period, and senders retry.
  * A bucket that belongs to another data folder is only read. New blobs then stay in the folder, and none is evicted.
  */
+
 import { open, rm } from 'node:fs/promises';
 import type { Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
@@ -21,6 +22,7 @@ import { computeBlobId } from './manifest.js';
 import { createBucketClaimSite } from './ownership/claim-sites.js';
 import { STORAGE_CLAIM_FILE } from './ownership/storage-claim.js';
 import { StorageOwnership } from './ownership/storage-ownership.js';
+import { FIRST_FOLDER_ID } from './record-table.js';
 import { hashBlobContent } from './recover.js';
 
 /** An object storage client. Every method rejects if the response is missing or unexpected. */
@@ -52,6 +54,8 @@ export interface BucketBlobStorageDeps {
 }
 
 const UPLOAD_CONCURRENCY = 16;
+/** The cache is listed at each start and tracked in memory, which its size in bytes does not bound for tiny files. */
+const CACHED_FILES_MAX = 200_000;
 const MISSING = 'it is missing from the bucket';
 const BACKOFF_MS = 10_000;
 /** For how long a look at the bucket's owner counts. */
@@ -140,8 +144,8 @@ export class BucketBlobStorage {
 
   /** Evicts a blob's file from the cache. Returns false, and deletes nothing, if it was not a cached copy. */
   async drop(id: BlobId): Promise<boolean> {
-    if (!this.cached.delete(id)) return false;
     const size = this.deps.index.size(id) ?? 0;
+    if (!this.cached.delete(id)) return false;
     this.cachedBytes -= size;
     // A bucket that is only read lacks the files that arrived since.
     if (this.ownerProblem !== null) {
@@ -204,7 +208,7 @@ export class BucketBlobStorage {
     );
     if (bytes !== undefined) return bytes;
     if (!index.has(blob) && index.damage(blob) === undefined) throw blobErrors('not-found', { blob });
-    if (!this.cached.has(blob)) this.noteMissing(ref);
+    if (!this.cached.has(blob)) await this.noteMissing(ref);
     if (this.isCompared) {
       this.isCompared = false;
       this.reconcile();
@@ -217,10 +221,10 @@ export class BucketBlobStorage {
     return (await bucket.has(blob, signal)) && ((await bucket.size?.(blob, signal)) ?? size) === size;
   }
 
-  /** Marks a blob as damaged in memory only, so that it reappears after a restart with the correct bucket or prefix. */
-  private noteMissing({ blob, size }: BlobRef): void {
+  /** Marks a blob as missing. It reappears after a restart with the correct bucket or prefix. */
+  private noteMissing({ blob, size }: BlobRef): Promise<void> {
     this.deps.log.error({ blob }, 'recorded blob is missing from both the cache and the bucket and cannot be served');
-    this.deps.index.noteDamage({ id: blob, size, reason: MISSING });
+    return this.deps.index.noteMissing({ id: blob, size, reason: MISSING });
   }
 
   private trackCached(id: BlobId): void {
@@ -231,7 +235,8 @@ export class BucketBlobStorage {
 
   private async evict(): Promise<void> {
     for (const id of this.cached) {
-      if (!this.isCompared || this.ownerProblem !== null || this.cachedBytes <= this.options.cacheBytes) return;
+      const isWithinLimits = this.cachedBytes <= this.options.cacheBytes && this.cached.size <= CACHED_FILES_MAX;
+      if (!this.isCompared || this.ownerProblem !== null || isWithinLimits) return;
       await this.drop(id);
     }
   }
@@ -309,13 +314,16 @@ export class BucketBlobStorage {
     if (this.cached.has(blob)) return this.put({ blob, size }, path(blob));
     // The blob was deleted during the bucket request.
     if (!index.has(blob)) return;
-    this.noteMissing({ blob, size });
+    await this.noteMissing({ blob, size });
     this.missing += 1;
   }
 
   /** Verifies and records an unindexed bucket object, left by a crash or by a coordinator that lost its disk. */
   private async indexObject(name: string, size: number): Promise<void> {
     const { index, clock, log } = this.deps;
+    const record = await index.records.read(name);
+    // The object was only out of sight, so it need not be downloaded.
+    if (record?.folder !== undefined && record.size === size) return index.relocate(name, FIRST_FOLDER_ID);
     const { manifest } = await hashBlobContent(this.open(name, size), size);
     if (computeBlobId(manifest) !== name)
       return log.warn({ name }, 'bucket contains an object that is not a valid blob');

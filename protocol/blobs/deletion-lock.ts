@@ -31,17 +31,28 @@ export class BlobDeletionLock {
     for (let busy = this.removing(ids); busy.length > 0; busy = this.removing(ids)) {
       for (const id of busy) await this.untilFree(id);
     }
-    const present = ids.filter((id) => this.deps.index.has(id));
-    await this.withPinned(present, () => this.deps.index.promise(present, this.deps.clock.now()));
+    const { index, clock } = this.deps;
+    const present: BlobId[] = [];
+    await this.withPinned(ids, async () => {
+      for (const id of ids) if ((await index.keptAt(id)) !== undefined) present.push(id);
+      await index.promise(present, clock.now());
+    });
     return new Set(present);
   }
 
   /**
    * Runs `work` if the blob is present, and blocks its removal meanwhile. Does not renew retention or cancel a removal.
    */
-  async whileKept(id: BlobId, work: () => Promise<void>): Promise<void> {
+  whileKept(id: BlobId, work: () => Promise<void>): Promise<void> {
+    return this.whilePinned(id, async () => {
+      if ((await this.deps.index.keptAt(id)) !== undefined) await work();
+    });
+  }
+
+  /** Like `whileKept`, but also runs `work` if the blob is absent. */
+  async whilePinned(id: BlobId, work: () => Promise<void>): Promise<void> {
     for (let removal = this.removals.get(id); removal; removal = this.removals.get(id)) await removal.over;
-    if (this.deps.index.has(id)) await this.withPinned([id], work);
+    await this.withPinned([id], work);
   }
 
   /** Waits for running deletions and suspends new ones. Call the returned function exactly once to resume them. */
@@ -79,20 +90,21 @@ export class BlobDeletionLock {
   async remove(
     id: BlobId,
     canDelete: (kept: BlobRefWithLastKeptTime) => Promise<boolean>,
-    deleteFile: () => Promise<void>,
+    deleteFile: (size: number) => Promise<void>,
   ): Promise<boolean> {
     const { index } = this.deps;
     if (this.holds > 0) return false;
-    const size = index.size(id);
-    if (size === undefined || this.pinCounts.has(id) || this.removals.has(id)) return false;
+    if (this.pinCounts.has(id) || this.removals.has(id)) return false;
     let end: () => void = () => {};
     const removal: Removal = { over: new Promise((resolve) => (end = resolve)), isCalledOff: false };
     this.removals.set(id, removal);
     try {
       const keptAt = await index.keptAt(id);
-      if (keptAt === undefined || !(await canDelete({ blob: id, size, keptAt })) || removal.isCalledOff) return false;
+      const size = index.size(id);
+      if (keptAt === undefined || size === undefined) return false;
+      if (!(await canDelete({ blob: id, size, keptAt })) || removal.isCalledOff) return false;
       await index.forget(id);
-      await deleteFile();
+      await deleteFile(size);
       return true;
     } finally {
       this.removals.delete(id);

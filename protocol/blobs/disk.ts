@@ -1,6 +1,6 @@
 /** The blob store's disk operations into which tests inject faults. All others use node:fs directly. */
 import { statfsSync } from 'node:fs';
-import { type FileHandle, open, stat, statfs, unlink } from 'node:fs/promises';
+import { type FileHandle, open, opendir, readdir, stat, statfs, unlink } from 'node:fs/promises';
 import { isDomainError } from '../runtime/errors.js';
 import { fsyncPath } from '../runtime/folders.js';
 import type { BufferOrBuffers } from './blob.js';
@@ -126,4 +126,21 @@ export function getErrnoCode(error: unknown): string | undefined {
 /** Whether the disk or the file system has lost a file's content or its inode. */
 export function isDiskDamage(error: unknown): boolean {
   return ['EIO', 'EBADMSG', 'EUCLEAN'].includes(getErrnoCode(error) ?? '');
+}
+
+/** Lists a folder in pages. One that does not exist is empty. Streaming bounds memory, but is slower. */
+export async function* listNames(
+  folder: string,
+  { pageSize, isStreamed }: { pageSize: number; isStreamed: boolean },
+): AsyncGenerator<string[], void, undefined> {
+  let names: string[] = [];
+  try {
+    if (isStreamed) {
+      for await (const { name } of await opendir(folder, { bufferSize: pageSize }))
+        if (names.push(name) === pageSize) yield names.splice(0);
+    } else names = await readdir(folder);
+  } catch (error) {
+    if (getErrnoCode(error) !== 'ENOENT') throw error;
+  }
+  for (let at = 0; at < names.length; at += pageSize) yield names.slice(at, at + pageSize);
 }

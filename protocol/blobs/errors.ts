@@ -57,6 +57,7 @@ export const blobErrors = defineErrors('blobs', {
     say: 'This node does not have enough free space for {needed} more bytes.',
     mend: 'Free up disk space or raise storage.capacityBytes. Work then resumes automatically.',
   },
+  // Only members that run an earlier version report this.
   'index-full': {
     kind: 'no-space',
     say: 'This node cannot store more than {max} different files.',

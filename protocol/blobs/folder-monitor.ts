@@ -1,9 +1,8 @@
 /**
- * Watches the added storage folders. When one goes missing, its blobs count as damaged in memory, so they are fetched
+ * Watches the added storage folders. When one goes missing, its blobs count as damaged, so they are fetched
  * again and confirmed to nobody, but their records stay. When it returns, its files are compared with the records.
  */
-import { readdir, rename } from 'node:fs/promises';
-import { join } from 'node:path';
+import { rename } from 'node:fs/promises';
 import type { Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import { fsyncPath } from '../runtime/folders.js';
@@ -11,21 +10,20 @@ import { BackgroundTasks } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import { waitAtMost } from '../runtime/waiting/deadline.js';
-import { Listeners } from '../runtime/waiting/listeners.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
-import type { BlobId, BlobRef } from './blob.js';
-import { BlobCommitter } from './blob-committer.js';
+import type { BlobId } from './blob.js';
+import type { BlobCommitter } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
-import type { BlobDeletionLock } from './deletion-lock.js';
-import { type DiskOperations, getErrnoCode, measureDisk } from './disk.js';
+import { type DiskOperations, measureDisk } from './disk.js';
+import type { FolderComparison } from './folder-comparison.js';
 import { createBlobSubfolders, probeStorageRoot } from './folder-marker.js';
-import { FOLDER_AWAY_REASON, type StorageFolderSet } from './folder-set.js';
+import type { StorageFolderSet } from './folder-set.js';
 import { type AddedFolderRecord, getStorageRoot, readBlobLocations, type StorageFolderOwner } from './location-file.js';
-import { computeBlobId, isBlobId } from './manifest.js';
+import { computeBlobId } from './manifest.js';
 import { createFolderClaimSite } from './ownership/claim-sites.js';
 import { StorageOwnership } from './ownership/storage-ownership.js';
 import type { PendingDeletions } from './pending-deletions.js';
-import { cleanWorkFolders, hashFile, MISSING_FILE_REASON } from './recover.js';
+import { cleanWorkFolders, hashFile } from './recover.js';
 import { FOREIGN_SHARE_ID, type FolderHealth, type StorageFolder } from './storage-folder.js';
 
 export const FOLDER_CHECK_INTERVAL_MS = 3000;
@@ -34,8 +32,8 @@ export interface StorageFolderMonitorDeps {
   folders: StorageFolderSet;
   deletions: Pick<PendingDeletions, 'load' | 'completeInShare'>;
   index: BlobIndex;
-  shelf: Pick<BlobCommitter, 'place' | 'isPlacing'>;
-  keeping: Pick<BlobDeletionLock, 'isRemoving'>;
+  shelf: Pick<BlobCommitter, 'place'>;
+  comparison: Pick<FolderComparison, 'request' | 'noteLoss'>;
   disk: Pick<DiskOperations, 'measure'>;
   clock: Clock;
   random: Random;
@@ -43,10 +41,6 @@ export interface StorageFolderMonitorDeps {
 }
 
 export class StorageFolderMonitor {
-  /** Reports each blob that is available again because its folder has returned. */
-  readonly returned = new Listeners<BlobRef>();
-  /** When blobs last became unavailable, in Unix milliseconds. */
-  lostAt: number | undefined;
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly scans = new Map<StorageFolder, Promise<void>>();
@@ -98,11 +92,6 @@ export class StorageFolderMonitor {
     return new StorageOwnership(this.deps, createFolderClaimSite(root), dataFolder);
   }
 
-  /** Files may have been lost or abandoned while the node was stopped, and their homes would still count them. */
-  noteKnownDamage(): void {
-    if (this.deps.index.damaged().length > 0) this.lostAt = this.deps.clock.now();
-  }
-
   async measureFirst(): Promise<void> {
     const { folders, disk } = this.deps;
     folders.first.disk = await (disk.measure ?? measureDisk)(folders.first.root);
@@ -116,32 +105,25 @@ export class StorageFolderMonitor {
     folder.isRemoved = true;
     folder.health = 'missing';
     added.splice(added.indexOf(folder), 1);
-    this.settle();
+    if (folder.use !== 'emptied') this.deps.comparison.request();
   }
 
-  /**
-   * At startup, takes out of `missing` the blobs that the added folders have, or may have if one is not available.
-   */
-  async recover(missing: Set<BlobId>): Promise<void> {
-    const { folders, index, log } = this.deps;
+  /** Finds out at startup which of the added folders can be used. */
+  async recover(): Promise<void> {
+    const { folders, log } = this.deps;
     await Promise.all(folders.added.map((folder) => folder.check()));
     // A copy has nowhere else for new files.
     if (folders.added.every(({ ownership }) => ownership?.otherOwner)) folders.first.use = 'open';
     for (const folder of folders.added) {
       const details = { folder: folder.path, reason: folder.reason };
       if (folder.health === 'missing' && folder.use !== 'emptied') log.error(details, 'a storage folder is missing');
-      if (!folder.isReadable) continue;
-      await this.scan(folder, (id) => missing.delete(id)).catch((error: unknown) =>
-        log.error({ ...details, reason: describeError(error) }, 'failed to scan a storage folder; will retry'),
-      );
+      // Jobs that have survived the restart may be reading its blobs.
+      if (!folder.isReadable) folders.noteOutage(folder);
+      else
+        await this.scan(folder).catch((error: unknown) =>
+          log.error({ ...details, reason: describeError(error) }, 'failed to scan a storage folder; will retry'),
+        );
     }
-    if (this.isComplete) return;
-    const blobs = new Map(Array.from(missing, (blob) => [blob, index.size(blob) ?? 0]));
-    for (const [blob, size] of blobs) folders.noteAway({ blob, size });
-    // Jobs that have survived the restart may be reading these blobs.
-    for (const folder of folders.added)
-      if (!folder.isScanned) folder.outage = { at: this.deps.clock.monotonic(), blobs };
-    missing.clear();
   }
 
   watch(): void {
@@ -180,15 +162,9 @@ export class StorageFolderMonitor {
     if (releases.length > 0) await waitAtMost(clock, FOLDER_CHECK_INTERVAL_MS, Promise.all(releases));
   }
 
-  /** Compares a folder with the records while the node serves. */
+  /** Prepares a folder for use, and has it compared with the records. */
   rescan(folder: StorageFolder): Promise<void> {
-    const { index, shelf } = this.deps;
-    const claim = (id: BlobId) => !shelf.isPlacing(id) && index.undoDamage(id);
-    const scan =
-      this.scans.get(folder) ??
-      this.scan(folder, claim)
-        .then(() => this.settle())
-        .finally(() => this.scans.delete(folder));
+    const scan = this.scans.get(folder) ?? this.scan(folder).finally(() => this.scans.delete(folder));
     this.scans.set(folder, scan);
     return scan;
   }
@@ -203,12 +179,7 @@ export class StorageFolderMonitor {
       return folder.guard(rename(file, folder.quarantineFileOf(blob)));
     }
     await folder.guard(fsyncPath(file));
-    if (!(await shelf.place({ blob, file, ...hashed }))) this.noteSurplus(folder, blob);
-  }
-
-  /** Whether every folder that may have files has been scanned. */
-  private get isComplete(): boolean {
-    return this.deps.folders.added.every(({ isScanned, use }) => isScanned || use === 'emptied');
+    if (!(await shelf.place({ blob, file, ...hashed }))) folder.noteSurplus(blob);
   }
 
   /** A shared folder can be taken over while its node hangs. The first folder cannot be exchanged without a restart. */
@@ -222,72 +193,34 @@ export class StorageFolderMonitor {
   }
 
   private noteChange(folder: StorageFolder, before: FolderHealth): void {
-    const { log } = this.deps;
+    const { index, comparison, log } = this.deps;
+    const wasReadable = before === 'ok' || before === 'read-only';
     const details = { folder: folder.path, reason: folder.reason };
     if (!folder.isReadable) {
-      if (folder.use !== 'emptied') log.error({ ...details, files: folder.blobs.size }, 'a storage folder is missing');
-      if (before === 'ok' || before === 'read-only') this.loseBlobs(folder);
+      const { files } = index.totalsOf(folder.place);
+      if (folder.use !== 'emptied') log.error({ ...details, files }, 'a storage folder is missing');
+      if (wasReadable) this.loseBlobs(folder);
     } else if (folder.health === 'read-only') log.warn(details, 'a storage folder takes no new files');
     else if (this.isWatching) log.info({ folder: folder.path }, 'a storage folder is available');
+    if (folder.isReadable && !wasReadable && this.isWatching) folder.hasReturned = true;
+    // Other folders may have copies of a lost one's files.
+    if (wasReadable && folder.isAway) comparison.request();
     this.wakeup.wake();
   }
 
   private loseBlobs(folder: StorageFolder): void {
-    const { folders, index, clock } = this.deps;
-    const { blobs } = folder;
-    for (const [blob, size] of blobs) if (index.has(blob)) folders.noteAway({ blob, size });
-    if (blobs.size > 0) this.lostAt = clock.now();
-    for (const blob of folder.surplus.keys()) blobs.set(blob, 0);
-    folder.outage = { at: clock.monotonic(), blobs };
-    folder.blobs = new Map();
-    folder.bytes = 0;
+    const { folders, index, comparison } = this.deps;
+    if (index.totalsOf(folder.place).files + folder.receiving > 0) comparison.noteLoss();
+    folders.noteOutage(folder);
   }
 
-  /** Once no folder is missing, a blob that has not turned up is an ordinary missing file. */
-  private settle(): void {
-    const { index, log } = this.deps;
-    const left = this.isComplete ? index.damaged().filter(({ reason }) => reason === FOLDER_AWAY_REASON) : [];
-    for (const damage of left) index.noteDamage({ ...damage, reason: MISSING_FILE_REASON });
-    if (left.length > 0) log.error({ blobs: left.length }, 'files of recorded blobs are missing and cannot be served');
-  }
-
-  /** `claim` returns whether a recorded blob lacked its file, and makes the blob available. */
-  private async scan(folder: StorageFolder, claim: (id: BlobId) => boolean): Promise<void> {
+  private async scan(folder: StorageFolder): Promise<void> {
     const { health, outage } = folder;
     await this.deps.deletions.load(folder);
     if (health === 'ok') await folder.guard(this.clean(folder)).catch((error) => this.warn(folder, error));
-    for (const fan of BlobCommitter.fans()) {
-      this.background.signal.throwIfAborted();
-      const names = await folder.guard(readdir(join(folder.root, fan))).catch((error: unknown) => {
-        if (getErrnoCode(error) !== 'ENOENT') throw error;
-        return [];
-      });
-      if (!folder.isReadable) return;
-      const unrecorded = names.filter((id) => isBlobId(id) && id.endsWith(fan) && !this.sortFile(folder, id, claim));
-      for (const blob of health === 'ok' ? unrecorded : [])
-        await this.recordFile(folder, blob).catch((error: unknown) => this.warn(folder, error));
-    }
     await folder.check();
     folder.isScanned = folder.health === health && folder.outage === outage;
-  }
-
-  /** Puts a file to use or notes it as surplus. Returns false if it has to be verified first. */
-  private sortFile(folder: StorageFolder, blob: BlobId, claim: (id: BlobId) => boolean): boolean {
-    const { folders, index, shelf, keeping, log } = this.deps;
-    if (folder.blobs.has(blob)) return true;
-    if (claim(blob)) {
-      const ref = { blob, size: index.size(blob) ?? 0 };
-      folders.assign(ref, folder);
-      this.returned.tell(ref, (err) => log.error({ err }, 'a listener for new blobs failed'));
-      return true;
-    }
-    const isSurplus = index.has(blob) || folder.surplus.has(blob) || shelf.isPlacing(blob) || keeping.isRemoving(blob);
-    if (isSurplus) this.noteSurplus(folder, blob);
-    return isSurplus;
-  }
-
-  private noteSurplus(folder: StorageFolder, blob: BlobId): void {
-    if (!folder.surplus.has(blob)) folder.surplus.set(blob, { since: this.deps.clock.monotonic() });
+    this.deps.comparison.request();
   }
 
   private async clean(folder: StorageFolder): Promise<void> {

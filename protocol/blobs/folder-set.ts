@@ -1,19 +1,24 @@
 /**
- * The folders of one blob store: which has each blob, and which gets the next. Locations are not stored, because
- * startup lists every folder anyway. With one folder, every answer is that folder.
+ * The folders of one blob store: which has each blob, and which gets the next. With one folder, every answer is
+ * that folder.
  */
+import { statSync } from 'node:fs';
 import { sep } from 'node:path';
-import type { BlobId, BlobRef } from './blob.js';
+import type { BlobId } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { chooseFolder, type FileToPlace, getWorkSpaceBytes, sumRoomBytes } from './folder-choice.js';
+import { isBlobId } from './manifest.js';
+import { FIRST_FOLDER_ID, type RecordChange } from './record-table.js';
 import type { DiskSpaceOptions } from './space.js';
-import { FIRST_FOLDER_ID, type FolderOutage, StorageFolder, type StorageFolderDeps } from './storage-folder.js';
+import { type FolderOutage, StorageFolder, type StorageFolderDeps } from './storage-folder.js';
 
-/** The damage of a blob whose folder is missing. It is noted only in memory. */
+/** The damage of a blob whose folder is missing. */
 export const FOLDER_AWAY_REASON = 'its storage folder is not available';
+export const MISSING_FILE_REASON = 'its file is missing';
+const OUTAGE_BLOBS_MAX = 100_000;
 
 export interface StorageFolderSetDeps extends Pick<StorageFolderDeps, 'clock' | 'random' | 'disk' | 'log'> {
-  index: Pick<BlobIndex, 'has' | 'bytes' | 'blobs' | 'damage' | 'noteDamage'>;
+  index: BlobIndex;
 }
 
 export class StorageFolderSet {
@@ -28,6 +33,8 @@ export class StorageFolderSet {
     root: string,
   ) {
     this.first = this.create({ id: FIRST_FOLDER_ID, path: root, root, use: 'open' });
+    deps.index.explainStranded = (place) => this.explainStranded(place);
+    deps.index.records.changes.add((change) => this.followOutages(change));
   }
 
   get all(): StorageFolder[] {
@@ -47,8 +54,18 @@ export class StorageFolderSet {
 
   /** Returns the folder from which a blob is read. */
   of(id: BlobId): StorageFolder {
-    for (const folder of this.added) if (folder.blobs.has(id)) return folder;
-    return this.first;
+    return (this.hasSeveral && this.findReadable(this.deps.index.placeOf(id))) || this.first;
+  }
+
+  /** Looks for a blob's file without the index. It blocks, so it is only for the moments when that cannot be read. */
+  findFile(id: BlobId): { path: string; size: number } | undefined {
+    if (!isBlobId(id)) return undefined;
+    for (const folder of this.all.filter(({ isReadable, surplus }) => isReadable && !surplus.has(id))) {
+      const path = folder.fileOf(id);
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats !== undefined) return { path, size: stats.size };
+    }
+    return undefined;
   }
 
   /** Returns the added folder that contains a path, and otherwise the first folder. */
@@ -56,51 +73,37 @@ export class StorageFolderSet {
     return this.added.find(({ root }) => path.startsWith(root + sep)) ?? this.first;
   }
 
-  assign({ blob, size }: BlobRef, folder: StorageFolder): void {
-    this.release(blob);
-    if (folder.isFirst) return;
-    folder.blobs.set(blob, size);
-    folder.bytes += size;
-  }
-
-  release(id: BlobId): void {
-    for (const folder of this.added) {
-      folder.bytes -= folder.blobs.get(id) ?? 0;
-      folder.blobs.delete(id);
-    }
-  }
-
-  /** Completes an assignment after the blob's commit, during which the folder may have gone missing. */
-  confirm(ref: BlobRef, folder: StorageFolder): void {
-    if (!this.deps.index.has(ref.blob)) this.release(ref.blob);
-    else if (folder.isReadable) this.assign(ref, folder);
-    else this.noteAway(ref);
-  }
-
-  noteAway({ blob, size }: BlobRef): void {
-    this.deps.index.noteDamage({ id: blob, size, reason: FOLDER_AWAY_REASON });
+  /** Notes that jobs which are running now may have failed to read the folder's files. */
+  noteOutage(folder: StorageFolder): void {
+    const others = folder.surplus.size < OUTAGE_BLOBS_MAX ? new Set(folder.surplus.keys()) : 'any';
+    folder.outage = { at: this.deps.clock.monotonic(), place: folder.place, others };
   }
 
   isAway(id: BlobId): boolean {
-    return this.deps.index.damage(id)?.reason === FOLDER_AWAY_REASON;
+    return this.added.some(({ isAway }) => isAway) && this.deps.index.damage(id)?.reason === FOLDER_AWAY_REASON;
   }
 
   /** Whether the disk of one of the blobs went missing in the last `ms`, so that a tool may have read too little. */
   async wasAnyAway(ids: readonly BlobId[], ms: number): Promise<boolean> {
     const since = this.deps.clock.monotonic() - ms;
-    const used = this.added.filter(({ blobs, surplus }) => ids.some((id) => blobs.has(id) || surplus.has(id)));
-    await Promise.all(used.map((folder) => folder.check()));
-    const outages = [...this.added.flatMap(({ outage }) => outage ?? []), ...this.removedOutages];
-    return ids.some((id) => this.isAway(id) || outages.some(({ at, blobs }) => at > since && blobs.has(id)));
+    const places = new Set<string | undefined>();
+    for (const id of ids) places.add((await this.deps.index.records.read(id))?.folder);
+    const used = this.added.filter(({ place, surplus }) => places.has(place) || ids.some((id) => surplus.has(id)));
+    await Promise.all(used.filter(({ isReadable }) => isReadable).map((folder) => folder.check()));
+    if (used.some(({ place, isAway }) => isAway && places.has(place))) return true;
+    return this.outages.some(
+      ({ at, place, others }) =>
+        at > since && (places.has(place) || ids.some((id) => others === 'any' || others.has(id))),
+    );
   }
 
   contentOf(folder: StorageFolder): { files: number; bytes: number } {
-    if (!folder.isFirst) return { files: folder.blobs.size, bytes: folder.bytes };
-    const { blobs, bytes } = this.deps.index;
-    return {
-      files: Math.max(0, blobs - this.added.reduce((sum, one) => sum + one.blobs.size, 0)),
-      bytes: Math.max(0, bytes - this.added.reduce((sum, one) => sum + one.bytes, 0)),
-    };
+    return folder.isReadable ? this.deps.index.totalsOf(folder.place) : { files: 0, bytes: 0 };
+  }
+
+  /** Whether no blob is read from a folder, or is about to be. */
+  isUnused(folder: StorageFolder): boolean {
+    return folder.isCompared && folder.receiving === 0 && this.contentOf(folder).files === 0;
   }
 
   /** Returns the folder for a new file. If none has space, that is the first one, whose own check then decides. */
@@ -157,6 +160,28 @@ export class StorageFolderSet {
 
   get workBytes(): number {
     return getWorkSpaceBytes(this.first.disk?.sizeBytes ?? 0);
+  }
+
+  private get outages(): FolderOutage[] {
+    return [...this.added.flatMap(({ outage }) => outage ?? []), ...this.removedOutages];
+  }
+
+  private findReadable(place: string | undefined): StorageFolder | undefined {
+    return this.added.find((folder) => folder.place === place && folder.isReadable);
+  }
+
+  private explainStranded(place: string): string | undefined {
+    if (place === FIRST_FOLDER_ID || this.findReadable(place) !== undefined) return undefined;
+    const isAway = this.added.some((folder) => folder.place === place && folder.isAway);
+    return isAway ? FOLDER_AWAY_REASON : MISSING_FILE_REASON;
+  }
+
+  private followOutages({ id, before, after }: RecordChange): void {
+    if (before?.folder === undefined || before.folder === after?.folder) return;
+    for (const outage of this.outages) {
+      if (outage.place !== before.folder || outage.others === 'any') continue;
+      if (outage.others.add(id).size > OUTAGE_BLOBS_MAX) outage.others = 'any';
+    }
   }
 
   private get reservedBytes(): number {

@@ -1,9 +1,11 @@
 /**
- * Startup recovery of the blob store: removes temporary files and reconciles files with records.
+ * Startup recovery of the blob store: removes temporary files, and reconciles a bucket's cache with the records.
+ * Other folders are reconciled in the background (folder-comparison.ts).
  * An unrecorded file may be the only copy (a crash between renaming and recording a job's output), so it is verified
  * and indexed. If it does not match its id it is quarantined, or deleted if it is empty, as an unrecorded small file is
  * after a power failure. A record without a file is retained and reported, but not served.
  */
+
 import { constants } from 'node:fs';
 import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -17,12 +19,11 @@ import { BLOB_RECREATE_FAILED_REASON, type SmallBlobFsyncQueue } from './backlog
 import type { BlobId, BlobReadHandle, BlobRecheckResult } from './blob.js';
 import { BlobCommitter, type RemoteBlobStorage } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
+import { MISSING_FILE_REASON } from './folder-set.js';
 import { computeBlobId, encodeBlobManifest, hashSmallBlob, isBlobId } from './manifest.js';
 
 /** Age after which an abandoned partial fetch is deleted. */
 const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
-
-export const MISSING_FILE_REASON = 'its file is missing';
 
 export interface BlobStoreCrashRecoveryDeps {
   /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
@@ -30,13 +31,14 @@ export interface BlobStoreCrashRecoveryDeps {
   index: BlobIndex;
   shelf: BlobCommitter;
   backlog?: Pick<SmallBlobFsyncQueue, 'recover'>;
-  /** Takes the blobs of the added storage folders out of those that the first folder lacks. */
-  findElsewhere?: ((missing: Set<BlobId>) => Promise<void>) | undefined;
   clock: Clock;
   log: Logger;
 }
 
-/** Recovers the blob folder after a crash. Returns the recorded blobs that have no local file. */
+/**
+ * Recovers the folder of an index in memory, for programs written against 0.2.0. Returns the recorded blobs that have
+ * no local file.
+ */
 export async function recoverBlobStore(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   await cleanWorkFolders(deps, folder);
   await deps.backlog?.recover();
@@ -79,20 +81,27 @@ async function dropStalePartials(deps: CleaningDeps, folder: string): Promise<vo
   }
 }
 
-async function compareWithRecords(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
-  const missing = new Set(deps.index.ids());
+/** Returns the recorded blobs that have a file in the folder, after recording the intact files that had no record. */
+export async function listLocalBlobs(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<BlobId[]> {
+  const local: BlobId[] = [];
   for (const subfolder of BlobCommitter.fans()) {
     for (const name of await readdir(join(folder, subfolder))) {
-      if (missing.delete(name) || deps.index.damage(name)?.reason === BLOB_RECREATE_FAILED_REASON) continue;
+      if (deps.index.damage(name)?.reason === BLOB_RECREATE_FAILED_REASON) continue;
       if (!isBlobId(name) || !name.endsWith(subfolder)) {
         deps.log.warn({ file: join(subfolder, name) }, 'ignoring an unexpected file in the blob folder');
         continue;
       }
-      await indexOrQuarantine(deps, name);
+      if (!deps.index.has(name)) await indexOrQuarantine(deps, name);
+      if (deps.index.has(name)) local.push(name);
     }
   }
+  return local;
+}
+
+async function compareWithRecords(deps: BlobStoreCrashRecoveryDeps, folder: string): Promise<ReadonlySet<BlobId>> {
+  const missing = new Set(deps.index.ids());
+  for (const id of await listLocalBlobs(deps, folder)) missing.delete(id);
   if (deps.offsite !== undefined) return missing;
-  await deps.findElsewhere?.(missing);
   for (const id of missing) {
     deps.index.noteDamage({ id, size: deps.index.size(id) ?? 0, reason: MISSING_FILE_REASON });
   }

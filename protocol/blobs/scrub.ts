@@ -33,7 +33,19 @@ export interface BlobScrubStatus {
 }
 
 export interface BlobScrubberDeps {
-  blobs: Pick<BlobStore, 'list' | 'read' | 'has' | 'quarantine' | 'reinstate' | 'damaged' | 'usage'>;
+  blobs: Pick<
+    BlobStore,
+    | 'list'
+    | 'read'
+    | 'has'
+    | 'quarantine'
+    | 'reinstate'
+    | 'damaged'
+    | 'listDamaged'
+    | 'countDamaged'
+    | 'comparison'
+    | 'usage'
+  >;
   store: Pick<KeyValueStore, 'get' | 'commit'>;
   /** Fetches a replacement for a damaged blob from another holder. */
   heal: (blob: BlobId, signal: AbortSignal) => Promise<unknown>;
@@ -138,9 +150,12 @@ export class BlobScrubber implements LifecycleService {
   status(): BlobScrubStatus {
     // The files of a missing storage folder are reported with that folder.
     const damaged = this.deps.blobs.damaged().filter(({ reason }) => reason !== FOLDER_AWAY_REASON);
+    const listed = { files: damaged.length, bytes: damaged.reduce((sum, { size }) => sum + size, 0) };
+    const counted = this.deps.blobs.countDamaged?.() ?? listed;
+    const { files, bytes } = counted.files > listed.files ? counted : listed;
     const { checkedAt } = this.round;
     return {
-      damaged: { objects: damaged.length, bytes: damaged.reduce((sum, { size }) => sum + size, 0) },
+      damaged: { objects: files, bytes },
       unreadable: this.unreadable.size,
       healed: this.healed,
       checkedAgoMs: checkedAt === null ? null : Math.max(0, this.deps.clock.now() - checkedAt),
@@ -255,7 +270,7 @@ export class BlobScrubber implements LifecycleService {
     for (const blob of this.confirmedCorrupt) if (blobs.has(blob)) this.confirmedCorrupt.delete(blob);
     let left = 0;
     let reason: string | undefined;
-    for (const { id } of blobs.damaged()) {
+    for await (const { id } of blobs.listDamaged?.() ?? blobs.damaged()) {
       signal.throwIfAborted();
       try {
         await heal(id, signal);
@@ -270,7 +285,7 @@ export class BlobScrubber implements LifecycleService {
       }
     }
     if (left > 0) log.warn({ files: left, reason }, 'failed to replace damaged blobs; will retry');
-    if (blobs.damaged().length === 0) this.startupHeals = undefined;
+    if (blobs.damaged().length === 0 && !blobs.comparison?.().isUnderWay) this.startupHeals = undefined;
     return this.startupHeals === undefined ? HEAL_MS : getExponentialDelayMs(this.startupHeals++, STARTUP_HEAL_DELAYS);
   }
 }

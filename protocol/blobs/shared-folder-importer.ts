@@ -19,7 +19,7 @@ import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobManifest, BlobRef, InFlightBlobReader, InFlightBlobReaderCallback } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
-import { type DiskOperations, getErrnoCode } from './disk.js';
+import { type DiskOperations, getErrnoCode, listNames } from './disk.js';
 import { blobErrors } from './errors.js';
 import {
   chunkLength,
@@ -43,9 +43,10 @@ const SMALL_CONCURRENCY = 16;
 /** How long a corrupt file is skipped. It is retried later, because the read error may have been transient. */
 const CORRUPT_SKIP_MS = 10 * 60_000;
 const CORRUPT_FILES_MAX = 1000;
+const LISTING = { pageSize: 256, isStreamed: true };
 
 export interface SharedFolderBlobImporterDeps {
-  index: Pick<BlobIndex, 'has' | 'size' | 'ids' | 'manifestBytes'>;
+  index: Pick<BlobIndex, 'has' | 'list' | 'keptAt' | 'manifestBytes'>;
   shelf: Pick<BlobCommitter, 'place'>;
   disk: Pick<DiskOperations, 'link'>;
   tempFile: () => string;
@@ -80,12 +81,17 @@ export class SharedFolderBlobImporter {
   /** Updates the manifests published in the shared folder to match this node's blobs. */
   async start(): Promise<void> {
     const { index } = this.deps;
-    await mkdir(join(this.folder, BLOB_MANIFESTS_FOLDER_NAME), { recursive: true });
-    const stale = new Set(await readdir(join(this.folder, BLOB_MANIFESTS_FOLDER_NAME)));
-    for (const blob of [...index.ids()]) {
-      if (!stale.delete(blob)) await this.added({ blob, size: index.size(blob) ?? 0 });
+    const published = join(this.folder, BLOB_MANIFESTS_FOLDER_NAME);
+    await mkdir(published, { recursive: true });
+    for await (const names of listNames(published, LISTING)) {
+      if (this.isStopped) return;
+      for (const name of names) if ((await index.keptAt(name)) === undefined) await this.removed(name);
     }
-    for (const name of stale) await this.removed(name);
+    for await (const ref of index.list()) {
+      if (this.isStopped) return;
+      if (ref.size >= PUBLISH_MANIFEST_BLOB_BYTES_MIN)
+        await lstat(join(published, ref.blob)).catch(() => this.added(ref));
+    }
   }
 
   async stop(): Promise<void> {

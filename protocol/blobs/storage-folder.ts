@@ -5,26 +5,29 @@
  * - read-only: only read, also because another data folder owns it;
  * - missing, unresponsive: its files count as absent.
  */
+
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { raceWithAbortSignal, runWithTimeout } from '../runtime/waiting/deadline.js';
+import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { BlobId } from './blob.js';
 import type { DiskMeasurement, DiskOperations } from './disk.js';
 import type { FolderProbe } from './folder-marker.js';
 import type { AddedFolderRecord } from './location-file.js';
 import type { StorageOwnership } from './ownership/storage-ownership.js';
+import { FIRST_FOLDER_ID } from './record-table.js';
 import { type DiskSpaceOptions, DiskSpaceTracker } from './space.js';
 import { storageErrors } from './storage-errors.js';
 import { WriteRefusal } from './write-refusal.js';
 
-export const FIRST_FOLDER_ID = 'first';
 /** The id of a part of a shared folder that another data folder owns. It is read like an added folder, but not saved as one. */
 export const FOREIGN_SHARE_ID = 'shared';
 /** Time limit for a probe. Generous, because probes share Node's I/O threads with long fsyncs on other disks. */
 export const FOLDER_PROBE_MS = 30_000;
+const FIRST_FOLDER_LOOKUPS_MAX = 16;
 
 export type FolderHealth = FolderProbe['health'];
 
@@ -39,7 +42,9 @@ export interface SurplusFile {
 /** When a disk was lost, in monotonic time, and what it held. */
 export interface FolderOutage {
   at: number;
-  blobs: ReadonlyMap<BlobId, number>;
+  place: string;
+  /** The blobs that it had, but whose records do not name it any more. If there are too many, any blob may be one. */
+  others: Set<BlobId> | 'any';
 }
 
 export interface StorageFolderDeps {
@@ -55,6 +60,8 @@ export interface StorageFolderDeps {
 
 export class StorageFolder {
   readonly id: string;
+  /** The name by which records refer to this folder. */
+  readonly place: string;
   /** The path that the administrator knows. */
   readonly path: string;
   /** The folder that has the store's layout. */
@@ -62,14 +69,19 @@ export class StorageFolder {
   use: AddedFolderRecord['use'];
   health: FolderHealth;
   reason = 'it has not been checked yet';
-  /** Whether the files have been compared with the records since the health last changed. */
+  /** Whether the folder has been tidied, and its pending deletions loaded, since the health last changed. */
   isScanned: boolean;
+  /** Whether the files have been compared with the records since then. */
+  isCompared = false;
+  /** Whether the folder's blobs are available again, and have yet to be announced. */
+  hasReturned = false;
   disk: DiskMeasurement | undefined;
   /** The empty folder above a `path` that does not exist. */
   mountPoint: string | undefined;
-  /** The size of each blob that is read from here. Empty for the first folder, which has all other blobs. */
-  blobs = new Map<BlobId, number>();
-  bytes = 0;
+  /** The number of blobs that are about to be recorded as being here. */
+  receiving = 0;
+  /** Limits concurrent looks at single files, which on a hung disk would occupy all of Node's I/O threads. */
+  readonly lookups: Semaphore;
   readonly surplus = new Map<BlobId, SurplusFile>();
   outage: FolderOutage | undefined;
   /** Set by each scan, because a job cannot delete its staged inputs while the disk is missing or read-only. */
@@ -96,6 +108,8 @@ export class StorageFolder {
     options: DiskSpaceOptions,
   ) {
     this.id = id;
+    this.place = id === FOREIGN_SHARE_ID ? `${id}:${path}` : id;
+    this.lookups = new Semaphore(this.isFirst ? FIRST_FOLDER_LOOKUPS_MAX : 1);
     this.path = path;
     this.use = use;
     this.root = root;
@@ -129,6 +143,11 @@ export class StorageFolder {
 
   get isReadable(): boolean {
     return this.health === 'ok' || this.health === 'read-only';
+  }
+
+  /** Whether the folder may have files that cannot be seen now. */
+  get isAway(): boolean {
+    return !this.isReadable && this.use !== 'emptied';
   }
 
   get isWritable(): boolean {
@@ -165,6 +184,20 @@ export class StorageFolder {
 
   tempFile(): string {
     return join(this.root, 'tmp', randomHex(this.deps.random, 12));
+  }
+
+  noteSurplus(id: BlobId): void {
+    if (!this.surplus.has(id)) this.surplus.set(id, { since: this.deps.clock.monotonic() });
+  }
+
+  /** Runs `work`, which records a blob as being here. The folder does not count as empty meanwhile. */
+  async whileReceiving(work: () => Promise<void>): Promise<void> {
+    this.receiving += 1;
+    try {
+      await work();
+    } finally {
+      this.receiving -= 1;
+    }
   }
 
   /**
@@ -211,6 +244,7 @@ export class StorageFolder {
     }
     if (before === found.health) return;
     this.isScanned = false;
+    this.isCompared = false;
     onChange(before);
   }
 }

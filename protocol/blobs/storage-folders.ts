@@ -3,6 +3,7 @@
  * docs/design/decisions/115-storage-folders.md. The use of an added folder:
  * waiting → open ⇄ emptying → emptied → open, or removed.
  */
+
 import { realpath } from 'node:fs/promises';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, getErrorMessage, isDomainError } from '../runtime/errors.js';
@@ -16,6 +17,7 @@ import { WakeupSignal } from '../runtime/waiting/wakeup.js';
 import type { BlobId } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { BlobMover, type BlobMoverDeps } from './blob-mover.js';
+import type { FolderComparison } from './folder-comparison.js';
 import {
   prepareStorageRoot,
   rejectFolderOverlap,
@@ -47,6 +49,7 @@ const ADD_MS = 60_000;
 export type StorageFoldersDeps = BlobMoverDeps &
   Omit<SurplusFileResolverDeps, 'findPathUsers'> & {
     monitor: StorageFolderMonitor;
+    comparison: Pick<FolderComparison, 'lostAt' | 'completeIfSmall'>;
     index: BlobIndex;
     random: Random;
     clock: Clock;
@@ -96,7 +99,7 @@ export class StorageFolders {
 
   /** When blobs were last found to be lost, in Unix milliseconds. */
   get lostAt(): number | undefined {
-    return this.deps.monitor.lostAt;
+    return this.deps.comparison.lostAt;
   }
 
   /** Whether a blob is recorded, and probably in a folder that is missing. */
@@ -130,10 +133,9 @@ export class StorageFolders {
 
   status(): StorageStatus {
     const { folders, index } = this.deps;
-    const away = index.damaged().filter(({ reason }) => reason === FOLDER_AWAY_REASON);
     return {
       folders: folders.all.map((folder) => describeStorageFolder(folder, folders)),
-      unavailable: { files: away.length, bytes: away.reduce((sum, { size }) => sum + size, 0) },
+      unavailable: index.countStranded(FOLDER_AWAY_REASON),
     };
   }
 
@@ -175,6 +177,7 @@ export class StorageFolders {
       this.beginMoving();
       await this.requireReadable(folder);
       await monitor.rescan(folder);
+      await this.deps.comparison.completeIfSmall();
       if (isUrgent || this.isHidden(folder)) this.setUse(folder, 'open');
       this.deps.log.info({ folder: folder.path }, 'added a storage folder');
       return folder.path;
@@ -197,6 +200,7 @@ export class StorageFolders {
         log.info({ folder: folder.path }, 'took over a storage folder');
         await folder.check();
         await monitor.rescan(folder);
+        await this.deps.comparison.completeIfSmall();
       }
       return foreign.map(({ path }) => path);
     });
@@ -350,8 +354,7 @@ export class StorageFolders {
     // A read-only disk keeps its old copies, which do not matter once every blob is read from elsewhere.
     const isUnneeded =
       folder.health === 'read-only' &&
-      folder.isScanned &&
-      folder.blobs.size === 0 &&
+      this.deps.folders.isUnused(folder) &&
       this.surplus?.isDispensable(folder) === true;
     if (!(isEmpty || isUnneeded) || folder.use !== use) return;
     this.setUse(folder, 'emptied');

@@ -63,7 +63,7 @@ export function describeStorageFolder(folder: StorageFolder, folders: StorageFol
 function getFolderState(folder: StorageFolder, files: number | null): StorageFolderStatus['state'] {
   if (folder.use === 'emptied') return 'emptied';
   if (folder.health !== 'ok') return folder.health;
-  if (!folder.isScanned) return 'scanning';
+  if (!folder.isScanned || (folder.outage !== undefined && !folder.isCompared)) return 'scanning';
   if (folder.use === 'waiting') return 'waiting';
   if (folder.use === 'open' && folder.space.room() === 0) return 'full';
   if (folder.use === 'open') return folder.refusal.reason === undefined ? 'ok' : 'refusing';

@@ -39,7 +39,7 @@ export interface SurplusFileResolverDeps {
   monitor: Pick<StorageFolderMonitor, 'recordFile'>;
   deletions: PendingDeletions;
   blobs: Pick<BlobStore, 'read' | 'quarantine'>;
-  index: Pick<BlobIndex, 'has' | 'damage'>;
+  index: Pick<BlobIndex, 'has' | 'damage' | 'records'>;
   shelf: Pick<BlobCommitter, 'exclusively'>;
   keeping: Pick<BlobDeletionLock, 'isHeld' | 'isRemoving'>;
   findPathUsers(): BlobPathUsers;
@@ -94,6 +94,7 @@ export class SurplusFileResolver {
   /** Returns whether the folder no longer has a surplus file of the blob. */
   private async resolve(folder: StorageFolder, id: BlobId, file: SurplusFile, isInUse: boolean, signal: AbortSignal) {
     const { folders, index, shelf, keeping, deletions } = this.deps;
+    await index.records.read(id);
     if (keeping.isRemoving(id)) return false;
     if (index.damage(id) !== undefined) return this.rescue(folder, id);
     if (!index.has(id)) {
@@ -107,7 +108,8 @@ export class SurplusFileResolver {
     if (current === folder) return true;
     // A backup looks through the folders one by one, and would miss a file that moves meanwhile.
     if (isInUse || keeping.isHeld) return false;
-    if (!file.isReplaced && !(await this.verify(id, signal))) return false;
+    // A disk that has just returned may have lost the copy that the move verified.
+    if (!(file.isReplaced && current.isCompared) && !(await this.verify(id, signal))) return false;
     await current.check();
     return shelf.exclusively(
       id,

@@ -64,7 +64,7 @@ export interface LocalOnlyDataEvictorDeps {
   evicted: EvictedLocalOnlyAccountLogs;
   store: KeyValueStore;
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
-  blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
+  blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants' | 'checkFiles'>;
   usage: { refresh(): Promise<unknown> };
   /** Whether the coordinator's standby has erased its copy too. The call may wait briefly for the standby. */
   isErasedAtStandby: (() => Promise<boolean>) | undefined;
@@ -99,6 +99,7 @@ export class LocalOnlyDataEvictor {
     return [
       defineRpcHandler(dataPlacementCalls.evictFiles, ({ account, blobs }, { peer }) =>
         this.ifAllowed(account, peer, async () => {
+          await this.deps.blobs().checkFiles?.(blobs);
           const held = blobs.filter((blob) => this.deps.blobs().has(blob));
           const kept = new Set(await this.deps.findUnfetched?.(peer, held));
           const erasable = blobs.filter((blob) => !kept.has(blob));

@@ -21,7 +21,7 @@ import { basename, join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
 import type { PasswordHasher } from '../../node/accounts/auth/passwords.js';
 import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../protocol/blobs/blob-index.js';
-import { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import { type BlobStoreOptions, openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../protocol/blobs/disk.js';
 import { keyRangeUnder } from '../../protocol/log/namespaces.js';
 import type { DuckDbRunner } from '../../protocol/ops/usage/engine.js';
@@ -282,7 +282,7 @@ export abstract class SimMachine {
       logger: withTaskMonitor(trace.logger(this.name, process.signal), this.tasks.createMonitor()),
       createHost: network.hosts(this.name, process.signal, () => this.exitNotifiesPeers),
       stores: this.stores(process),
-      openBlobs: (deps, options) => openBlobStore({ ...deps, disk: this.blobDisk(process) }, options),
+      openBlobs: (deps, options) => openBlobStore({ ...deps, disk: this.blobDisk(process) }, withTinyIndex(options)),
       hasher: {
         hash: async (password, cost) => hashSync(password, { ...cost, salt: this.chance.bytes(16) }),
         verify: async (passwordHash, password) => verifySync(passwordHash, password),
@@ -366,4 +366,11 @@ export abstract class SimMachine {
     }
     save();
   }
+}
+
+/** Makes a few files behave like millions: records leave the cache, and folders are compared while the store serves. */
+function withTinyIndex(options: BlobStoreOptions): BlobStoreOptions {
+  const indexLimits = { cachedRecords: 8, pageSize: 4, listedDamages: 2, smallStoreRecords: 2, pauseMs: 50 };
+  // Live options are getters, which spreading would freeze.
+  return Object.defineProperties({ ...options, indexLimits }, Object.getOwnPropertyDescriptors(options));
 }

@@ -24,7 +24,7 @@ type TransferredFile = NonNullable<LogEntryPayload<'upload.carried'>['file']>;
 
 export interface MovedAccountUploadTransferDeps {
   log: Pick<AccountLog, 'view' | 'append'>;
-  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'size' | 'verify'>;
+  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'size' | 'verify' | 'checkFiles'>;
   /** Fetches a blob from another holder. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
   clock: Clock;
@@ -96,6 +96,7 @@ export class MovedAccountUploadTransfer {
   async halfGiven(store: FileStore, id: string, loggedAt: number): Promise<TransferredFile | undefined> {
     const path = join(store.directory, id);
     const marker = await readMarker(path);
+    if (marker !== undefined) await this.deps.blobs.checkFiles?.([marker.blob]);
     const offset = marker && this.deps.blobs.size(marker.blob);
     if (marker === undefined || offset === undefined || marker.at <= loggedAt || (await exists(path))) return undefined;
     const upload = await store.configstore.get(id);

@@ -25,7 +25,7 @@ const UNCOMMITTED_MAX = { files: 1000, bytes: 256 * 2 ** 20 };
 const DISK_BLOCK_BYTES = 4096;
 const METHOD_TOTALS = { copy: 'copiedBytes', clone: 'clonedBytes', link: 'adoptedBytes' } as const;
 
-export type ImportBlobStore = Pick<BlobStore, 'has' | 'keep' | 'put'> &
+export type ImportBlobStore = Pick<BlobStore, 'checkFiles' | 'has' | 'keep' | 'put'> &
   Required<Pick<BlobStore, 'storeForeignFile' | 'tryForeignFileMethod'>>;
 
 export interface FileTransferRequest {
@@ -122,6 +122,7 @@ export class FileTransfers {
     const { cache, blobs, signal } = this.deps;
     const row = await cache.get(request.key);
     const isSameRow = row?.uuid === request.uuid && row.blobs[1] === request.extra?.primaryBlob;
+    if (isSameRow) await blobs.checkFiles?.([row.blobs[0]]);
     let cached = isSameRow && blobs.has(row.blobs[0]) ? row : undefined;
     for (let attempt = 1; ; attempt++) {
       signal.throwIfAborted();

@@ -35,7 +35,7 @@ export interface MovedAccountJobHandoverDeps {
   log: AccountLog;
   store: Pick<KeyValueStore, 'commit'>;
   leases: AccountLogWriteLeaseSource;
-  blobs: Pick<BlobStore, 'has' | 'read'>;
+  blobs: Pick<BlobStore, 'has' | 'read' | 'checkFiles'>;
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   queue: JobQueue<TrackedJob>;
   keeper: JobTracker;
@@ -164,6 +164,7 @@ export class MovedAccountJobHandover {
     const from = getLatestLentAttempt(view.get('job', job)) && peer;
     const fetchBlobs = (wanted: readonly { blob: string; size?: number }[]) =>
       fetchBlobsConcurrently(wanted, signal, async ({ blob, size }, stop) => {
+        await blobs.checkFiles?.([blob]);
         if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, stop, from, size);
       });
     await fetchBlobs([...outputs, ...logs, ...(outcome.found ? [outcome.found] : [])]);

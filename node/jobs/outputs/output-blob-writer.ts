@@ -15,7 +15,7 @@ const TAKEN = 'taken';
 const takenLine = z.tuple([z.string(), z.object({ blob: z.string(), size: z.number() })]);
 
 export function createIdempotentBlobWriter(
-  blobs: OutputBlobWriter & Pick<BlobStore, 'has'>,
+  blobs: OutputBlobWriter & Pick<BlobStore, 'has' | 'checkFiles'>,
   spec: JobRunSpec,
 ): OutputBlobWriter {
   const folder = getLocalRunPath(spec);
@@ -34,6 +34,8 @@ export function createIdempotentBlobWriter(
     put: (...source) => blobs.put(...source),
     adopt: async (file, signal, _onHashed, own) => {
       const before = stored.get(file);
+      // A crash may have come between moving the file and recording it.
+      if (before !== undefined) await blobs.checkFiles?.([before.blob]);
       if (before !== undefined && blobs.has(before.blob) && !existsSync(file)) return before;
       const ref = await blobs.adopt(file, signal, (named) => note(file, named), own);
       stored.set(file, ref);

@@ -9,7 +9,8 @@
  * Quarantined blobs cannot be sent, but are listed in the inventory. If the coordinator finds too few intact copies of
  * one, this step reports that and waits until other nodes have enough.
  */
-import type { BlobId, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
+
+import type { BlobId, BlobRef, BlobStore, DamagedBlob } from '../../../protocol/blobs/blob.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -30,6 +31,7 @@ import {
 import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
+import { type CheckedBlobSource, listCheckedBlobs } from './checked-blobs.js';
 import { createCopyDemandLookup } from './copy-demand.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
 import { QUERY_BATCH_SIZE, queryHolders } from './holder-query.js';
@@ -47,7 +49,9 @@ export interface DrainReplicationControl {
 }
 
 export interface ReplicateAllDataDrainStepDeps {
-  blobs: Pick<BlobStore, 'list' | 'has' | 'damaged' | 'folders'> & Partial<Pick<BlobStore, 'onAdded'>>;
+  blobs: CheckedBlobSource &
+    Pick<BlobStore, 'has' | 'damaged' | 'listDamaged' | 'folders'> &
+    Partial<Pick<BlobStore, 'onAdded'>>;
   ledger: Pick<ReplicationLedger, 'track' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
   lane: Pick<BlobTransferChannel, 'have'>;
   /** Sends a holder the entries of an account's log that it lacks. */
@@ -206,7 +210,8 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
   ): Promise<NodeDrainStepResult> {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
-      const gone = blobs.damaged().filter(({ id }) => named.has(id));
+      const gone: DamagedBlob[] = [];
+      for await (const one of blobs.listDamaged?.() ?? blobs.damaged()) if (named.has(one.id)) gone.push(one);
       if (gone.length === 0) return undefined;
       const demandOf = createCopyDemandLookup(holders, this.wanted);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));
@@ -268,7 +273,7 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
       for (const { blob, size } of batch) if (lacks.has(blob)) lacking.set(blob, size);
       batch = [];
     };
-    for await (const ref of this.deps.blobs.list()) {
+    for await (const ref of listCheckedBlobs(this.deps.blobs)) {
       signal.throwIfAborted();
       batch.push(ref);
       if (batch.length >= QUERY_BATCH_SIZE) await take();

@@ -30,7 +30,7 @@ const HASH_CHARS = 16;
 
 export interface DrainInventorySource {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
-  blobs: Pick<BlobStore, 'list' | 'damaged'>;
+  blobs: Pick<BlobStore, 'list' | 'damaged' | 'listRecorded'>;
 }
 
 /** Yields the node's inventory: all accounts, then all blobs, each sorted by id. */
@@ -50,10 +50,10 @@ export async function* listDrainInventory(
       .map(([segment, { hash }]) => [segment, hash.slice(0, HASH_CHARS)]);
     yield { kind: 'account', id, bytes: 0, vector, ...(hashes.length > 0 && { hashes: Object.fromEntries(hashes) }) };
   }
-  // Merge the few quarantined blobs into the sorted blob list.
-  const damaged = [...blobs.damaged()].sort((a, b) => (a.id < b.id ? -1 : 1));
+  // One listing cannot miss a blob that is found damaged meanwhile. The stores of older programs need two merged.
+  const damaged = blobs.listRecorded ? [] : [...blobs.damaged()].sort((a, b) => (a.id < b.id ? -1 : 1));
   let next = 0;
-  for await (const { blob, size } of blobs.list()) {
+  for await (const { blob, size } of blobs.listRecorded?.() ?? blobs.list()) {
     signal?.throwIfAborted();
     for (
       let quarantined = damaged[next];

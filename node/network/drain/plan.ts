@@ -2,7 +2,6 @@
  * Implements `drain --dry-run`: reports what a drain would hand over and whether it could complete. Changes nothing.
  */
 
-import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DRAIN_INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
 import { batchBlobs } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
@@ -17,6 +16,7 @@ import {
 } from '../replication/holders.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import { formatUnreplicatedBundles, type UnreplicatedToolOrDataBundle } from './bundles.js';
+import { type CheckedBlobSource, listCheckedBlobs } from './checked-blobs.js';
 import { createCopyDemandLookup } from './copy-demand.js';
 import {
   describeReplicationLimits,
@@ -69,7 +69,7 @@ export interface DrainDryRunReport {
 export interface DrainDryRunDeps {
   log: Pick<AccountLog, 'accounts'>;
   leases: AccountLogWriteLeaseSource;
-  blobs: Pick<BlobStore, 'list'>;
+  blobs: CheckedBlobSource;
   /** Programs written against 0.4.0 may give `blob` alone. */
   ledger: Pick<ReplicationLedger, 'find'> | Pick<ReplicationLedger, 'blob'>;
   holders: ReplicaHolderList;
@@ -191,7 +191,7 @@ export async function buildDrainDryRunReport(
 }
 
 async function* listTrackedBlobs({ blobs, ledger, blobRules }: DrainDryRunDeps) {
-  for await (const batch of batchBlobs(blobs.list())) {
+  for await (const batch of batchBlobs(listCheckedBlobs(blobs))) {
     const tracked = await findTracked(
       ledger,
       batch.map(({ blob }) => blob),

@@ -26,7 +26,7 @@ export interface LocalOnlyFileConfirmationPrunerDeps {
   blobRules: BlobPlacementRules;
   store: KeyValueStore;
   log: Pick<AccountLog, 'onApplied' | 'needs'>;
-  blobs: { has(blob: string): boolean } & Partial<Pick<BlobStore, 'onAdded'>>;
+  blobs: { has(blob: string): boolean } & Partial<Pick<BlobStore, 'onAdded' | 'checkFiles'>>;
   /** Programs written against 0.3.0 may omit it. */
   leases: Pick<HeldAccountLeases, 'current' | 'onChange'>;
   ledger: Pick<ReplicationLedger, 'find' | 'lapse' | 'onChange'>;
@@ -102,6 +102,8 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
     const isHeldBack = (account: string) =>
       isPaused && leases.current(account) !== undefined && policy.mayPlace(account, policy.self);
     const needs: LocalOnlyBlobNeeds = { awaited: [], held: [] };
+    // Other holders delete their copies of what is reported as held.
+    await blobs.checkFiles?.(some);
     for (const blob of new Set(some)) {
       const accounts = [...(await log.needs.of(blob)).neededBy];
       for (const account of accounts) await policy.learn(account);
@@ -135,6 +137,7 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       if (this.reviewed.get(account) === serial) continue;
       for await (const blob of listBlobIdsInAccountLog(this.deps.store, account)) this.waiting.add(blob);
       this.reviewed.set(account, serial);
+      if (this.waiting.size >= REVIEW_BATCH_SIZE) await this.reviewWaiting(signal);
     }
     for (const account of [...this.moved]) {
       this.moved.delete(account);
@@ -146,6 +149,10 @@ export class LocalOnlyFileConfirmationPruner implements LifecycleService {
       }
     }
     if (!policy.hasLocalOnly) for (const blob of this.deps.tally?.listFiles() ?? []) this.waiting.add(blob);
+    await this.reviewWaiting(signal);
+  }
+
+  private async reviewWaiting(signal: AbortSignal): Promise<void> {
     const blobs = [...this.waiting];
     this.waiting.clear();
     try {

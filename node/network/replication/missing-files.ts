@@ -31,7 +31,7 @@ const RECHECK_DELAY_MS = 15_000;
 const NAMED_MAX = 3;
 
 export interface MissingFileTrackerDeps {
-  blobs: Pick<BlobStore, 'has' | 'damaged' | 'onAdded'>;
+  blobs: Pick<BlobStore, 'has' | 'damaged' | 'onAdded' | 'checkFiles'>;
   ledger: FileSearchDeps['ledger'] & Pick<ReplicationLedger, 'onChange'>;
   holders: () => PossibleFileHolders;
   /** Whether an account that this node serves needs the blob. */
@@ -137,6 +137,7 @@ export class MissingFileTracker implements LifecycleService {
   /** Searches for up to `FILE_SEARCH_BATCH_SIZE` blobs now, and records the results. */
   async search(some: readonly BlobId[], signal: AbortSignal): Promise<Map<BlobId, FileWhereabouts>> {
     const { blobs, ledger, holders, isNeeded, clock, logger } = this.deps;
+    await blobs.checkFiles?.(some);
     const results = await searchForFiles({ holders: holders(), ledger, clock }, some, signal);
     const tracked = await ledger.find(some.filter((blob) => results.get(blob)?.is !== 'held'));
     const before = this.lost.size;

@@ -57,6 +57,8 @@ import { BackupTarget, formatTruncatedNameList, toBackupTargetError, tryParseJso
 
 /** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
 const WALKS_MAX = 4;
+/** With more new files than this, they are looked for a second time instead of being listed in memory. */
+const WANTED_BLOBS_MAX = 500_000;
 
 export interface BackupOptions {
   folder: DataFolder;
@@ -361,20 +363,27 @@ class Backup {
     const lacking = new Map<string, string>();
     // Find the missing blobs first, so that the time estimate covers only the data to be copied.
     const wanted: BlobRef[] = [];
+    const missing: FileCountAndSize = { files: 0, bytes: 0 };
     const onChecked = createProgressCounter(deps, 'looking for new user files', all.bytes);
     await withTaskPool(deps.signal, async (begin) => {
       for await (const ref of readSnapshotBlobRefs(target, list)) {
         await begin(async () => {
-          if (!(await target.hasBlob(ref))) wanted.push(ref);
+          if (!(await target.hasBlob(ref))) {
+            missing.files += 1;
+            missing.bytes += ref.size;
+            if (wanted.length < WANTED_BLOBS_MAX) wanted.push(ref);
+          }
           onChecked(ref.size);
         });
       }
     });
-    const bytes = wanted.reduce((sum, { size }) => sum + size, 0);
+    const { bytes } = missing;
+    const isListed = wanted.length === missing.files;
     const onBytes = bytes === 0 ? () => {} : createProgressCounter(deps, 'copying new user files', bytes);
     await withTaskPool(deps.signal, async (begin) => {
-      for (const ref of wanted) {
+      for await (const ref of isListed ? wanted : readSnapshotBlobRefs(target, list)) {
         await begin(async () => {
+          if (!isListed && (await target.hasBlob(ref))) return;
           const reason = await this.copyBlob(ref, folders, onBytes);
           if (reason !== undefined) lacking.set(ref.blob, reason);
         });

@@ -193,7 +193,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     name: 'abandoned-disk',
     incident: 'dead disks',
     breaks: 'a lost copy stops counting',
-    edits: [['protocol/blobs/blob-store.ts', 'monitor.noteKnownDamage();', '']],
+    edits: [['protocol/blobs/blob-store.ts', 'comparison.noteKnownDamage();', '']],
   },
   {
     name: 'unasked-sibling',

@@ -15,6 +15,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/blobs/blob-store.ts#openBlobStore': 'the data folder',
   'protocol/blobs/partial.ts#readSavedChunkBitmap': 'the data folder',
   'protocol/blobs/read-ahead.ts#readAhead': 'local blobs',
+  'protocol/blobs/record-table.ts#parseBlobRecord': 'the data folder',
   'protocol/blobs/recover.ts#readFully': 'local files',
   'protocol/log/account-excerpt.ts#readAccountExcerpt': 'the local store',
   'protocol/log/record-index-rows.ts#readHistoryChangeTimes': 'the local store',

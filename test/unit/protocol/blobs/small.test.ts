@@ -8,7 +8,6 @@ import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
 import {
   BlobIndex,
-  INDEXED_BLOBS_MAX,
   SMALL_BLOB_BYTES_MAX,
   SMALL_BLOB_CONTENT_DB_NAMESPACE,
 } from '../../../../protocol/blobs/blob-index.js';
@@ -360,12 +359,9 @@ describe('the database copy of a small blob', () => {
   });
 });
 
-it('rejects a blob that would keep the index from being loaded', async () => {
-  const [last, beyond] = [small(), small()];
-  const count = vi.spyOn(BlobIndex.prototype, 'blobs', 'get').mockReturnValue(INDEXED_BLOBS_MAX - 1);
-  await putTestBlob(blobs, last.bytes);
-  count.mockReturnValue(INDEXED_BLOBS_MAX);
-  await expect(putTestBlob(blobs, beyond.bytes)).rejects.toMatchObject({ code: 'blobs/index-full' });
+it('stores a blob when it has more than a Map could hold', async () => {
+  vi.spyOn(BlobIndex.prototype, 'blobs', 'get').mockReturnValue(2 ** 24);
+  const one = await stored();
   await start();
-  expect([blobs.has(last.blob), blobs.has(beyond.blob)]).toEqual([true, false]);
+  await expectIntact(one);
 });
