@@ -3,7 +3,7 @@ import { createHash, randomFillSync } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
+import { DEMO_COORDINATOR_ADDRESS, DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { killAllPrograms } from '../../bin/demo/processes.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { pollUntilTrue } from './transfer/programs.js';
@@ -21,8 +21,10 @@ export class SmallNetwork {
   private constructor(
     private readonly folder: string,
     private readonly signal: AbortSignal,
+    launcher: readonly string[],
   ) {
-    this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false });
+    const machines = { address: DEMO_COORDINATOR_ADDRESS, launcher: () => launcher };
+    this.network = new DemoNetwork({ folder, machines, logLevel: 'info', port: 0, publicUrls: false });
   }
 
   /** Runs `work` on a network whose only node is the user's home, then removes all processes and files. */
@@ -31,7 +33,8 @@ export class SmallNetwork {
       signal,
       homeArguments = [],
       coordinatorArguments = [],
-    }: { signal: AbortSignal; homeArguments?: string[]; coordinatorArguments?: string[] },
+      launcher = [],
+    }: { signal: AbortSignal; homeArguments?: string[]; coordinatorArguments?: string[]; launcher?: string[] },
     work: (network: SmallNetwork, home: RunningDemoNode) => Promise<T>,
   ): Promise<T> {
     signal.throwIfAborted();
@@ -39,7 +42,7 @@ export class SmallNetwork {
     const interrupt = () => void killAllPrograms();
     signal.addEventListener('abort', interrupt);
     try {
-      const small = new SmallNetwork(folder, signal);
+      const small = new SmallNetwork(folder, signal, launcher);
       await small.network.startCoordinator(coordinatorArguments);
       const home = await small.addNode('Home', homeArguments);
       small.user.base = small.network.networkUrl;

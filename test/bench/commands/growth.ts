@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { benchCatalog } from '../bench-catalog.js';
 import { benchCoordinator } from '../bench-coordinator.js';
 import { benchDashboard } from '../bench-dashboard.js';
+import { benchFiles, type FilesBenchOptions } from '../bench-files.js';
 import {
   benchDataGrowth,
   formatGrowTables,
@@ -92,6 +93,19 @@ export function addGrowthBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const { runs, blobs = [200_000, 1_000_000] } = options;
       printReport({ bench: 'ledger', machine, rows: await benchLedger({ runs, blobs }) }, options);
+    });
+
+  addBenchmark(program, 'files')
+    .description('Measure the start and peak memory of a node and a coordinator that hold many files.')
+    .option('--files <counts...>', 'files at each program, for each case (300000 3000000)', collectCounts)
+    .option('--heap <megabytes>', 'heap limit of both programs', parseCount, 1024)
+    .option('--records-only', 'create no files for the records, which the programs then report as missing')
+    .option('--seconds <count>', 'end each run after this time, instead of when all files are compared', parseCount)
+    .addHelpText('after', '\nExample:\n  npm run bench -- files --files 20000000 --runs 1')
+    .action(async (options: CommonOptions & Omit<FilesBenchOptions, 'signal' | 'say'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchFiles({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'files', machine, rows }, options);
     });
 
   addBenchmark(program, 'usage')
