@@ -102,6 +102,7 @@ export function getCoordinatorStorageOptions(
 ): CoordinatorDataRepositoryOptions {
   return live.follow(() => ({
     folder: folder.file('blobs'),
+    comparesInBackground: true,
     cacheBytes: options['repository.s3.cacheBytes'],
     storeFolder,
     memoryBytes: options['repository.memoryBytes'],

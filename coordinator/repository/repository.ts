@@ -6,7 +6,7 @@
 
 import type { PeerBlobTransferPolicy } from '../../protocol/blobs/access.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
-import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import type { BlobStoreOptions, openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { ObjectStorageClient } from '../../protocol/blobs/bucket-storage.js';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-channel.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
@@ -62,7 +62,7 @@ export interface CoordinatorDataRepositoryDeps {
   isErased: (account: string) => boolean;
 }
 
-export interface CoordinatorDataRepositoryOptions {
+export interface CoordinatorDataRepositoryOptions extends Pick<BlobStoreOptions, 'comparesInBackground'> {
   /** The folder of the blob store. */
   folder: string;
   /** Size of the local file cache when a bucket is used. */

@@ -380,6 +380,7 @@ async function openData(
       live.follow(() => ({
         folder: blobFolder,
         start: info,
+        comparesInBackground: true,
         owner: { dataFolder: folder.path, peerId: key.peerId },
         shared: sharedFolder === null ? undefined : { workFolder: folder.path },
         minFreeBytes: options['storage.minFreeBytes'],

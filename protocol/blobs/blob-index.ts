@@ -56,6 +56,13 @@ export const BLOB_INDEX_LIMITS: BlobIndexLimits = {
   pauseMs: 1,
 };
 
+/** For callers that rely on `has` and `damaged` as soon as the store is open. */
+export const BLOCKING_BLOB_INDEX_LIMITS: BlobIndexLimits = {
+  ...BLOB_INDEX_LIMITS,
+  listedDamages: Number.POSITIVE_INFINITY,
+  smallStoreRecords: Number.POSITIVE_INFINITY,
+};
+
 export interface BlobToIndex extends BlobRef {
   manifest: Uint8Array;
   /** The blob's content, if its file has not been synced. */
@@ -165,8 +172,15 @@ export class BlobIndex {
     return [...ids].flatMap((id) => this.describeDamage(id, this.seenDamaged.get(id)) ?? []);
   }
 
-  /** Lists all damaged blobs. It reads the records only if `damaged` lacks some. */
-  async *listDamaged(): AsyncGenerator<DamagedBlob, void, undefined> {
+  /** Lists the damaged blobs. Without `among`, it scans the records, but only if `damaged` lacks some. */
+  async *listDamaged(among?: ReadonlySet<BlobId>): AsyncGenerator<DamagedBlob, void, undefined> {
+    if (among !== undefined) {
+      for (const id of among) {
+        const damage = this.describeDamage(id, await this.records.read(id));
+        if (damage) yield damage;
+      }
+      return;
+    }
     const seen = this.damaged();
     if (seen.length >= this.countDamaged().files) return yield* seen;
     for await (const page of this.records.pages()) {

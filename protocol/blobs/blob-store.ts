@@ -13,7 +13,7 @@ import { dirname, resolve } from 'node:path';
 import { SmallBlobFsyncQueue } from './backlog.js';
 import type { BlobId, BlobStore } from './blob.js';
 import { BlobCommitter } from './blob-committer.js';
-import { BLOB_INDEX_LIMITS, BlobIndex } from './blob-index.js';
+import { BLOB_INDEX_LIMITS, BLOCKING_BLOB_INDEX_LIMITS, BlobIndex } from './blob-index.js';
 import { BucketBlobStorage } from './bucket-storage.js';
 import { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, systemDisk } from './disk.js';
@@ -31,12 +31,12 @@ const CACHE_BYTES = 10 * 2 ** 30;
 
 export type { BlobStoreDeps, BlobStoreOptions };
 
-/** Opens the blob store, creating its folder if necessary, and begins to compare its files with the records. */
+/** Opens the blob store, creating its folder if necessary, and compares its files with the records. */
 export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptions): Promise<BlobStore> {
   const folder = resolve(options.folder);
   const files = new SmallFileIo(deps.clock);
   const disk: DiskOperations = deps.disk ?? { ...systemDisk, create: (path, bytes) => files.create(path, bytes) };
-  const limits = options.indexLimits ?? BLOB_INDEX_LIMITS;
+  const limits = options.indexLimits ?? (options.comparesInBackground ? BLOB_INDEX_LIMITS : BLOCKING_BLOB_INDEX_LIMITS);
   const index = await BlobIndex.open({ store: deps.store, files }, limits);
   const keeping = new BlobDeletionLock({ index, clock: deps.clock });
   const { bucket, clock, random, log } = deps;
@@ -72,15 +72,15 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   if (options.owner !== undefined) await monitor.attachRecorded(options.owner);
   await cleanWorkFolders({ index, clock }, folder);
   // The backlog recreates files in the first folder, also those that were moved before they were flushed.
-  for await (const id of index.rowIds()) await index.relocate(id, folders.first.place);
+  try {
+    for await (const id of index.rowIds()) await index.relocate(id, folders.first.place);
+  } catch (err) {
+    // A full disk must not prevent startup. The moved files are synced, and their rows wait for the next start.
+    log.warn({ err }, 'failed to update the records of moved small blobs');
+  }
   await backlog.recover();
   await monitor.recover();
   const cached = offsite ? await listLocalBlobs({ index, shelf, clock, log, offsite }, folder) : [];
-  await comparison.start(options.start);
-  if (offsite !== undefined) {
-    offsite.start(cached);
-    shelf.onAdded(({ blob }) => offsite.added(blob));
-  }
   const blobs = new FileBlobStore(
     {
       ...deps,
@@ -108,6 +108,12 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
       },
     },
   );
+  // The store must listen already, because jobs that have survived the restart may have read what is found missing.
+  await comparison.start(options.start);
+  if (offsite !== undefined) {
+    offsite.start(cached);
+    shelf.onAdded(({ blob }) => offsite.added(blob));
+  }
   const publishing = blobs.publishManifests();
   if (!comparison.isUnderWay) await publishing;
   comparison.noteKnownDamage();

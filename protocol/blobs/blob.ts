@@ -112,9 +112,9 @@ export interface BlobStore extends LifecycleService {
   ownerProblem?(): string | null;
   /**
    * Returns whether the index is being reconciled with the folders or the bucket, and the number of blobs found missing
-   * since startup.
+   * since startup. After a comparison that `hasFailed` in part, `checkFiles` is still needed.
    */
-  comparison?(): { isUnderWay: boolean; missing: number };
+  comparison?(): { isUnderWay: boolean; missing: number; hasFailed?: boolean };
   /**
    * Until the folders have been compared, `has` reports what is recorded. This makes it right for some blobs at once,
    * by looking at their files. `keep` and `verify` do so themselves.
@@ -179,8 +179,8 @@ export interface BlobStore extends LifecycleService {
    * that the comparison has not reached, and most of a very large loss.
    */
   damaged(): readonly DamagedBlob[];
-  /** Like `damaged`, but without a limit. */
-  listDamaged?(): AsyncIterable<DamagedBlob>;
+  /** Like `damaged`, but without a limit. It may read all records, unless `among` names the blobs of interest. */
+  listDamaged?(among?: ReadonlySet<BlobId>): AsyncIterable<DamagedBlob>;
   /** Counts the damaged blobs, apart from those of a missing folder that may return. */
   countDamaged?(): { files: number; bytes: number };
   /** Lists the intact and the damaged blobs in id order. */

@@ -58,7 +58,7 @@ export class FileBlobStore implements BlobStore {
   readonly open?: (id: BlobId) => Promise<BlobReadHandle>;
   readonly problem?: () => string | null;
   readonly ownerProblem?: () => string | null;
-  readonly comparison?: () => { isUnderWay: boolean; missing: number };
+  readonly comparison?: NonNullable<BlobStore['comparison']>;
   readonly verify?: BlobIntegrityChecker['verify'];
   readonly wasDamaged?: BlobIntegrityChecker['wasDamaged'];
   private readonly integrity?: BlobIntegrityChecker;
@@ -100,7 +100,9 @@ export class FileBlobStore implements BlobStore {
     } else {
       const integrity = new BlobIntegrityChecker(this, deps.clock);
       this.integrity = integrity;
-      this.comparison = () => ({ isUnderWay: comparison.isUnderWay, missing: comparison.missing });
+      this.comparison = () => comparison.status;
+      for (const event of [deps.reconciler.lost, deps.reconciler.displaced])
+        event.add((id) => integrity.noteDamage(id));
       this.wasDamaged = (ids, ranMs, signal) => {
         if (!folders.hasSeveral && folders.removedOutages.length === 0) return integrity.wasDamaged(ids, ranMs, signal);
         const read = [...ids];
@@ -159,7 +161,7 @@ export class FileBlobStore implements BlobStore {
 
   async checkFiles(ids: readonly BlobId[]): Promise<void> {
     const { comparison } = this.deps;
-    if (!comparison.isUnderWay) return;
+    if (!comparison.needsChecks) return;
     for (const id of await this.track(comparison.check(ids)))
       await this.quarantine(id, 'its file is unreadable or has the wrong size');
   }
@@ -189,8 +191,8 @@ export class FileBlobStore implements BlobStore {
     return this.deps.index.damaged();
   }
 
-  listDamaged(): AsyncIterable<DamagedBlob> {
-    return this.deps.index.listDamaged();
+  listDamaged(among?: ReadonlySet<BlobId>): AsyncIterable<DamagedBlob> {
+    return this.deps.index.listDamaged(among);
   }
 
   countDamaged(): { files: number; bytes: number } {
@@ -359,9 +361,9 @@ export class FileBlobStore implements BlobStore {
 
   private async keepChecked(ids: readonly BlobId[]): Promise<Set<BlobId>> {
     const { keeping, comparison, index } = this.deps;
-    const wasUnderWay = comparison.isUnderWay;
+    const neededChecks = comparison.needsChecks;
     const kept = await keeping.keep(ids);
-    if (!wasUnderWay && !comparison.isUnderWay) return kept;
+    if (!neededChecks && !comparison.needsChecks) return kept;
     // The check comes last, so that it covers a disk that returns meanwhile. It may also find further files.
     await this.checkFiles(ids);
     const found: BlobId[] = [];
@@ -376,8 +378,9 @@ export class FileBlobStore implements BlobStore {
   private async quarantineNow(id: BlobId, reason: string): Promise<void> {
     const { folders, index, comparison, keeping, shelf } = this.deps;
     await index.records.read(id);
-    const suspect = folders.of(id);
-    if (comparison.isUnderWay) await comparison.check([id]);
+    const suspect = index.has(id) ? folders.of(id) : undefined;
+    if (comparison.needsChecks) await comparison.check([id]);
+    if (suspect === undefined || (await comparison.isIntactSubstitute(id))) return;
     // The file of a missing disk is not damaged. The check takes that disk's blobs out of the index.
     await suspect.check();
     await keeping.whileKept(id, () => shelf.exclusively(id, () => this.quarantineIn(suspect, id, reason)));

@@ -58,12 +58,16 @@ export class FolderComparison {
   lostAt: number | undefined;
   /** The number of files that were found missing since startup. */
   missing = 0;
+  /** Why the last comparison was incomplete. It is repeated, but nothing waits for that, since an error may last. */
+  private problem: string | undefined;
   /** The number of reasons to compare that have arisen, of which the start is the first. */
   private requests = 1;
   private completed = 0;
   private unreported: { blobs: number; example: BlobId } | undefined;
   private unsavedStart: Start | undefined;
-  private failure: unknown;
+  /** The first error of the running comparison in each folder, or under `undefined` if no folder is to blame. */
+  private readonly failures = new Map<StorageFolder | undefined, unknown>();
+  private failedRuns = 0;
   private isPaced = false;
   private readonly running = new Semaphore(1);
   private readonly background: BackgroundTasks;
@@ -84,32 +88,44 @@ export class FolderComparison {
   }
 
   /** Whether a record may still disagree with the files. */
+  get needsChecks(): boolean {
+    return this.isUnderWay || (this.problem !== undefined && !this.options.hasBucket);
+  }
+
   get isUnderWay(): boolean {
     if (this.options.hasBucket) return false;
-    return this.completed < this.requests || this.deps.folders.added.some((one) => one.isReadable && !one.isCompared);
+    return this.completed < this.requests || this.deps.folders.added.some((one) => one.awaitsComparison);
+  }
+
+  get status(): { isUnderWay: boolean; missing: number; hasFailed: boolean } {
+    return { isUnderWay: this.isUnderWay, missing: this.missing, hasFailed: this.problem !== undefined };
   }
 
   /** Begins the first comparison, and waits for it if the store is small or its records cannot be relied on. */
   async start(start: DataFolderStart | undefined): Promise<void> {
-    const { index, clock, log } = this.deps;
+    const { index, reconciler, clock, log } = this.deps;
     const isDoubtful = (start !== undefined && (await this.noteStart(start))) || !index.records.hasTotals;
     const isSmall = await this.isSmall();
     if (isDoubtful && !isSmall) log.info({}, 'comparing all files with their records; startup continues afterwards');
+    reconciler.arePlacesDoubtful = isDoubtful;
     await (isDoubtful || isSmall ? this.run() : this.checkSample()).catch((error: unknown) => {
       if (isDomainError(error, 'blobs/bad-record')) throw error;
       log.error({ reason: describeError(error) }, FAILURE_MESSAGE);
     });
+    reconciler.arePlacesDoubtful = false;
     this.isPaced = !isSmall;
     this.background.repeat('compare files with their records', {
       clock,
       wakeup: this.wakeup,
-      retryMs: (failures) => getExponentialDelayMs(failures - 1, RETRY_DELAYS),
       failureMessage: FAILURE_MESSAGE,
       pass: async () => {
-        if (this.completed === this.requests) return 'idle';
-        this.isPaced = !(await this.isSmall());
-        await this.run();
-        return 'again';
+        if (!this.isDue) return 'idle';
+        this.isPaced = !(await this.isSmall().catch(() => false));
+        await this.run().catch((error: unknown) => {
+          if (!isDomainError(error, 'blobs/bad-record')) throw error;
+        });
+        if (this.problem === undefined || this.completed < this.requests) return 'again';
+        return getExponentialDelayMs(this.failedRuns - 1, RETRY_DELAYS);
       },
     });
   }
@@ -160,6 +176,16 @@ export class FolderComparison {
     return wrong;
   }
 
+  /** Whether a blob's copy is intact and has taken the place of one on a lost disk, to which a complaint may refer. */
+  async isIntactSubstitute(id: BlobId): Promise<boolean> {
+    const { folders, reconciler } = this.deps;
+    return folders.hasLostCopy(id) && reconciler.isIntact(folders.of(id), id, this.background.signal);
+  }
+
+  private get isDue(): boolean {
+    return this.completed < this.requests || this.problem !== undefined;
+  }
+
   /** Returns whether the records are in doubt. The start is then saved only once they have been compared. */
   private async noteStart({ storeId, boot }: DataFolderStart): Promise<boolean> {
     const { store, folders, index } = this.deps;
@@ -181,6 +207,7 @@ export class FolderComparison {
 
   /** Counts rows, because the totals may be those from before an earlier version ran. */
   private async isSmall(): Promise<boolean> {
+    if (this.options.smallStoreRecords === Number.POSITIVE_INFINITY) return true;
     let count = 0;
     for await (const page of this.deps.index.records.pages()) {
       count += page.length;
@@ -196,27 +223,48 @@ export class FolderComparison {
     await this.check((page ?? []).map(([id]) => id));
   }
 
+  /** @throws `blobs/bad-record`, after reporting it like any other failure */
   private run(): Promise<void> {
     return this.running.run(async () => {
       const { folders, index, log } = this.deps;
       const { requests } = this;
-      if (this.completed === requests) return;
+      if (!this.isDue) return;
       const due = this.options.hasBucket ? [] : folders.all.filter((one) => one.isReadable && one.isScanned);
-      this.failure = undefined;
-      await this.countRecords();
-      const lacking = new Set<string>();
-      for (const fan of BlobCommitter.fans())
-        for (const { place } of await this.compareFan(due, fan)) lacking.add(`${place}/${fan}`);
-      if (lacking.size > 0) await this.findMissing(lacking);
+      this.failures.clear();
+      await this.compare(due).catch((error: unknown) => {
+        for (const folder of [undefined, ...due]) this.failures.set(folder, error);
+      });
+      this.background.signal.throwIfAborted();
       if (this.unreported) log.error(this.unreported, 'files of recorded blobs are missing and cannot be served');
       this.unreported = undefined;
-      if (this.failure !== undefined) throw this.failure;
-      await this.saveStart();
+      if (this.failures.size === 0) await this.saveStart();
+      const failure = this.failures.get(undefined) ?? [...this.failures.values()][0];
+      this.problem = failure === undefined ? undefined : describeError(failure);
+      this.failedRuns = failure === undefined ? 0 : this.failedRuns + 1;
       this.completed = requests;
-      if (this.requests !== requests) return;
-      for (const folder of due) folder.isCompared = folder.isScanned;
-      if (this.isPaced) log.info({ files: index.blobs }, 'compared all files with their records');
+      if (this.requests === requests) for (const folder of due) this.noteResult(folder);
+      if (failure !== undefined) log.error({ reason: this.problem }, FAILURE_MESSAGE);
+      else if (this.isPaced && !this.isDue) log.info({ files: index.blobs }, 'compared all files with their records');
+      if (isDomainError(failure, 'blobs/bad-record')) throw failure;
     });
+  }
+
+  private async compare(due: readonly StorageFolder[]): Promise<void> {
+    await this.countRecords();
+    const lacking = new Set<string>();
+    for (const fan of BlobCommitter.fans())
+      for (const { place } of await this.compareFan(due, fan)) lacking.add(`${place}/${fan}`);
+    if (lacking.size > 0) await this.findMissing(due, lacking);
+  }
+
+  private noteResult(folder: StorageFolder): void {
+    if (!folder.isScanned) return;
+    folder.isCompared = !this.failures.has(folder);
+    folder.isSurplusKnown ||= folder.isCompared;
+    if (folder.obstacle === folder.comparisonProblem) folder.obstacle = undefined;
+    folder.comparisonProblem = folder.isCompared
+      ? undefined
+      : `some of its files cannot be compared with the database (${describeError(this.failures.get(folder))}); check the disk and its permissions`;
   }
 
   /** Also announces the blobs of a folder that has returned, and looks again for those that were missing. */
@@ -277,11 +325,12 @@ export class FolderComparison {
         pages.return().catch(() => {});
       }
     };
-    return this.tolerate(digestAll());
+    return this.tolerate(digestAll(), folder);
   }
 
   /** Reconciles the files that are not recorded in their folder. Returns the ids that are recorded there now. */
-  private async examine({ place }: StorageFolder, ids: readonly BlobId[]): Promise<BlobId[]> {
+  private async examine(folder: StorageFolder, ids: readonly BlobId[]): Promise<BlobId[]> {
+    const { place } = folder;
     const { index, reconciler } = this.deps;
     const isRecorded = async (id: BlobId) => {
       const seen = await index.records.peek(id);
@@ -290,22 +339,25 @@ export class FolderComparison {
       const record = await index.records.read(id);
       return record !== undefined && getRecordPlace(record) === place;
     };
-    const results = await Promise.all(ids.map((id) => this.tolerate(isRecorded(id))));
+    const results = await Promise.all(ids.map((id) => this.tolerate(isRecorded(id), folder)));
     return ids.filter((_, at) => results[at]);
   }
 
-  private async findMissing(lacking: ReadonlySet<string>): Promise<void> {
+  private async findMissing(due: readonly StorageFolder[], lacking: ReadonlySet<string>): Promise<void> {
     for await (const page of this.deps.index.records.pages()) {
       const suspects = page.filter(([id, record]) => lacking.has(`${getRecordPlace(record)}/${id.slice(-2)}`));
-      await this.tolerate(this.check(suspects.map(([id]) => id)));
+      for (const folder of due) {
+        const ids = suspects.flatMap(([id, record]) => (getRecordPlace(record) === folder.place ? [id] : []));
+        await this.tolerate(this.check(ids), folder);
+      }
       await this.pause();
     }
   }
 
-  /** One unreadable file must not hide the state of the others, so the comparison fails only at its end. */
-  private tolerate<T>(work: Promise<T>): Promise<T | undefined> {
+  /** One unreadable file must not hide the state of the others, so failures are reported only at the end. */
+  private tolerate<T>(work: Promise<T>, folder?: StorageFolder): Promise<T | undefined> {
     return work.catch((error: unknown) => {
-      this.failure ??= error;
+      if (!this.failures.has(folder)) this.failures.set(folder, error);
       return undefined;
     });
   }

@@ -10,7 +10,13 @@ import { chooseFolder, type FileToPlace, getWorkSpaceBytes, sumRoomBytes } from 
 import { isBlobId } from './manifest.js';
 import { FIRST_FOLDER_ID, type RecordChange } from './record-table.js';
 import type { DiskSpaceOptions } from './space.js';
-import { type FolderOutage, StorageFolder, type StorageFolderDeps } from './storage-folder.js';
+import {
+  type BlobPathMatcher,
+  createBlobPathMatcher,
+  type FolderOutage,
+  StorageFolder,
+  type StorageFolderDeps,
+} from './storage-folder.js';
 
 /** The damage of a blob whose folder is missing. */
 export const FOLDER_AWAY_REASON = 'its storage folder is not available';
@@ -26,6 +32,9 @@ export class StorageFolderSet {
   readonly added: StorageFolder[] = [];
   /** The last outage of each folder that was abandoned or has moved, which jobs that still run may have noticed. */
   readonly removedOutages: FolderOutage[] = [];
+  /** Returns texts that contain the paths which jobs were given. */
+  listJobTexts: (() => Iterable<string>) | undefined;
+  private earlierJobPaths: BlobPathMatcher | undefined;
 
   constructor(
     private readonly deps: StorageFolderSetDeps,
@@ -76,7 +85,7 @@ export class StorageFolderSet {
   /** Notes that jobs which are running now may have failed to read the folder's files. */
   noteOutage(folder: StorageFolder): void {
     const others = folder.surplus.size < OUTAGE_BLOBS_MAX ? new Set(folder.surplus.keys()) : 'any';
-    folder.outage = { at: this.deps.clock.monotonic(), place: folder.place, others };
+    folder.outage = { at: this.deps.clock.monotonic(), place: folder.place, root: folder.root, others };
   }
 
   isAway(id: BlobId): boolean {
@@ -88,6 +97,11 @@ export class StorageFolderSet {
     const since = this.deps.clock.monotonic() - ms;
     const places = new Set<string | undefined>();
     for (const id of ids) places.add((await this.deps.index.records.read(id))?.folder);
+    // A job from before the start may read an old copy, which no record names and the comparison may not have seen.
+    if (since < this.first.knownSince) {
+      for (const { place, root } of [...this.added, ...this.removedOutages])
+        if (ids.some((id) => this.mayEarlierJobRead(root, id))) places.add(place);
+    }
     const used = this.added.filter(({ place, surplus }) => places.has(place) || ids.some((id) => surplus.has(id)));
     await Promise.all(used.filter(({ isReadable }) => isReadable).map((folder) => folder.check()));
     if (used.some(({ place, isAway }) => isAway && places.has(place))) return true;
@@ -95,6 +109,11 @@ export class StorageFolderSet {
       ({ at, place, others }) =>
         at > since && (places.has(place) || ids.some((id) => others === 'any' || others.has(id))),
     );
+  }
+
+  /** Whether a blob had a copy on a disk that was lost, and may be read from another folder since. */
+  hasLostCopy(id: BlobId): boolean {
+    return this.outages.some(({ others }) => others === 'any' || others.has(id));
   }
 
   contentOf(folder: StorageFolder): { files: number; bytes: number } {
@@ -164,6 +183,12 @@ export class StorageFolderSet {
 
   private get outages(): FolderOutage[] {
     return [...this.added.flatMap(({ outage }) => outage ?? []), ...this.removedOutages];
+  }
+
+  private mayEarlierJobRead(root: string, id: BlobId): boolean {
+    if (this.listJobTexts === undefined) return true;
+    this.earlierJobPaths ??= createBlobPathMatcher(this.listJobTexts());
+    return this.earlierJobPaths(root, id);
   }
 
   private findReadable(place: string | undefined): StorageFolder | undefined {

@@ -51,6 +51,8 @@ export class BlobIntegrityChecker {
   private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();
   /** When each file was last found damaged, oldest first. */
   private readonly damagedAt = new Map<BlobId, number>();
+  /** The latest time that was dropped from `damagedAt`. Any blob may have been damaged until then. */
+  private forgottenAt = Number.NEGATIVE_INFINITY;
   /** Verifications in progress, shared by jobs that use the same file. */
   private readonly checks = new Map<BlobId, Promise<boolean>>();
 
@@ -70,7 +72,10 @@ export class BlobIntegrityChecker {
   noteDamage(blob: BlobId): void {
     this.damagedAt.delete(blob);
     this.damagedAt.set(blob, this.clock.monotonic());
-    if (this.damagedAt.size > REMEMBERED_MAX) this.damagedAt.delete(this.damagedAt.keys().next().value as BlobId);
+    if (this.damagedAt.size <= REMEMBERED_MAX) return;
+    const [oldest, at] = this.damagedAt.entries().next().value as [BlobId, number];
+    this.damagedAt.delete(oldest);
+    this.forgottenAt = at;
   }
 
   /** Whether any of a job's input blobs is damaged, or was damaged in the last `ranMs`. */
@@ -84,7 +89,7 @@ export class BlobIntegrityChecker {
         this.hashed.delete(blob);
       }
       if (size !== undefined && !(await this.verify(blob, 'job', signal))) return true;
-      if ((this.damagedAt.get(blob) ?? startedAt) > startedAt) return true;
+      if ((this.damagedAt.get(blob) ?? this.forgottenAt) > startedAt) return true;
     }
     return false;
   }

@@ -20,7 +20,7 @@ export class PendingDeletions {
   async delete(folders: readonly StorageFolder[], id: BlobId, filesIn: (folder: StorageFolder) => string[]) {
     const ops: KeyValueWriteOp[] = [];
     for (const folder of folders) {
-      if (folder.use === 'emptied' && !folder.surplus.has(id)) continue;
+      if (folder.use === 'emptied' && folder.isSurplusKnown && !folder.surplus.has(id)) continue;
       if (await this.deleteNow(folder, filesIn(folder)).catch(() => false)) continue;
       folder.surplus.set(id, { since: this.deps.clock.monotonic() });
       ops.push({ ns: NAMESPACE, key: `${folder.id}/${id}`, value: '' });

@@ -48,7 +48,7 @@ export type ServableExternalBlobs = Pick<BlobStore, 'has' | 'path' | 'manifest' 
 export interface BlobServerDeps {
   host: Pick<P2pHost, 'handle'>;
   fastLane?: Pick<FastTransferChannel, 'serve'> | undefined;
-  blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
+  blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial' | 'checkFiles'>;
   published?:
     | {
         blobs: ServableExternalBlobs;
@@ -117,6 +117,7 @@ class BlobSession {
     if (request.kind === 'offer')
       return new BlobPushReceiver(this.deps, { stream, reader }, this.options).run(request.items);
     if (request.kind === 'get') return this.handleGet(request);
+    await this.findUnrecorded(request.ids);
     const served: BlobId[] = [];
     for (const id of request.ids) if (await this.isServed(id)) served.push(id);
     // Renew the blobs' retention, because the peer will count them as copies.
@@ -124,6 +125,12 @@ class BlobSession {
     const held = BlobChunkBitmap.empty(request.ids.length);
     for (const [index, id] of request.ids.entries()) if (kept.has(id)) held.add(index);
     await writeFrame(stream, encodeBlobHaveReply(this.options.storeId, held));
+  }
+
+  /** A file may be present although the comparison with the records has not reached it. */
+  private async findUnrecorded(ids: readonly BlobId[]): Promise<void> {
+    const { blobs } = this.deps;
+    await blobs.checkFiles?.(ids.filter((id) => !blobs.has(id)));
   }
 
   private async isServed(id: BlobId): Promise<boolean> {
@@ -139,6 +146,7 @@ class BlobSession {
     try {
       const decision = files ? undefined : await this.deps.access.mayServe(this.stream.remotePeer, id);
       if (decision?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: decision.reason });
+      if (!files) await this.findUnrecorded([id]);
       manifest = await this.getManifest(id, files);
       const reason = files ? undefined : await this.deps.access.whyNotGiven?.(this.stream.remotePeer, id);
       if (reason !== undefined) throw blobErrors('not-allowed', { blob: id, reason });

@@ -46,7 +46,8 @@ const CORRUPT_FILES_MAX = 1000;
 const LISTING = { pageSize: 256, isStreamed: true };
 
 export interface SharedFolderBlobImporterDeps {
-  index: Pick<BlobIndex, 'has' | 'list' | 'keptAt' | 'manifestBytes'>;
+  /** Programs written against 0.2.0 pass an index without the asynchronous methods. */
+  index: Pick<BlobIndex, 'has' | 'size' | 'ids' | 'manifestBytes'> & Partial<Pick<BlobIndex, 'list' | 'keptAt'>>;
   shelf: Pick<BlobCommitter, 'place'>;
   disk: Pick<DiskOperations, 'link'>;
   tempFile: () => string;
@@ -85,9 +86,13 @@ export class SharedFolderBlobImporter {
     await mkdir(published, { recursive: true });
     for await (const names of listNames(published, LISTING)) {
       if (this.isStopped) return;
-      for (const name of names) if ((await index.keptAt(name)) === undefined) await this.removed(name);
+      for (const name of names) {
+        const isStored = index.keptAt ? (await index.keptAt(name)) !== undefined : index.has(name);
+        if (!isStored) await this.removed(name);
+      }
     }
-    for await (const ref of index.list()) {
+    const refs = index.list?.() ?? Array.from(index.ids(), (blob) => ({ blob, size: index.size(blob) ?? 0 }));
+    for await (const ref of refs) {
       if (this.isStopped) return;
       if (ref.size >= PUBLISH_MANIFEST_BLOB_BYTES_MIN)
         await lstat(join(published, ref.blob)).catch(() => this.added(ref));

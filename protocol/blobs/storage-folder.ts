@@ -7,7 +7,7 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
@@ -28,6 +28,8 @@ export const FOREIGN_SHARE_ID = 'shared';
 /** Time limit for a probe. Generous, because probes share Node's I/O threads with long fsyncs on other disks. */
 export const FOLDER_PROBE_MS = 30_000;
 const FIRST_FOLDER_LOOKUPS_MAX = 16;
+/** The end of a blob's path, from the name of its storage folder's root. */
+const PATH_END_PATTERN = /(?<=\/)[^/]{1,255}\/[a-z2-7]{2}\/bafkr4i[a-z2-7]{52}/g;
 
 export type FolderHealth = FolderProbe['health'];
 
@@ -37,12 +39,15 @@ export interface SurplusFile {
   since: number;
   /** Whether the copy that replaces this one was verified when it was made. */
   isReplaced?: boolean;
+  /** Whether this copy has failed verification, so that it need not be read again. */
+  isCorrupt?: boolean;
 }
 
 /** When a disk was lost, in monotonic time, and what it held. */
 export interface FolderOutage {
   at: number;
   place: string;
+  root: string;
   /** The blobs that it had, but whose records do not name it any more. If there are too many, any blob may be one. */
   others: Set<BlobId> | 'any';
 }
@@ -73,6 +78,10 @@ export class StorageFolder {
   isScanned: boolean;
   /** Whether the files have been compared with the records since then. */
   isCompared = false;
+  /** Why the last comparison could not cover all of the folder. */
+  comparisonProblem: string | undefined;
+  /** Whether `surplus` includes the old copies from before the start, which the first comparison finds. */
+  isSurplusKnown = false;
   /** Whether the folder's blobs are available again, and have yet to be announced. */
   hasReturned = false;
   disk: DiskMeasurement | undefined;
@@ -148,6 +157,10 @@ export class StorageFolder {
   /** Whether the folder may have files that cannot be seen now. */
   get isAway(): boolean {
     return !this.isReadable && this.use !== 'emptied';
+  }
+
+  get awaitsComparison(): boolean {
+    return this.isReadable && !this.isCompared && this.comparisonProblem === undefined;
   }
 
   get isWritable(): boolean {
@@ -245,8 +258,18 @@ export class StorageFolder {
     if (before === found.health) return;
     this.isScanned = false;
     this.isCompared = false;
+    this.comparisonProblem = undefined;
     onChange(before);
   }
+}
+
+export type BlobPathMatcher = (root: string, id: BlobId) => boolean;
+
+/** Returns a test of whether one of the texts contains the path of a blob in a storage folder. */
+export function createBlobPathMatcher(texts: Iterable<string>): BlobPathMatcher {
+  const ends = new Set<string>();
+  for (const text of texts) for (const [end] of text.matchAll(PATH_END_PATTERN)) ends.add(end);
+  return (root, id) => ends.has(`${basename(root)}/${id.slice(-2)}/${id}`);
 }
 
 function explainReadOnlyFolder(otherOwner: string | undefined, id: string): string {

@@ -49,7 +49,7 @@ const ADD_MS = 60_000;
 export type StorageFoldersDeps = BlobMoverDeps &
   Omit<SurplusFileResolverDeps, 'findPathUsers'> & {
     monitor: StorageFolderMonitor;
-    comparison: Pick<FolderComparison, 'lostAt' | 'completeIfSmall'>;
+    comparison: Pick<FolderComparison, 'lostAt' | 'request' | 'completeIfSmall'>;
     index: BlobIndex;
     random: Random;
     clock: Clock;
@@ -141,6 +141,7 @@ export class StorageFolders {
 
   /** Returns the service that moves files and deletes old copies. Start it once the running jobs are known. */
   createMovingService(findPathUsers: () => BlobPathUsers): LifecycleService {
+    this.deps.folders.listJobTexts = () => findPathUsers().texts;
     return {
       start: async () => {
         this.findPathUsers = findPathUsers;
@@ -162,7 +163,9 @@ export class StorageFolders {
       const known = await this.lookUp(given);
       if (known !== undefined) {
         await this.requireReadable(known);
+        const mayHaveOldCopies = known.use === 'emptied' && (known.surplus.size > 0 || !known.isCompared);
         this.setUse(known, isUrgent || known.use === 'open' || this.isHidden(known) ? 'open' : 'waiting');
+        if (mayHaveOldCopies) this.deps.comparison.request();
         return known.path;
       }
       const record = await this.prepare(given);
@@ -397,6 +400,7 @@ export class StorageFolders {
         await this.mover.empty(folder, signal);
         if (!folder.isFirst && folder.use === 'emptying') await this.closeIfEmpty(folder);
         if (folder.surplus.size === 0) folder.obstacle = undefined;
+        if (folder.comparisonProblem !== undefined) folder.obstacle = folder.comparisonProblem;
       } else if (folder.isFirst) {
         const wanted = this.mover.countCrowdingBytes();
         const bytes = wanted > 0 ? await this.mover.relieve(wanted, signal) : 0;

@@ -51,7 +51,7 @@ export function describeStorageFolder(folder: StorageFolder, folders: StorageFol
   const otherOwner = folder.ownership?.otherOwner;
   const delay = state === 'waiting' ? WAITING_REASON : state === 'emptying' ? folder.obstacle : undefined;
   return {
-    ...{ path, state, isFirst, problem: fault ?? refusal ?? delay ?? null },
+    ...{ path, state, isFirst, problem: fault ?? refusal ?? delay ?? folder.comparisonProblem ?? null },
     ...(otherOwner && { otherOwner }),
     ...content,
     freeBytes: isReadable ? folder.freeBytes : null,
@@ -63,7 +63,7 @@ export function describeStorageFolder(folder: StorageFolder, folders: StorageFol
 function getFolderState(folder: StorageFolder, files: number | null): StorageFolderStatus['state'] {
   if (folder.use === 'emptied') return 'emptied';
   if (folder.health !== 'ok') return folder.health;
-  if (!folder.isScanned || (folder.outage !== undefined && !folder.isCompared)) return 'scanning';
+  if (!folder.isScanned || (folder.outage !== undefined && folder.awaitsComparison)) return 'scanning';
   if (folder.use === 'waiting') return 'waiting';
   if (folder.use === 'open' && folder.space.room() === 0) return 'full';
   if (folder.use === 'open') return folder.refusal.reason === undefined ? 'ok' : 'refusing';

@@ -31,6 +31,11 @@ export interface BlobStoreOptions extends DiskSpaceOptions {
   owner?: StorageFolderOwner | undefined;
   /** Shows whether a node's folder was restored, or used by an earlier version, since the store was last open. */
   start?: DataFolderStart | undefined;
+  /**
+   * Lets a large store open before its files are compared with the records. The caller must then use `checkFiles` and
+   * `listDamaged` where it relies on the answer.
+   */
+  comparesInBackground?: boolean;
   /** Lets tests treat a few files like many. */
   indexLimits?: BlobIndexLimits | undefined;
 }

@@ -2,7 +2,6 @@
  * Resolves the files that the store does not read. Such a file is deleted if its blob was deleted, or if the copy in
  * use is intact and nothing uses the old path. If the blob has no other copy, the file becomes that copy.
  */
-import { basename } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -15,12 +14,10 @@ import type { StorageFolderMonitor } from './folder-monitor.js';
 import type { StorageFolderSet } from './folder-set.js';
 import { verifyBlobContent } from './integrity.js';
 import type { PendingDeletions } from './pending-deletions.js';
-import type { StorageFolder, SurplusFile } from './storage-folder.js';
+import { createBlobPathMatcher, type StorageFolder, type SurplusFile } from './storage-folder.js';
 
 /** How long an old path stays valid for a caller that was given it and has yet to open it. */
 export const OLD_PATH_GRACE_MS = 15_000;
-/** The end of a blob's path, from the name of its storage folder's root. */
-const PATH_END_PATTERN = /(?<=\/)[^/]{1,255}\/[a-z2-7]{2}\/bafkr4i[a-z2-7]{52}/g;
 
 /** What jobs may open by path. */
 export interface BlobPathUsers {
@@ -86,9 +83,8 @@ export class SurplusFileResolver {
   private createUseCheck(): (folder: StorageFolder, id: BlobId, file: SurplusFile) => boolean {
     const { texts, preparingMs } = this.deps.findPathUsers();
     const unusedBefore = this.deps.clock.monotonic() - Math.max(OLD_PATH_GRACE_MS, preparingMs);
-    const used = new Set<string>();
-    for (const text of texts) for (const [end] of text.matchAll(PATH_END_PATTERN)) used.add(end);
-    return ({ root }, id, { since }) => since >= unusedBefore || used.has(`${basename(root)}/${id.slice(-2)}/${id}`);
+    const isNamed = createBlobPathMatcher(texts);
+    return ({ root }, id, { since }) => since >= unusedBefore || isNamed(root, id);
   }
 
   /** Returns whether the folder no longer has a surplus file of the blob. */
@@ -96,7 +92,7 @@ export class SurplusFileResolver {
     const { folders, index, shelf, keeping, deletions } = this.deps;
     await index.records.read(id);
     if (keeping.isRemoving(id)) return false;
-    if (index.damage(id) !== undefined) return this.rescue(folder, id);
+    if (index.damage(id) !== undefined) return folder.use !== 'emptied' && this.rescue(folder, id);
     if (!index.has(id)) {
       const files = [folder.fileOf(id), ...folder.remnantsOf(id)];
       return shelf.exclusively(

@@ -71,7 +71,7 @@ export class DatasetContentReader {
   ): Promise<DatasetFileOnDisk> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
-    if (!blobs.has(id) || !(await this.isIntact(id))) {
+    if (!(await this.isIntact(id))) {
       if (bringBlob === undefined) throw datasetErrors('elsewhere', { name });
       try {
         await runWithTimeout(clock, ms, signal, (limit) => bringBlob(account, id, limit));
@@ -94,7 +94,7 @@ export class DatasetContentReader {
     const { bringBlob } = this.deps;
     const { id, size, linked } = file;
     const { account, name, ms: waitMs, signal } = options;
-    const isLocal = linked === undefined && this.deps.blobs.has(id) && (await this.isIntact(id));
+    const isLocal = linked === undefined && (await this.isIntact(id));
     if (isLocal || linked !== undefined || bringBlob === undefined) {
       if (!isLocal) await this.bring(file, options);
       return (range) => this.read(file, name, range);

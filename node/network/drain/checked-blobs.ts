@@ -5,7 +5,8 @@ import { batchBlobs } from '../../../protocol/deletion/deletion.js';
 export type CheckedBlobSource = Pick<BlobStore, 'list' | 'comparison' | 'checkFiles'> & Partial<Pick<BlobStore, 'has'>>;
 
 export async function* listCheckedBlobs(blobs: CheckedBlobSource): AsyncIterable<BlobRefWithLastKeptTime> {
-  if (!blobs.comparison?.().isUnderWay) return yield* blobs.list();
+  const { isUnderWay, hasFailed } = blobs.comparison?.() ?? {};
+  if (!isUnderWay && !hasFailed) return yield* blobs.list();
   for await (const batch of batchBlobs(blobs.list())) {
     await blobs.checkFiles?.(batch.map(({ blob }) => blob));
     yield* batch.filter(({ blob }) => blobs.has?.(blob) ?? true);

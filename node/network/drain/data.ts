@@ -211,7 +211,10 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
       const gone: DamagedBlob[] = [];
-      for await (const one of blobs.listDamaged?.() ?? blobs.damaged()) if (named.has(one.id)) gone.push(one);
+      for await (const one of blobs.listDamaged?.(named) ?? blobs.damaged()) {
+        signal.throwIfAborted();
+        if (named.has(one.id)) gone.push(one);
+      }
       if (gone.length === 0) return undefined;
       const demandOf = createCopyDemandLookup(holders, this.wanted);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));

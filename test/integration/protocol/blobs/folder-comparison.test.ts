@@ -1,13 +1,22 @@
 /** A store that serves while it compares its folders. The comparison stands still until a test advances the clock. */
 import { existsSync } from 'node:fs';
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { RepositoryLostBlobTracker } from '../../../../coordinator/repository/losses.js';
+import { DatasetContentReader } from '../../../../node/data/datasets/dataset-files.js';
 import { listCheckedBlobs } from '../../../../node/network/drain/checked-blobs.js';
-import { BlobIndex } from '../../../../protocol/blobs/blob-index.js';
+import {
+  BLOB_INDEX_LIMITS,
+  BlobIndex,
+  SMALL_BLOB_CONTENT_DB_NAMESPACE,
+} from '../../../../protocol/blobs/blob-index.js';
+import { readBlobLocations, updateBlobLocations } from '../../../../protocol/blobs/location-file.js';
 import { hashSmallBlob } from '../../../../protocol/blobs/manifest.js';
+import { SharedFolderBlobImporter } from '../../../../protocol/blobs/shared-folder-importer.js';
 import type { StorageFolders } from '../../../../protocol/blobs/storage-folders.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, keyValueStoreErrors } from '../../../../protocol/runtime/store/store.js';
 import {
   BlobFixture,
@@ -34,6 +43,7 @@ const at = (name: string) => join(fixture.root, name);
 const firstPath = (id: string) => join(fixture.folder, id.slice(-2), id);
 const put = async (seed: number) => (await putTestBlob(fixture.blobs, generateTestBytes(SIZE, seed))).blob;
 const isUnderWay = () => fixture.blobs.comparison?.().isUnderWay;
+const wasDamaged = (id: string) => fixture.blobs.wasDamaged?.([id], 3_600_000);
 const totals = (blobs: number) => ({ blobs, bytes: blobs * SIZE });
 
 async function count(items: AsyncIterable<unknown> | undefined): Promise<number> {
@@ -182,11 +192,119 @@ describe('one folder', () => {
     expect(await kept).toEqual(new Set([last]));
   });
 
+  it('voids a job whose input vanished, whether the start or the comparison notices', async () => {
+    const [sampled, intact] = ids as [string, string];
+    for (const id of [sampled, last]) await rm(firstPath(id));
+    await restart();
+    await finish();
+    expect(await Promise.all([sampled, last, intact].map(wasDamaged))).toEqual([true, true, false]);
+    expect(await count(fixture.blobs.listDamaged?.(new Set([last, intact])))).toBe(1);
+  });
+
+  it('has the first loss of a repository announced at once, and the others at the end', async () => {
+    await restart();
+    const renewStore = vi.fn(async () => {});
+    const losses = new RepositoryLostBlobTracker({
+      store: store(),
+      repository: fixture,
+      terms: { renewStore },
+      log: silentLogger,
+    });
+    await losses.start();
+    for (const id of ids.slice(-2)) {
+      await rm(firstPath(id));
+      await fixture.blobs.checkFiles?.([id]);
+      await losses.look();
+      expect(renewStore).toHaveBeenCalledTimes(1);
+    }
+    await finish();
+    await losses.look();
+    expect(renewStore).toHaveBeenCalledTimes(2);
+  });
+
+  it('gives a user a file that the comparison has not reached', async () => {
+    const id = await leaveUnrecorded('restored');
+    await restart();
+    const reader = new DatasetContentReader({ clock, blobs: fixture.blobs });
+    expect(await reader.bring({ id, size: 8 }, { account: 'a', name: 'n', ms: 1 })).toEqual({
+      id,
+      path: firstPath(id),
+    });
+  });
+
+  it('compares a large store before it opens for an older program', async () => {
+    const value = JSON.stringify({ size: 1, addedAt: 0, state: 'quarantined' });
+    const length = BLOB_INDEX_LIMITS.smallStoreRecords;
+    await store().commit(
+      Array.from({ length }, (_, n) => ({ ns: 'blob', key: hashSmallBlob(Buffer.from(String(n))).blob, value })),
+    );
+    await rm(firstPath(last));
+    fixture.options = {};
+    await fixture.restart();
+    expect([fixture.blobs.has(last), fixture.blobs.damaged().length]).toEqual([false, length + 1]);
+  });
+
+  it('publishes manifests from the index of an older program', async () => {
+    const manifestBytes = vi.fn(async () => new Uint8Array(1));
+    const index = { has: () => true, size: () => 2 ** 40, ids: () => [last].values(), manifestBytes };
+    const deps = { index, shelf: { place: vi.fn() }, disk: {}, tempFile: () => at('tmp'), copy: vi.fn() };
+    const importer = new SharedFolderBlobImporter({ ...deps, clock, log: silentLogger }, at('share'));
+    await importer.start();
+    await importer.start();
+    expect(manifestBytes.mock.calls).toEqual([[last]]);
+  });
+
   it('gives older programs a synchronous list, also from a store without getSync', async () => {
     const inner = store();
     const old = { get: inner.get.bind(inner), iterate: inner.iterate.bind(inner), commit: inner.commit.bind(inner) };
     const index = await BlobIndex.load({ store: old });
     expect([[...index.ids()], index.bytes]).toEqual([ids, COUNT * SIZE]);
+  });
+});
+
+describe('an old copy that the comparison has not reached', () => {
+  let old: string;
+
+  function markEmptied(): void {
+    const { added = [] } = readBlobLocations(at('data'));
+    updateBlobLocations(at('data'), {
+      added: added.map((one) => (one.path === at('a') ? { ...one, use: 'emptied' } : one)),
+    });
+  }
+
+  beforeEach(async () => {
+    for (const name of ['a', 'c']) {
+      await mkdir(at(name));
+      await folders().add(at(name), { isUrgent: true });
+    }
+    for (const name of ['data', 'a']) await folders().beginEmptying(at(name));
+    await fill();
+    old = join(at('a'), `blobs-${readBlobLocations(at('data')).added?.[0]?.id}`, last.slice(-2), last);
+    await copyFile(fixture.blobs.path(last), old);
+  });
+
+  it('voids only the job that reads it when its disk fails', async () => {
+    await restart();
+    folders().createMovingService(() => ({ texts: [old], preparingMs: 0, runNames: [], canRead: () => false }));
+    expect(await wasDamaged(last)).toBe(false);
+    await rename(at('a'), at('unplugged'));
+    expect([await wasDamaged(last), await wasDamaged(ids[5] as string)]).toEqual([true, false]);
+  });
+
+  it('is erased on an emptied disk', async () => {
+    markEmptied();
+    await restart();
+    await fixture.blobs.remove(last, async () => true);
+    expect(existsSync(old)).toBe(false);
+  });
+
+  it.each(['intact', 'corrupt', 'on an emptied disk'])('replaces a missing disk only if it can: %s', async (state) => {
+    if (state === 'corrupt') await rm(old).then(() => writeFile(old, Buffer.alloc(SIZE)));
+    if (state === 'on an emptied disk') markEmptied();
+    await rename(at('c'), at('unplugged'));
+    await restart();
+    expect((await fixture.blobs.keep([last])).has(last)).toBe(state === 'intact');
+    expect(folders().isAway(last)).toBe(state !== 'intact');
   });
 });
 
@@ -204,6 +322,32 @@ describe('an added folder', () => {
     for (const id of [ids[5] as string, await put(99)]) expect(fixture.blobs.path(id)).toContain(`${at('b')}/`);
     expect(await readStreamToBuffer(fixture.blobs.read(last))).toHaveLength(SIZE);
     expect([isUnderWay(), fixture.blobs.damaged()]).toEqual([true, []]);
+  });
+
+  it('voids a job whose input was moved by hand', async () => {
+    await rename(fixture.blobs.path(last), firstPath(last));
+    await restart();
+    await fixture.blobs.checkFiles?.([last]);
+    expect(await wasDamaged(last)).toBe(true);
+  });
+
+  it.each([false, true])('does not take an old copy with it when it fails (already in use: %s)', async (isInUse) => {
+    await copyFile(fixture.blobs.path(last), firstPath(last));
+    await restart();
+    await rename(at('b'), at('unplugged'));
+    await folders().measure();
+    if (isInUse) await fixture.blobs.checkFiles?.([last]);
+    await fixture.blobs.quarantine(last, 'the disk cannot read it');
+    expect(fixture.blobs.path(last)).toBe(firstPath(last));
+  });
+
+  it('starts on a full disk with a small file that was moved before it was flushed', async () => {
+    const value = Buffer.from('small');
+    const { blob } = await putTestBlob(fixture.blobs, value);
+    await store().commit([{ ns: SMALL_BLOB_CONTENT_DB_NAMESPACE, key: blob, value }]);
+    fixture.commitError = new Error('disk full');
+    await restart();
+    expect(await readStreamToBuffer(fixture.blobs.read(blob))).toEqual(value);
   });
 
   it.each([false, true])('is found before serving if an earlier version has run (unplugged: %s)', async (isAway) => {

@@ -1,6 +1,6 @@
 /** A blob store with several folders, on simulated disks. test/e2e/storage-folders.test.ts uses real mounts. */
 import fs, { existsSync, readdirSync, statSync } from 'node:fs';
-import { chmod, copyFile, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -336,6 +336,26 @@ describe('emptying a folder', () => {
     await folders().remove(at('b'));
     expect([readdirSync(at('b')), await isIntact(read, 1)]).toEqual([[], true]);
     expect(JSON.parse(await readFile(at('data/shared-folder.json'), 'utf8'))).toEqual({ folders: [] });
+  });
+
+  it('names a lasting error of the comparison, which delays no other folder', async () => {
+    await add('b');
+    const unreadable = join(fixture.blobs.path(await put(1)), '../../aa');
+    await add('c');
+    await rm(unreadable, { recursive: true });
+    await writeFile(unreadable, '');
+    await start();
+    expect(fixture.blobs.comparison?.()).toMatchObject({ isUnderWay: false, hasFailed: true });
+    for (const name of ['c', 'b']) await folders().beginEmptying(at(name));
+    let failure: unknown;
+    folders()
+      .untilEmptied(at('b'), () => {}, new AbortController().signal)
+      .catch((error) => (failure = error));
+    await until(() => stateOf('c') === 'emptied' && failure !== undefined);
+    expect(failure).toMatchObject({ code: 'storage/stuck', message: expect.stringContaining('ENOTDIR') });
+    await rm(unreadable);
+    await mkdir(unreadable);
+    await until(() => stateOf('b') === 'emptied');
   });
 
   it('is refused if the others lack space', async () => {
