@@ -6,7 +6,8 @@
  * only on disk and counted by holder set (blob-table.ts), so the cost of a report or a holder change does not grow with
  * their number. Confirmations of log entries are in log-table.ts. The other namespaces, as key → value:
  * - `ledger.cursor`: writer → the journal position scanned for blobs
- * - `ledger.own`: `store` → this node's store id (see `start`); `restored` → the writers restored from a backup
+ * - `ledger.own`: `store` → this node's store id (see `start`); `restored` → the writers restored from a backup;
+ *   `recovered` → the writers that a snapshot set back, each with the position up to which its entries were fetched
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -80,6 +81,7 @@ export class ReplicationLedger implements LifecycleService {
   /** The writers whose cursor was saved since the start. */
   private readonly savedWriters = new Set<string>();
   private restoredWriters = new Set<string>();
+  private recoveredPositions: Record<string, number> = {};
   /** The store id of each holder's confirmations; an empty string while they span several stores. */
   private readonly stores = new Map<string, string>();
   private readonly listeners = new Listeners<ReplicationLedgerChange>();
@@ -117,6 +119,8 @@ export class ReplicationLedger implements LifecycleService {
     }
     const restored = await store.get(NS_OWN, 'restored');
     this.restoredWriters = new Set(restored && z.array(z.string()).parse(parseStoredJson(restored)));
+    const recovered = await store.get(NS_OWN, 'recovered');
+    if (recovered) this.recoveredPositions = z.record(z.string(), z.number()).parse(parseStoredJson(recovered));
     await this.table.start();
     await this.logTable.start();
     for (const { peer, storeId } of [...this.table.stores(), ...this.logTable.stores()])
@@ -142,8 +146,18 @@ export class ReplicationLedger implements LifecycleService {
     return this.restoredWriters.has(writer);
   }
 
-  markRestored(writer: string): Promise<void> {
-    return this.deps.store.commit([json(NS_OWN, 'restored', [...this.restoredWriters.add(writer)])]);
+  /** A restore fetches its later entries by itself, so its writers need no recovery. */
+  isRecovered(writer: string, position: number): boolean {
+    const recovered = this.recoveredPositions[writer];
+    return recovered === undefined ? this.isRestored(writer) : position <= recovered;
+  }
+
+  markRecovered(writer: string, position: number): Promise<void> {
+    this.recoveredPositions[writer] = Math.max(position, this.recoveredPositions[writer] ?? 0);
+    return this.deps.store.commit([
+      json(NS_OWN, 'restored', [...this.restoredWriters.add(writer)]),
+      json(NS_OWN, 'recovered', this.recoveredPositions),
+    ]);
   }
 
   /** Returns the position up to which a writer's journal has been scanned for blobs to track. */

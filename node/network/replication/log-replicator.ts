@@ -423,7 +423,7 @@ export class AccountLogReplicator implements LogReplicationProgressSource, Lifec
         const { position, storeId } = await this.withDeadline(signal, (limit) =>
           progress.track(writer, lane.position(peer, writer, limit)),
         );
-        if (position > last) this.rollback.begin(peer, writer, controller.signal);
+        if (position > last) this.rollback.begin({ peer, writer, position }, controller.signal);
         await this.confirm(writer, peer, position, storeId);
         queried.add(writer);
       }

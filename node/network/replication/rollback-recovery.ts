@@ -12,6 +12,13 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { SingleAccountLogPushChannel } from './holders.js';
 import type { ReplicationLedger } from './ledger.js';
 
+/** How far a partner has followed one of this node's journals. */
+interface PartnerPosition {
+  peer: string;
+  writer: string;
+  position: number;
+}
+
 export class RollbackRecovery {
   /** The recoveries that have begun, by partner and writer, each with the signal that ends it. */
   private readonly running = new Map<string, AbortSignal>();
@@ -19,10 +26,10 @@ export class RollbackRecovery {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'accounts' | 'writer'>;
-      ledger: Pick<ReplicationLedger, 'isRestored' | 'markRestored'>;
+      ledger: Pick<ReplicationLedger, 'isRecovered' | 'markRecovered'>;
       leases: AccountLogWriteLeaseSource;
       lane: Pick<SingleAccountLogPushChannel, 'pull'>;
-      /** Called for each account at the end, because no journal lists the fetched entries for the other partners. */
+      /** Called for each account, because no journal lists the fetched entries for the other partners. */
       onRecovered: (account: string) => void;
       background: BackgroundTasks;
       clock: Clock;
@@ -31,33 +38,44 @@ export class RollbackRecovery {
   ) {}
 
   /** Call it when a partner reports a position beyond the end of a journal. `until` aborts when it is replaced. */
-  begin(peer: string, writer: string, until: AbortSignal): void {
+  begin(partner: PartnerPosition, until: AbortSignal): void {
+    const { peer, writer, position } = partner;
     const { log, ledger, background, clock, logger } = this.deps;
     const name = `${peer}/${writer}`;
-    if (writer === log.writer || ledger.isRestored(writer) || this.running.get(name) === until) return;
+    if (writer === log.writer || ledger.isRecovered(writer, position) || this.running.get(name) === until) return;
     this.running.set(name, until);
     logger.warn({ peer }, "this data folder is older than a partner's copy of its logs; fetching the later changes");
     background.repeat('fetch the changes that a snapshot lacks', {
       clock,
       until,
       details: { peer },
-      pass: (signal) => this.recover(peer, writer, signal).then(() => 'done' as const),
+      pass: (signal) => this.recover(partner, signal).then(() => 'done' as const),
     });
   }
 
-  private async recover(peer: string, writer: string, signal: AbortSignal): Promise<void> {
+  private async recover({ peer, writer, position }: PartnerPosition, signal: AbortSignal): Promise<void> {
     const { log, leases, lane, ledger, logger } = this.deps;
+    // From the first fetched entry on, the journal no longer lists all that the other partners need.
+    await ledger.markRecovered(writer, 0);
     const accounts: string[] = [];
     for await (const account of log.accounts()) if (leases.current(account) !== undefined) accounts.push(account);
+    let isComplete = true;
     for (const account of accounts) {
-      await lane.pull?.(peer, account, signal).catch((error: unknown) => {
+      try {
+        await lane.pull?.(peer, account, signal);
+      } catch (error) {
         // A partner that may not have the account has none of its entries.
-        if (isDomainError(error, 'placement/forbidden')) return;
+        if (isDomainError(error, 'placement/forbidden')) continue;
         if (!isSegmentRejection(error)) throw error;
-        logger.warn({ peer, account, reason: describeError(error) }, "rejected a partner's copy of an account log");
-      });
+        isComplete = false;
+        logger.warn(
+          { peer, account, reason: describeError(error) },
+          "failed to fetch a partner's copy of an account log; the next start tries again",
+        );
+      } finally {
+        this.deps.onRecovered(account);
+      }
     }
-    await ledger.markRestored(writer);
-    for (const account of accounts) this.deps.onRecovered(account);
+    if (isComplete) await ledger.markRecovered(writer, position);
   }
 }
