@@ -207,12 +207,11 @@ function aggregateOf(
       return { add: (cell) => texts.add(stripCell(cell)), finish: (emit) => texts.drain(emit) };
     }
     case 'random':
-      // Only this operation pays for loading the cryptography module.
       return folding(
         { seen: 0, chosen: '' },
         ({ seen, chosen }, cell) => ({
           seen: seen + 1,
-          chosen: process.getBuiltinModule('node:crypto').randomInt(seen + 1) === 0 ? cell : chosen,
+          chosen: Math.random() * (seen + 1) < 1 ? cell : chosen,
         }),
         ({ chosen }) => stripCell(chosen),
       );
