@@ -11,7 +11,7 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { checkNoDataLost, InvariantViolation } from './checks.js';
 import { FILE_INVARIANT_CHECKS } from './file-checks.js';
 import { returnLate } from './incidents/absence.js';
-import { crashInBurst } from './incidents/burst.js';
+import { BURST_ROUTES, crashInBurst } from './incidents/burst.js';
 import { abandonDisks, refuseFiles, rehearseOnCopy } from './incidents/disks.js';
 import type { Incident, IncidentScene } from './incidents/incident.js';
 import { useUriElsewhere } from './incidents/moved-uri.js';
@@ -103,7 +103,7 @@ class CombinationRun implements IncidentScene {
     readonly chance: SimRandom,
   ) {
     this.web = new SimHttpServers(world, {
-      routes: new RegExp(`${ROUTES.source}|${SAME_ID_ROUTES.source}`),
+      routes: new RegExp(`${ROUTES.source}|${SAME_ID_ROUTES.source}|${BURST_ROUTES.source}`),
       hasGateway: false,
     });
     this.sources = new SameIdSources(world, chance);

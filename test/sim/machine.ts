@@ -371,6 +371,6 @@ export abstract class SimMachine {
 /** Makes a few files behave like millions: records leave the cache, and folders are compared while the store serves. */
 function withTinyIndex(options: BlobStoreOptions): BlobStoreOptions {
   const indexLimits = { cachedRecords: 8, pageSize: 4, listedDamages: 2, smallStoreRecords: 2, pauseMs: 50 };
-  // Live options are getters, which spreading would freeze.
-  return Object.defineProperties({ ...options, indexLimits }, Object.getOwnPropertyDescriptors(options));
+  // Live options change in place, which a copy would miss.
+  return Object.assign(options, { indexLimits });
 }
