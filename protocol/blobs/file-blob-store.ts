@@ -226,6 +226,8 @@ export class FileBlobStore implements BlobStore {
     await this.checkFile(id);
     return shelf.exclusively(id, async () => {
       if (index.has(id) || this.incoming.has(id)) return false;
+      // A file that counts as missing may only be unreadable, and would be indexed again once it can be read.
+      if (index.damage(id) !== undefined) await deletions.deleteEverywhere(folders, id);
       await deletions.delete(folders.added, id, (folder) => folder.remnantsOf(id));
       // The blob's folder may have returned meanwhile.
       if (index.has(id)) return false;

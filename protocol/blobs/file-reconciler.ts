@@ -103,7 +103,9 @@ export class BlobFileReconciler {
     // The owner of a read-only folder may delete its copy, so an own copy must not become surplus in its favour.
     const rank = (one: StorageFolder) => (one.health === 'ok' ? 0 : 2) + (one.place === place ? 0 : 1);
     const isInUse = ({ use }: StorageFolder) => use !== 'emptied';
-    for (const folder of [...holders].sort((a, b) => rank(a) - rank(b))) {
+    // Records still name a folder that 0.4.0 has emptied, so its old copies come last.
+    const ranked = [...holders].sort((a, b) => Number(isInUse(b)) - Number(isInUse(a)) || rank(a) - rank(b));
+    for (const folder of ranked) {
       if (folder.place === place) return folder;
       // The folder may be emptied while the file is hashed.
       if (isInUse(folder) && (await this.isTrusted(folder, id, signal)) && isInUse(folder)) return folder;

@@ -22,7 +22,7 @@ import { type BlobFileReconciler, measureBlobFile } from './file-reconciler.js';
 import type { StorageFolderSet } from './folder-set.js';
 import { isBlobId } from './manifest.js';
 import { BLOB_SUMMARY_DB_NAMESPACE, type BlobRecordStore, getRecordPlace, readSummaryRow } from './record-table.js';
-import { addToDigest } from './record-tally.js';
+import { digestListing, getIdFingerprint } from './record-tally.js';
 import { FOREIGN_SHARE_ID, type StorageFolder } from './storage-folder.js';
 
 const RETRY_DELAYS = { firstMs: 3000, mostMs: 3_600_000 };
@@ -202,7 +202,9 @@ export class FolderComparison {
     const value = JSON.stringify(this.unsavedStart);
     this.unsavedStart = undefined;
     // Without this row, the next start only takes longer.
-    await this.deps.store.commit([{ ns: BLOB_SUMMARY_DB_NAMESPACE, key: 'start', value }]).catch(() => {});
+    await this.deps.store
+      .commit([{ ns: BLOB_SUMMARY_DB_NAMESPACE, key: 'start', value, isDerived: true }])
+      .catch(() => {});
   }
 
   /** Counts rows, because the totals may be those from before an earlier version ran. */
@@ -237,7 +239,8 @@ export class FolderComparison {
       this.background.signal.throwIfAborted();
       if (this.unreported) log.error(this.unreported, 'files of recorded blobs are missing and cannot be served');
       this.unreported = undefined;
-      if (this.failures.size === 0) await this.saveStart();
+      // One folder's error may last, and must not make every later start wait.
+      if (!this.failures.has(undefined)) await this.saveStart();
       const failure = this.failures.get(undefined) ?? [...this.failures.values()][0];
       this.problem = failure === undefined ? undefined : describeError(failure);
       this.failedRuns = failure === undefined ? 0 : this.failedRuns + 1;
@@ -287,22 +290,36 @@ export class FolderComparison {
 
   /** Compares the subfolders of one name. Returns the folders that seem to lack some of their files. */
   private async compareFan(due: readonly StorageFolder[], fan: string): Promise<StorageFolder[]> {
-    const differs = ({ place }: StorageFolder, digest: number | undefined) =>
-      digest !== this.deps.index.records.tally.digestOf(place, fan);
-    const examined = new Map<StorageFolder, number | undefined>();
-    for (const folder of due) {
-      this.background.signal.throwIfAborted();
-      if (!folder.isReadable || !differs(folder, await this.digestFan(folder, fan))) continue;
-      examined.set(folder, await this.digestFan(folder, fan, (ids) => this.examine(folder, ids)));
+    const { records } = this.deps.index;
+    // A busy store changes every large subfolder while it is listed, which alone must not make it suspect.
+    const changed = new Map(due.map(({ place }) => [place, new Map<number, boolean>()]));
+    const release = records.changes.add(({ id, before, after }) => {
+      const [from, to] = [before && getRecordPlace(before), after && getRecordPlace(after)];
+      if (from === to || !id.endsWith(fan)) return;
+      if (from !== undefined) changed.get(from)?.set(getIdFingerprint(id), false);
+      if (to !== undefined) changed.get(to)?.set(getIdFingerprint(id), true);
+    });
+    const differs = ({ place }: StorageFolder, listing: number[] | undefined) =>
+      listing === undefined || digestListing(listing, changed.get(place)) !== records.tally.digestOf(place, fan);
+    const examined = new Map<StorageFolder, number[] | undefined>();
+    try {
+      for (const folder of due) {
+        this.background.signal.throwIfAborted();
+        changed.get(folder.place)?.clear();
+        if (!folder.isReadable || !differs(folder, await this.listFan(folder, fan))) continue;
+        examined.set(folder, await this.listFan(folder, fan, (ids) => this.examine(folder, ids)));
+      }
+    } finally {
+      release();
     }
     // Decide only now, because a later folder may have had the files that an earlier one lacked.
-    return [...examined].filter(([folder, digest]) => differs(folder, digest)).map(([folder]) => folder);
+    return [...examined].filter(([folder, listing]) => differs(folder, listing)).map(([folder]) => folder);
   }
 
-  /** Returns the digest of a subfolder's ids, or of those that `select` returns. Undefined if the listing fails. */
-  private digestFan(folder: StorageFolder, fan: string, select?: (ids: BlobId[]) => Promise<BlobId[]>) {
-    const digestAll = async () => {
-      let digest = 0;
+  /** Returns the fingerprints of a subfolder's ids, or of those that `select` returns. Undefined if the listing fails. */
+  private listFan(folder: StorageFolder, fan: string, select?: (ids: BlobId[]) => Promise<BlobId[]>) {
+    const listAll = async () => {
+      const listing: number[] = [];
       const pages = listNames(join(folder.root, fan), { pageSize: this.options.pageSize, isStreamed: this.isPaced });
       try {
         for (let page = await folder.guard(pages.next()); !page.done; page = await folder.guard(pages.next())) {
@@ -312,10 +329,10 @@ export class FolderComparison {
             else if (!select)
               this.deps.log.warn({ file: join(fan, name) }, 'ignoring an unexpected file in the blob folder');
           }
-          for (const id of select ? await select(ids) : ids) digest = addToDigest(digest, id);
+          for (const id of select ? await select(ids) : ids) listing.push(getIdFingerprint(id));
           await this.pause();
         }
-        return digest;
+        return listing;
       } catch (error) {
         await folder.check();
         if (folder.isReadable) throw error;
@@ -325,7 +342,7 @@ export class FolderComparison {
         pages.return().catch(() => {});
       }
     };
-    return this.tolerate(digestAll(), folder);
+    return this.tolerate(listAll(), folder);
   }
 
   /** Reconciles the files that are not recorded in their folder. Returns the ids that are recorded there now. */

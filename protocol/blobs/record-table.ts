@@ -277,5 +277,5 @@ function addChange(tally: RecordTally, { id, before, after }: RecordChange): voi
 
 function createTotalsOp({ totals }: RecordTally) {
   const sorted = [...totals].sort(([a], [b]) => (a < b ? -1 : 1));
-  return { ns: BLOB_SUMMARY_DB_NAMESPACE, key: 'totals', value: JSON.stringify(sorted) };
+  return { ns: BLOB_SUMMARY_DB_NAMESPACE, key: 'totals', value: JSON.stringify(sorted), isDerived: true } as const;
 }

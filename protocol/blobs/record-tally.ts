@@ -8,13 +8,25 @@ export interface FileTotals {
 
 const DIGEST_MODULUS = 2 ** 52;
 
+/** An id is a hash already, and these ten letters carry 50 bits of it. */
+export function getIdFingerprint(id: BlobId): number {
+  return (Number.parseInt(id.slice(8, 18), 36) || 0) + 1;
+}
+
+/** The order does not matter, so an unsorted directory listing can be compared with the records. */
+function addToDigest(digest: number, fingerprint: number, sign: 1 | -1 = 1): number {
+  return (digest + (sign > 0 ? fingerprint : DIGEST_MODULUS - fingerprint)) % DIGEST_MODULUS;
+}
+
 /**
- * Adds an id to the digest of a set, or takes it out. The order does not matter, so an unsorted directory listing can
- * be compared with the records. An id is a hash already, and these ten letters carry 50 bits of it.
+ * Returns the digest of a listing's fingerprints. A listing may or may not show the files that came or went while it
+ * ran, so `changed` says for each of them whether it is there now.
  */
-export function addToDigest(digest: number, id: BlobId, sign: 1 | -1 = 1): number {
-  const value = (Number.parseInt(id.slice(8, 18), 36) || 0) + 1;
-  return (digest + (sign > 0 ? value : DIGEST_MODULUS - value)) % DIGEST_MODULUS;
+export function digestListing(listing: readonly number[], changed: ReadonlyMap<number, boolean> = new Map()): number {
+  let digest = 0;
+  for (const fingerprint of listing) if (!changed.has(fingerprint)) digest = addToDigest(digest, fingerprint);
+  for (const [fingerprint, isPresent] of changed) if (isPresent) digest = addToDigest(digest, fingerprint);
+  return digest;
 }
 
 /** The number and size of the blobs in each place, which is a storage folder or the quarantine. */
@@ -32,7 +44,7 @@ export class RecordTally {
     else this.totals.set(place, { files: files + sign, bytes: Math.max(0, bytes + sign * size) });
     const digests = this.digests.get(place) ?? new Map<string, number>();
     const fan = id.slice(-2);
-    digests.set(fan, addToDigest(digests.get(fan) ?? 0, id, sign));
+    digests.set(fan, addToDigest(digests.get(fan) ?? 0, getIdFingerprint(id), sign));
     this.digests.set(place, digests);
   }
 

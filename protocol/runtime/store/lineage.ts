@@ -175,6 +175,7 @@ export class DataFolderStartHistory {
 
   private async commit(ops: readonly KeyValueWriteOp[]): Promise<void> {
     if (ops.length === 0) return;
+    if (ops.every((op) => 'isDerived' in op)) return this.inner.commit(ops);
     if (ops.some(this.isUrgent)) {
       this.urgentMark = Math.max(this.urgentMark, await this.mark(ops));
       return;

@@ -43,7 +43,13 @@ import { createStoreSnapshot, type KeyValueStoreSnapshot } from './store-snapsho
 export { assertStoreIntact, keyValueStoreErrors, type LevelDatabase, openLevel };
 
 export type KeyValueWriteOp =
-  | { ns: string; key: string; value: Uint8Array | string }
+  | {
+      ns: string;
+      key: string;
+      value: Uint8Array | string;
+      /** Set if the row can be computed again, so that writing it does not make copies of the folder outdated. */
+      isDerived?: true;
+    }
   | { ns: string; key: string; delete: true };
 
 export interface StoreKeyRange {

@@ -131,6 +131,15 @@ describe('one folder', () => {
     expect(await fixture.blobs.removeRemnants?.(erased)).toBe(false);
   });
 
+  it('erases a file that counted as missing, but is there', async () => {
+    await rename(firstPath(last), at('hidden'));
+    await restart();
+    await finish();
+    await rename(at('hidden'), firstPath(last));
+    expect(await fixture.blobs.removeRemnants?.(last)).toBe(true);
+    expect(existsSync(firstPath(last))).toBe(false);
+  });
+
   it('does not record again a file that is being deleted', async () => {
     await restart();
     let checked: Promise<void> | undefined;
@@ -289,6 +298,17 @@ describe('an old copy that the comparison has not reached', () => {
     expect(await wasDamaged(last)).toBe(false);
     await rename(at('a'), at('unplugged'));
     expect([await wasDamaged(last), await wasDamaged(ids[5] as string)]).toEqual([true, false]);
+  });
+
+  it('is not preferred because its record still names a disk that an earlier version has emptied', async () => {
+    const moved = fixture.blobs.path(last);
+    const folder = readBlobLocations(at('data')).added?.[0]?.id;
+    const value = JSON.stringify({ size: SIZE, addedAt: 0, state: 'here', folder });
+    await store().commit([{ ns: 'blob', key: last, value }]);
+    markEmptied();
+    boot += 1;
+    await restart();
+    expect(fixture.blobs.path(last)).toBe(moved);
   });
 
   it('is erased on an emptied disk', async () => {
