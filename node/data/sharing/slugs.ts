@@ -12,6 +12,7 @@ import {
 
 export const SLUG_CHARS_MAX = 255;
 const CHARS_MAX = 200;
+const SINGLE_STEPS_MAX = 100;
 const BY_SLUG = Object.fromEntries(
   SHAREABLE_ITEM_KINDS.map((kind): [ShareableItemKind, RecordGrouping<ShareableItemKind>] => [
     kind,
@@ -30,10 +31,24 @@ export function isSlug(text: string): boolean {
 export function generateUniqueSlug(name: string, fallback: string, taken: Pick<ReadonlySet<string>, 'has'>): string {
   const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? [fallback];
   const base = words.join('-').slice(0, CHARS_MAX).replace(/-$/, '');
-  for (let n = 1; ; n += 1) {
-    const slug = n === 1 ? base : `${base}-${n}`;
-    if (!taken.has(slug)) return slug;
+  const slugOf = (number: number) => (number === 1 ? base : `${base}-${number}`);
+  return slugOf(findFreeNumber((number) => taken.has(slugOf(number))));
+}
+
+/** All titles without Latin letters share one base, so a long series is bisected. Gaps in it may then stay unused. */
+function findFreeNumber(isTaken: (number: number) => boolean): number {
+  let used = 0;
+  let free = 1;
+  while (isTaken(free)) {
+    used = free;
+    free = free < SINGLE_STEPS_MAX ? free + 1 : free * 2;
   }
+  while (free - used > 1) {
+    const middle = Math.floor((used + free) / 2);
+    if (isTaken(middle)) used = middle;
+    else free = middle;
+  }
+  return free;
 }
 
 /** Returns the owner's undeleted items of this kind that have the slug. */
