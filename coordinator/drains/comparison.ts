@@ -151,7 +151,7 @@ export class DrainInventoryVerifier {
       const signal = AbortSignal.any([stopping, this.controller.signal]);
       try {
         await this.deps.settled(signal);
-        for (let page = this.nextPage(); page !== undefined && this.deps.isCurrent(); page = this.nextPage()) {
+        for (let page = this.nextPage(); page !== undefined && this.deps.isCurrent(); page = this.nextPage(page)) {
           const next = page;
           await this.deps.pages.run(() => this.comparePage(next, signal));
         }
@@ -225,8 +225,10 @@ export class DrainInventoryVerifier {
     if (!this.controller.signal.aborted) await this.deps.inventories.save(this.peer, this.record);
   }
 
-  private nextPage(): number | undefined {
-    for (let page = 0; page < this.record.pages; page++) {
+  /** Searches from page `first` on and wraps around, since starting at 0 each time would take quadratic time. */
+  private nextPage(first = 0): number | undefined {
+    for (let offset = 0; offset < this.record.pages; offset++) {
+      const page = (first + offset) % this.record.pages;
       const result = this.results.get(page);
       if (result === undefined || !this.isValid(result)) return page;
     }

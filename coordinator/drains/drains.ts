@@ -13,6 +13,7 @@ import {
   DRAIN_INVENTORY_PAGES_MAX,
   type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
+  type DrainTerms,
   toInventoryMerkleLeaf,
 } from '../../protocol/calls/handover.js';
 import { drainAndReceiptErrors } from '../../protocol/calls/handover-errors.js';
@@ -114,8 +115,8 @@ export class CoordinatorDrainManager implements LifecycleService {
   }
 
   /** Returns the required number of copies and the number of failure domains available if the node drained now. */
-  terms(peer: string): { copies: number; domains: number } {
-    return { copies: this.options.copies, domains: this.domains(peer).size };
+  terms(peer: string): DrainTerms {
+    return { copies: this.options.copies, domains: this.domains(peer).size, itemsMax: DRAIN_INVENTORY_ITEMS_MAX };
   }
 
   /**

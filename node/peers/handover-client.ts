@@ -6,6 +6,7 @@ import type { z } from 'zod';
 import {
   type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
+  type DrainTerms,
   nodeDrainCalls,
 } from '../../protocol/calls/handover.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
@@ -34,7 +35,7 @@ export class DrainAndAccountMoveClient implements CoordinatorDrainApi {
     return this.deps.registered() && this.deps.host.isConnected(this.deps.coordinator);
   }
 
-  terms(signal: AbortSignal): Promise<{ copies: number; domains: number }> {
+  terms(signal: AbortSignal): Promise<DrainTerms> {
     return this.callCoordinator(nodeDrainCalls.terms, {}, signal);
   }
 

@@ -60,7 +60,7 @@ export const drainAndReceiptErrors = defineErrors('handover', {
   'inventory-too-large': {
     kind: 'too-large',
     say: 'The inventory has more than {max} objects.',
-    mend: 'Cancel the drain (`galaxy-node drain --cancel`) and report this to the developers, who need to raise the limit.',
+    mend: 'Cancel the drain (`galaxy-node drain --cancel`) and upgrade the coordinator. If it is up to date, report this to the developers.',
   },
   'receipt-invalid': {
     kind: 'corrupt',

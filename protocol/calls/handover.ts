@@ -23,8 +23,10 @@ export const ABSENCE_ACCOUNT_HANDOVER_TIMEOUT_MS = 30_000;
 
 export const DRAIN_INVENTORY_PAGE_ITEMS_MAX = 5000;
 /** Maximum number of items in an inventory. A node with more cannot be drained. */
-export const DRAIN_INVENTORY_ITEMS_MAX = 1_000_000;
-export const DRAIN_INVENTORY_PAGES_MAX = 20_000;
+export const DRAIN_INVENTORY_ITEMS_MAX = 200_000_000;
+/** The limit of coordinators up to 0.4.0, whose terms do not name one. */
+export const LEGACY_INVENTORY_ITEMS_MAX = 1_000_000;
+export const DRAIN_INVENTORY_PAGES_MAX = 100_000;
 /** Maximum number of under-replicated items listed when a comparison has finished. */
 export const DRAIN_RESULT_AT_RISK_ITEMS_MAX = 1000;
 /** Maximum number of under-replicated items reported while the coordinator still checks a drain's inventory. */
@@ -107,7 +109,11 @@ export const nodeDrainCalls = {
     protocol,
     name: 'terms',
     request: z.object({}),
-    response: z.object({ copies: z.number().int().positive(), domains: z.number().int().nonnegative() }),
+    response: z.object({
+      copies: z.number().int().positive(),
+      domains: z.number().int().nonnegative(),
+      itemsMax: z.number().int().positive().optional(),
+    }),
   }),
   /**
    * Announces a temporary absence. The caller gets no users and may hand over its accounts with `rehome`. Its copies
@@ -210,6 +216,7 @@ export const nodeDrainCalls = {
 export const DRAIN_RECEIPT_TOKEN_KIND = 'receipt';
 export { signedTokenSchema as receiptToken };
 
+export type DrainTerms = z.output<typeof nodeDrainCalls.terms.response>;
 export type DrainInventoryComparisonResponse = z.output<typeof nodeDrainCalls.compare.response>;
 
 /**

@@ -32,6 +32,7 @@ import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type ReplicationLedger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 import { type CheckedBlobSource, listCheckedBlobs } from './checked-blobs.js';
+import { CopyBacklog } from './copy-backlog.js';
 import { createCopyDemandLookup } from './copy-demand.js';
 import type { UnderReplicatedDataSummary, UnderReplicatedDrainItem } from './handover.js';
 import { QUERY_BATCH_SIZE, queryHolders } from './holder-query.js';
@@ -139,16 +140,18 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
 
   async run(context: NodeDrainStepContext): Promise<NodeDrainStepResult> {
     const named = new Set([...this.suspects.values()].filter(({ kind }) => kind === 'blob').map(({ id }) => id));
-    await this.copyAll(context);
+    await this.recheckSuspects(context.signal);
+    const backlog = new CopyBacklog();
+    await backlog.workOff(
+      () => this.trackAllBlobs(context.signal),
+      () => this.waitForCopies(backlog, context),
+    );
     return this.waitForDamagedBlobs(named, context);
   }
 
-  private async copyAll({ signal, report }: NodeDrainStepContext): Promise<void> {
+  private async waitForCopies(backlog: CopyBacklog, { signal, report }: NodeDrainStepContext): Promise<void> {
     const { blobs, ledger, holders, clock, copies: replicator } = this.deps;
-    await this.recheckSuspects(signal);
-    const lacking = await this.trackAllBlobs(signal);
-    let bytesTotal = 0;
-    for (const size of lacking.values()) bytesTotal += size;
+    const lacking = backlog.window;
     /** Blobs to recheck: those that changed in the ledger, or all of them when the set of holders changes. */
     const dirty = new Set<BlobId>();
     const markAllDirty = () => {
@@ -176,19 +179,10 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
         dirty.clear();
         const lacks = await this.lacking(looked);
         for (const blob of looked) if (!lacks.has(blob)) lacking.delete(blob);
-        let bytes = 0;
-        for (const [blob, size] of lacking) {
-          // A quarantined blob cannot be sent; `waitForDamagedBlobs` handles it.
-          if (blobs.has(blob)) bytes += size;
-          else lacking.delete(blob);
-        }
-        report({
-          objects: lacking.size,
-          bytes,
-          bytesDone: bytesTotal - bytes,
-          bytesTotal,
-          ...(lacking.size > 0 ? { say: this.describeBacklog(lacking) } : {}),
-        });
+        // A quarantined blob cannot be sent; `waitForDamagedBlobs` handles it.
+        backlog.dropAbsent((blob) => blobs.has(blob));
+        const { progress } = backlog;
+        report({ ...progress, ...(lacking.size > 0 ? { say: this.describeBacklog(lacking, progress.objects) } : {}) });
         if (lacking.size === 0) return;
         await this.wakeup.wait(signal, POLL_MS);
         signal.throwIfAborted();
@@ -266,23 +260,20 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     this.pausedBefore = undefined;
   }
 
-  /** Tracks every local blob in the ledger, and returns the under-replicated ones with their sizes. */
-  private async trackAllBlobs(signal: AbortSignal): Promise<Map<BlobId, number>> {
-    const lacking = new Map<BlobId, number>();
-    let batch: BlobRef[] = [];
+  /** Tracks every local blob in the ledger, and lists the under-replicated ones. */
+  private async *trackAllBlobs(signal: AbortSignal): AsyncIterable<BlobRef> {
+    const batch: BlobRef[] = [];
     const take = async () => {
       await this.trackBatch(batch, signal);
       const lacks = await this.lacking(batch.map(({ blob }) => blob));
-      for (const { blob, size } of batch) if (lacks.has(blob)) lacking.set(blob, size);
-      batch = [];
+      return batch.splice(0).filter(({ blob }) => lacks.has(blob));
     };
     for await (const ref of listCheckedBlobs(this.deps.blobs)) {
       signal.throwIfAborted();
       batch.push(ref);
-      if (batch.length >= QUERY_BATCH_SIZE) await take();
+      if (batch.length >= QUERY_BATCH_SIZE) yield* await take();
     }
-    await take();
-    return lacking;
+    yield* await take();
   }
 
   private async trackBatch(some: readonly BlobRef[], signal: AbortSignal): Promise<void> {
@@ -397,13 +388,13 @@ export class ReplicateAllDataDrainStep implements NodeDrainStep {
     return new Set(lacking);
   }
 
-  private describeBacklog(lacking: ReadonlyMap<BlobId, number>): string {
+  private describeBacklog(lacking: ReadonlyMap<BlobId, number>, objects: number): string {
     const reasons = new Map<string, number>();
     for (const { blob, reason } of this.deps.copies.refusals()) {
       if (lacking.has(blob)) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
     }
     const serving = new Set(listReachableHolders(this.deps.holders).map(({ domain }) => domain)).size;
-    const parts = [`${pluralise(lacking.size, 'object')} to copy`];
+    const parts = [`${pluralise(objects, 'object')} to copy`];
     if (this.restriction !== undefined) parts.push(this.restriction);
     if (serving < this.wanted) {
       parts.push(`${pluralise(serving, 'institution')} reachable, ${this.wanted} required`);

@@ -2,7 +2,11 @@
  * The interface through which a drain calls the coordinator, implemented in peers/handover-client.ts. Every call can be
  * retried.
  */
-import type { DrainInventoryComparisonResponse, DrainInventoryItem } from '../../../protocol/calls/handover.js';
+import type {
+  DrainInventoryComparisonResponse,
+  DrainInventoryItem,
+  DrainTerms,
+} from '../../../protocol/calls/handover.js';
 import type { AssignedHomeNode } from '../homes/hand-over.js';
 
 export interface UnderReplicatedDrainItem {
@@ -26,7 +30,7 @@ export interface CoordinatorDrainApi {
   /** Whether the coordinator is currently reachable. */
   reachable(): boolean;
   /** Returns the number of copies that a drain would require now, and the number of other serving failure domains. */
-  terms(signal: AbortSignal): Promise<{ copies: number; domains: number }>;
+  terms(signal: AbortSignal): Promise<DrainTerms>;
   announce(
     acceptCopies: number | undefined,
     signal: AbortSignal,

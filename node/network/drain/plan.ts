@@ -2,7 +2,11 @@
  * Implements `drain --dry-run`: reports what a drain would hand over and whether it could complete. Changes nothing.
  */
 
-import { DRAIN_INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
+import {
+  DRAIN_INVENTORY_ITEMS_MAX,
+  type DrainTerms,
+  LEGACY_INVENTORY_ITEMS_MAX,
+} from '../../../protocol/calls/handover.js';
 import { batchBlobs } from '../../../protocol/deletion/deletion.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
@@ -82,7 +86,7 @@ export interface DrainDryRunDeps {
   /** Lists what the operator should know, although it does not prevent a drain. */
   listWarnings?: (() => string[]) | undefined;
   /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
-  terms: () => Promise<{ copies: number; domains: number } | undefined>;
+  terms: () => Promise<DrainTerms | undefined>;
   /** Returns the replication rate measured since startup, if any. */
   bytesPerSecond: () => number | undefined;
 }
@@ -162,10 +166,11 @@ export async function buildDrainDryRunReport(
   if (doubted.length > 0) reasons.push(describeDoubtedHolders(doubted));
   const needsHome = accounts.home > 0 && !deps.holders.list().some((one) => one.kind === 'node' && canAskHolder(one));
   if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
-  const isTooMuch = accounts.home + accounts.held + total.blobs > DRAIN_INVENTORY_ITEMS_MAX;
+  const itemsMax = terms === undefined ? DRAIN_INVENTORY_ITEMS_MAX : (terms.itemsMax ?? LEGACY_INVENTORY_ITEMS_MAX);
+  const isTooMuch = accounts.home + accounts.held + total.blobs > itemsMax;
   if (isTooMuch) {
     reasons.push(
-      `this node has more than ${DRAIN_INVENTORY_ITEMS_MAX} objects and accounts, the most that the coordinator can verify in one drain`,
+      `this node has more than ${itemsMax} objects and accounts, the most that the coordinator can verify in one drain`,
     );
   }
   if (deadlineMs !== undefined && (time.ms ?? time.waitMs) > deadlineMs) {

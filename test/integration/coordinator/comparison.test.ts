@@ -170,7 +170,7 @@ describe('an inventory upload', () => {
     await fixture.drains.stop();
   });
 
-  it('of the maximum size, a million objects, is compared with one page in memory at a time', async () => {
+  it('of a million objects is compared with one page in memory at a time', async () => {
     const fixture = await CoordinatorDrainFixture.create();
     await fixture.drains.announce(DRAINING_NODE, 1);
     // Write the pages directly to the store instead of uploading them; the comparison only reads the store.
@@ -180,7 +180,8 @@ describe('an inventory upload', () => {
       Array.from({ length: DRAIN_INVENTORY_PAGE_ITEMS_MAX }, (_, n) =>
         createBlobItem(`b${String(first + n).padStart(8, '0')}`),
       );
-    const pages = DRAIN_INVENTORY_ITEMS_MAX / DRAIN_INVENTORY_PAGE_ITEMS_MAX;
+    const blobs = 1_000_000;
+    const pages = blobs / DRAIN_INVENTORY_PAGE_ITEMS_MAX;
     for (let n = 0; n < pages; n++) {
       const at = `${COORDINATOR_STORE_NAMESPACES.inventories}\u0000${DRAINING_NODE}/${String(n).padStart(6, '0')}`;
       fixture.store.data.set(at, Buffer.from(JSON.stringify(page(n * DRAIN_INVENTORY_PAGE_ITEMS_MAX))));
@@ -190,7 +191,7 @@ describe('an inventory upload', () => {
       pages,
       complete: true,
       root: 'ab'.repeat(32),
-      blobs: DRAIN_INVENTORY_ITEMS_MAX,
+      blobs,
       bytes: 1,
     };
     fixture.store.data.set(key, Buffer.from(JSON.stringify(whole)));
@@ -212,7 +213,7 @@ describe('an inventory upload', () => {
     for (;;) {
       const { state, checked } = await fixture.drains.compare(DRAINING_NODE, 'ab'.repeat(32), 1);
       if (state !== 'comparing') {
-        expect([state, checked.objects]).toEqual(['safe', DRAIN_INVENTORY_ITEMS_MAX]);
+        expect([state, checked.objects]).toEqual(['safe', blobs]);
         break;
       }
       await fixture.turn();

@@ -38,9 +38,9 @@ import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import type { BlobStore } from '../../../../../protocol/blobs/blob.js';
 import {
-  DRAIN_INVENTORY_ITEMS_MAX,
   type DrainInventoryComparisonResponse,
   type DrainInventoryItem,
+  LEGACY_INVENTORY_ITEMS_MAX,
   LONG_ACCOUNT_LOG_ENTRIES_MIN,
   nodeDrainCalls,
   toInventoryMerkleLeaf,
@@ -454,14 +454,25 @@ describe('an inventory that is too large', () => {
     const node = await fixture.start();
     expect((await node.leaving.plan(undefined)).possible).toBe(true);
     const { blobStore } = fixture;
-    const many = { ...blobStore, list: () => manyBlobs(DRAIN_INVENTORY_ITEMS_MAX) };
+    const many = { ...blobStore, list: () => manyBlobs(LEGACY_INVENTORY_ITEMS_MAX) };
     Object.defineProperty(fixture, 'blobStore', { get: () => many });
     const next = await fixture.start();
     const plan = await next.leaving.plan(undefined);
     expect(plan.possible).toBe(false);
-    expect(plan.reasons.join()).toContain(`has more than ${DRAIN_INVENTORY_ITEMS_MAX} objects and accounts`);
+    expect(plan.reasons.join()).toContain(`has more than ${LEGACY_INVENTORY_ITEMS_MAX} objects and accounts`);
     await node.stop();
     await next.stop();
+  });
+
+  it('is judged by the limit that the coordinator names', async () => {
+    const fixture = await createSmallDrainFixture();
+    const terms = { ...(await fixture.coordinator.terms()), itemsMax: 14 };
+    fixture.coordinator.terms = async () => terms;
+    const node = await fixture.start();
+    expect((await node.leaving.plan(undefined)).reasons.join()).toContain('has more than 14 objects');
+    terms.itemsMax = 15;
+    expect((await node.leaving.plan(undefined)).possible).toBe(true);
+    await node.stop();
   });
 
   async function* manyBlobs(count: number) {
