@@ -61,6 +61,7 @@ const BACKOFF_MS = 10_000;
 /** For how long a look at the bucket's owner counts. */
 const OWNER_VALID_MS = 3000;
 const COMPARE_AGAIN_MS = 30_000;
+const CONCURRENT_CHECKS = 32;
 /** Bytes read from the bucket per request. This acts as read-ahead, since chunks are requested in order. */
 const BLOCK_BYTES = 4 * 2 ** 20;
 
@@ -231,6 +232,17 @@ export class BucketBlobStorage {
     if (this.cached.has(id)) return;
     this.cached.add(id);
     this.cachedBytes += this.deps.index.size(id) ?? 0;
+  }
+
+  /** Looks at the objects themselves, for a confirmation that comes before the bucket has been compared. */
+  async checkObjects(ids: readonly BlobId[]): Promise<void> {
+    const { index } = this.deps;
+    const checkOne = async (blob: BlobId) => {
+      const record = await index.records.read(blob);
+      if (record !== undefined) await this.restoreObject({ blob, size: record.size }, this.background.signal);
+    };
+    for (let at = 0; at < ids.length && !this.isCompared; at += CONCURRENT_CHECKS)
+      await Promise.all(ids.slice(at, at + CONCURRENT_CHECKS).map(checkOne));
   }
 
   private async evict(): Promise<void> {

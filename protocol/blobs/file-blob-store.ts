@@ -362,7 +362,8 @@ export class FileBlobStore implements BlobStore {
   }
 
   private async keepChecked(ids: readonly BlobId[]): Promise<Set<BlobId>> {
-    const { keeping, comparison, index } = this.deps;
+    const { keeping, comparison, index, offsite } = this.deps;
+    if (offsite?.comparison.isUnderWay) await offsite.checkObjects(ids);
     const neededChecks = comparison.needsChecks;
     const kept = await keeping.keep(ids);
     if (!neededChecks && !comparison.needsChecks) return kept;

@@ -69,3 +69,20 @@ it('does not mark an existing object as damaged when a read fails', async () => 
   await expect(readStreamToBuffer(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/bucket-away' });
   expect(fixture.blobs.damaged()).toEqual([]);
 });
+
+it('confirms no lost object while the bucket is still being listed', async () => {
+  const listing = Promise.withResolvers<void>();
+  const bucket = fixture.bucket as NonNullable<typeof fixture.bucket>;
+  fixture.bucket = {
+    ...bucket,
+    async *list(signal) {
+      await listing.promise;
+      yield* bucket.list(signal);
+    },
+  };
+  objects.delete(first);
+  await fixture.restart();
+  const kept = await fixture.blobs.keep([first, second]);
+  listing.resolve();
+  expect(kept).toEqual(new Set([second]));
+});
