@@ -31,7 +31,7 @@ const RECHECK_DELAY_MS = 15_000;
 const NAMED_MAX = 3;
 
 export interface MissingFileTrackerDeps {
-  blobs: Pick<BlobStore, 'has' | 'damaged' | 'onAdded' | 'checkFiles'>;
+  blobs: Pick<BlobStore, 'has' | 'damaged' | 'listDamaged' | 'onAdded' | 'checkFiles'>;
   ledger: FileSearchDeps['ledger'] & Pick<ReplicationLedger, 'onChange'>;
   holders: () => PossibleFileHolders;
   /** Whether an account that this node serves needs the blob. */
@@ -72,6 +72,11 @@ export class MissingFileTracker implements LifecycleService {
       clock,
       wakeup: this.wakeup,
       pass: (signal) => this.searchDue(signal),
+    });
+    this.background.repeat('list all damaged files', {
+      clock,
+      firstDelayMs: SEARCH_AGAIN_MS,
+      pass: (signal) => this.queueAllDamaged(signal).then(() => SEARCH_AGAIN_MS),
     });
   }
 
@@ -201,6 +206,15 @@ export class MissingFileTracker implements LifecycleService {
     for (const blob of batch) this.suspects.delete(blob);
     this.searched.tell();
     return 'again';
+  }
+
+  /** A sweep sees only the first files of a large loss. Listing them all reads the whole index, so that is rarer. */
+  private async queueAllDamaged(signal: AbortSignal): Promise<void> {
+    const { blobs, isNeeded } = this.deps;
+    for await (const { id } of blobs.listDamaged?.() ?? []) {
+      if (signal.aborted || this.verdicts.size + this.suspects.size >= TRACKED_MAX) return;
+      if (!this.verdicts.has(id) && (await isNeeded(id))) this.queue(id);
+    }
   }
 
   /** Forgets the files that were purged or whose account has left, and queues the searches that are due. */
