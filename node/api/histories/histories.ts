@@ -18,6 +18,7 @@ import { requireAdmin, requireSignedInUser, requireUserOrAnonymousAccount } from
 import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { readForm } from '../http/form-body.js';
+import { withholdFromProxy } from '../http/incomplete.js';
 import { fieldSelectionParams, listFilterQuerySchemas, pagingQuerySchemas, purgeFlagSchema } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
@@ -112,7 +113,7 @@ export const historyRoutes: ApiRouteRegistrar<HistoryImportDepKeys | 'datasets' 
   const listFor = async (request: FastifyRequest, query: z.output<typeof listQuery>, wanted: HistoryListQuery) => {
     if (query.all) {
       requireAdmin(request);
-      return histories.everyones(wanted);
+      return histories.everyones(wanted, (account) => withholdFromProxy(request.caller, account));
     }
     const show = chooseListSources(query, deps.options['api.strictGalaxy']);
     const { view } = request.caller;

@@ -14,3 +14,10 @@ export function limitList<T>(caller: ApiCaller, items: readonly T[], max: number
   if (items.length > max) caller.markIncomplete?.('limit');
   return items.slice(0, max);
 }
+
+/** Whether an administrator's list must leave out an account, because a proxy could read it. Marks the response if so. */
+export function withholdFromProxy(caller: ApiCaller, account: string): boolean {
+  const isForbidden = caller.hasForbiddenProxy?.(account) ?? false;
+  if (isForbidden) caller.markIncomplete?.('proxied');
+  return isForbidden;
+}

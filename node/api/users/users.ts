@@ -19,6 +19,7 @@ import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { requireAdmin, requireAuthenticated, requireSignedInUser } from '../http/auth.js';
 import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { withholdFromProxy } from '../http/incomplete.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { booleanParam, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
@@ -217,17 +218,23 @@ export async function getAdministeredUserView(accounts: Accounts, account: strin
  */
 export async function* iterateVisibleAccountViews(
   accounts: Pick<Accounts, 'servedViewOf' | 'views'> & Partial<Pick<Accounts, 'remote'>>,
-  { view, admin }: ApiCaller,
+  caller: ApiCaller,
   user: string | null | undefined,
   filter: AccountScanFilter,
 ): AsyncIterable<AccountView> {
-  if (!admin) {
-    if (view !== undefined) yield view;
-  } else if (user && accounts.remote && (await accounts.remote.has(user))) {
+  if (!caller.admin) {
+    if (caller.view !== undefined) yield caller.view;
+    return;
+  }
+  if (!user) {
+    for await (const view of accounts.views(filter)) if (!withholdFromProxy(caller, view.account)) yield view;
+    return;
+  }
+  if (withholdFromProxy(caller, user)) return;
+  if (accounts.remote && (await accounts.remote.has(user))) {
     const copy = await accounts.remote.view(user);
     if (!isAccountPurged(copy)) yield copy;
-  } else if (user) yield await accounts.servedViewOf(user);
-  else yield* accounts.views(filter);
+  } else yield await accounts.servedViewOf(user);
 }
 
 function isCurrent(request: FastifyRequest): boolean {

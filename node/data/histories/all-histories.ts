@@ -29,6 +29,7 @@ const EXCERPT: AccountViewOptions = { inPassing: true, kinds: ['account', 'histo
 export async function listAllHistories(
   { log, activity }: AllHistoriesDeps,
   query: HistoryListQuery,
+  isShown: (account: string) => boolean,
 ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
   const { matches, compare, isDefault } = compileHistoryQuery(query, activity);
   const isBySize = isQueryBySize(query);
@@ -39,6 +40,7 @@ export async function listAllHistories(
   );
   let total = 0;
   for (const { account, count, newestAt } of await listCandidates(log, isDefault)) {
+    if (!isShown(account)) continue;
     if (count !== undefined && page.cutoff !== undefined && newestAt < page.cutoff.record.createdAt) {
       total += count;
       continue;

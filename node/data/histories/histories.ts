@@ -378,10 +378,15 @@ export class Histories {
   }
 
   /** Lists the histories of all users, for administrators. */
-  async everyones(query: HistoryListQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
-    // Programs written against 0.4.0 may pass a log without `census`.
-    if (this.deps.log.census === undefined) return this.refreshAndSelect(await this.shareables.all(), query);
-    return listAllHistories(this.deps, query);
+  async everyones(
+    query: HistoryListQuery,
+    isWithheld: (account: string) => boolean,
+  ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
+    // Programs written against 0.4.0 omit `isWithheld`, and may pass a log without `census`.
+    const isShown = (account: string) => !isWithheld?.(account);
+    if (this.deps.log.census !== undefined) return listAllHistories(this.deps, query, isShown);
+    const shown = (await this.shareables.all()).filter(({ account }) => isShown(account));
+    return this.refreshAndSelect(shown, query);
   }
 
   count(view: AccountView): number {

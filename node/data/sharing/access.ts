@@ -48,8 +48,11 @@ export interface UserRequestingDataAccess {
   markIncomplete?: IncompleteAnswerMarker;
 }
 
-/** `limit`: a fixed limit cut the answer. `unconfirmed`: other nodes did not supply or confirm a part of it in time. */
-export type IncompleteAnswerMarker = (cause: 'limit' | 'unconfirmed') => void;
+/**
+ * `limit`: a fixed limit cut the answer. `unconfirmed`: other nodes did not supply or confirm a part of it in time.
+ * `proxied`: placement rules keep a part of it from the request's proxy.
+ */
+export type IncompleteAnswerMarker = (cause: 'limit' | 'unconfirmed' | 'proxied') => void;
 
 /**
  * The node-level roles and settings that access decisions need in addition to the owner's account log. Programs written

@@ -217,6 +217,11 @@ describe('a local-only account', () => {
         const [job] = (await scene.world.until(home.parts.log.view(anna.account ?? ''))).list('job');
         expect((await request('GET', `/api/jobs/${job?.id}`, home)).status).toBe(200);
         expect((await request('GET', `/api/jobs/${job?.id}`)).status).toBe(403);
+        for (const path of ['/api/jobs', `/api/jobs?user_id=${anna.account}`, '/api/histories?all=true']) {
+          const [direct, proxied] = [await request('GET', path, home), await request('GET', path)];
+          expect(JSON.stringify(direct.body), path).toContain(history);
+          expect([proxied.status, JSON.stringify(proxied.body).includes(history)], path).toEqual([200, false]);
+        }
         await runLocalOnlyCommand(scene, home, admin, true);
         expect(await attempts()).toEqual([200, 200, 200, 200]);
         await scene.world.pass(10_000);

@@ -93,7 +93,7 @@ async function expectRightList({ log }: TestLog, query: HistoryListQuery): Promi
     total,
     histories: histories.map(({ view, record }) => [record, view.itemIds(record.id, 'dataset')]),
   });
-  const found = summarise(await listAllHistories({ log, activity }, query));
+  const found = summarise(await listAllHistories({ log, activity }, query, () => true));
   const all: HistoryWithOwner[] = [];
   for await (const account of log.accounts()) {
     const view = await log.view(account);
@@ -129,10 +129,10 @@ it('loads only the accounts on the page, and reads no history of those whose tot
     read.add(account);
     return log.view(account, options);
   };
-  await listAllHistories({ log: { census: log.census, view }, activity }, { limit: 1 });
+  await listAllHistories({ log: { census: log.census, view }, activity }, { limit: 1 }, () => true);
   expect([...read]).toEqual([2, 7].map(accountOf));
   expect(count.take()).toEqual([accountOf(7)]);
-  await listAllHistories({ log, activity }, { search: 'changed', limit: 1 });
+  await listAllHistories({ log, activity }, { search: 'changed', limit: 1 }, () => true);
   expect(count.take()).toEqual([BUSY, 1].map(accountOf));
 });
 
