@@ -82,6 +82,8 @@ it('volunteers get work, and no job fails when they are killed, frozen, paused, 
     const start = () => world.until(pc.start());
     let wake = () => {};
     await interrupt(() => pc.cutPower(), start);
+    // The sponsor uses the connection from before the power cut until its keep-alive fails, at a random time.
+    await world.pass(world.network.options.deafMs.max);
     await interrupt(
       () => (wake = pc.freeze()),
       () => wake(),
