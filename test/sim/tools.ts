@@ -32,7 +32,7 @@ export interface SimToolOutput {
 
 const COMMAND = /echo simulated (\S+) (\S+) (varies|constant) '([^']*)'(?: '([^']*)')?/;
 /** Matches the paths of input blobs in the command of a tool that is not a `SimTool`. */
-const BLOB = /\/[^\s'"]*\/blobs\/\w+\/\w+/g;
+const BLOB = /\/[^\s'"]*\/blobs(-\w+)?\/\w+\/\w+/g;
 
 export function buildSimToolWrapper({ id, version = '1.0', readsGenome, varies }: SimTool): string {
   const files = readsGenome ? "'$input1' '$ref.fields.path'" : "'$input1'";
