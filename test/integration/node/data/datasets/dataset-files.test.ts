@@ -95,6 +95,7 @@ describe('a dataset stored only on other nodes', () => {
     await addHolder('b');
     hangsAfter('a', -1);
     const opened = open();
+    await expect.poll(() => fetches.length).toBe(1);
     clock.advance(500);
     await expectRange(await opened, 0, 10);
   });
