@@ -32,7 +32,10 @@ export function createReplication(
 ) {
   const { options, live, lifecycle, store, log, blobs, neighbours } = core;
   const { clock, logger } = core.runtime;
-  const ledger = lifecycle.add('ledger', new ReplicationLedger({ store, clock }, { storeId: core.info.storeId }));
+  const ledger = lifecycle.add(
+    'ledger',
+    new ReplicationLedger({ store, clock, logger }, { storeId: core.info.storeId }),
+  );
   const replication = lifecycle.add(
     'replication',
     new ReplicationDurabilityTracker(

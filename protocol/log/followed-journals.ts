@@ -1,5 +1,6 @@
 /** Records how far this holder has stored each peer's journals. The entries are always on disk first. */
 import type { Clock } from '../runtime/clock.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { type KeyValueStore, parseStoredJson } from '../runtime/store/store.js';
 import { journalPositionSchema } from './exchange-calls.js';
 import { PositionWriter } from './position-writer.js';
@@ -11,7 +12,7 @@ export class FollowedJournals {
   private readonly positions = new Map<string, number>();
   private readonly rows: PositionWriter;
 
-  constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'commit'>; clock: Clock }) {
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'get' | 'commit'>; clock: Clock; logger: Logger }) {
     this.rows = new PositionWriter(deps);
   }
 

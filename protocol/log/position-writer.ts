@@ -5,16 +5,19 @@
  */
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { BackgroundTasks } from '../runtime/lifecycle.js';
-import { silentLogger } from '../runtime/logging/logger.js';
+import { type Logger, silentLogger } from '../runtime/logging/logger.js';
 import type { KeyValueStore, KeyValueWriteOp } from '../runtime/store/store.js';
 import { PushAllowance } from './push-allowance.js';
 
 export class PositionWriter {
   private readonly allowances = new Map<string, PushAllowance>();
   private readonly unsaved = new Map<string, { op: KeyValueWriteOp; cancel: Cancel }>();
-  private readonly background = new BackgroundTasks({ log: silentLogger });
+  private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: { store: Pick<KeyValueStore, 'commit'>; clock: Clock }) {}
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'commit'>; clock: Clock; logger: Logger }) {
+    // Programs written against 0.4.0 give the ledger no logger.
+    this.background = new BackgroundTasks({ log: deps.logger ?? silentLogger });
+  }
 
   /** Resolves when the row is saved, or when its saving has been postponed. All rows must have one namespace. */
   async advance(op: KeyValueWriteOp): Promise<void> {

@@ -26,7 +26,7 @@ const TRACKED_AT_ONCE = 10_000;
 const [command, folder = '', count = '0'] = process.argv.slice(2);
 const store = await openStore(folder);
 const clock = systemClock;
-const ledger = new ReplicationLedger({ store, clock });
+const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
 
 if (command === 'fill') {
   await ledger.start();

@@ -24,6 +24,9 @@ export const RARE_JOB_TASKS = {
 /** Runs only when a node joins an institution that has keys. own-sources.test.ts makes it fail. */
 export const KEY_SHARING_TASK = "share an institution's keys";
 
+/** Run only under a stream of pushes, and after a snapshot was put back. late-entries.test.ts makes them fail. */
+export const RARE_LOG_TASKS = ['save a journal position', 'fetch the changes that a snapshot lacks'];
+
 export class TaskFaults {
   /** The tasks that have begun a pass on this machine. */
   readonly seen = new Set<string>();

@@ -195,7 +195,7 @@ export class TestNode implements ReplicaHolderList {
       clock,
       log: logger,
     });
-    this.ledger = new ReplicationLedger({ store, clock });
+    this.ledger = new ReplicationLedger({ store, clock, logger });
     const { ledger, lanes, leases } = this;
     const replication = new ReplicationDurabilityTracker(
       {

@@ -14,6 +14,7 @@ import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { PositionWriter } from '../../../protocol/log/position-writer.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { ReadWriteLock } from '../../../protocol/runtime/shared-lock.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -91,7 +92,7 @@ export class ReplicationLedger implements LifecycleService {
   private readonly lock = new ReadWriteLock();
 
   constructor(
-    private readonly deps: { store: KeyValueStore; clock: Clock },
+    private readonly deps: { store: KeyValueStore; clock: Clock; logger: Logger },
     private readonly options: { storeId?: string } = {},
   ) {
     this.table = new BlobHolderConfirmationsTable(deps.store);

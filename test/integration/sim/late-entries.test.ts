@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { PUSH_BURST } from '../../../protocol/log/push-allowance.js';
 import { runSimScenario } from '../../sim/mutations/scenario.js';
+import { RARE_LOG_TASKS } from '../../sim/task-faults.js';
 import { listAccountLogHolders, runLocalOnlyCommand } from '../../support/placement-scene.js';
 
 describe('entries stored in the repository', () => {
@@ -154,6 +156,10 @@ it('a node recovers its later changes if a snapshot is taken and put back while 
       const { world } = scene;
       const home = scene.node('Uppsala');
       const anna = await scene.user('anna', home);
+      for (const name of RARE_LOG_TASKS) home.tasks.failsUntilReported.add(name);
+      for (let count = 0; count < 2 * PUSH_BURST; count++)
+        await world.until(anna.newHistory()).then(() => world.pass(100));
+      await world.pass(60_000);
       world.coordinator.kill();
       const backup = home.backUp();
       anna.staysAt = home;
@@ -162,6 +168,8 @@ it('a node recovers its later changes if a snapshot is taken and put back while 
       scene.putBack(home, backup);
       await scene.restart(home);
       await scene.restart(world.coordinator);
+      await world.pass(60_000);
+      expect([...home.tasks.resumed]).toEqual(RARE_LOG_TASKS);
     },
   }));
 

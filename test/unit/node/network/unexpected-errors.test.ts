@@ -63,7 +63,7 @@ describe('an unexpected error in the middle of a pass', () => {
 
   it('does not leave an outside copy of a local-only file confirmed', async () => {
     const store = new MemoryStore();
-    const ledger = new ReplicationLedger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
     await ledger.track([{ blob: 'b', size: 1 }]);
     let lookups = 0;
     const blobRules = {

@@ -71,18 +71,19 @@ it('does not mark an existing object as damaged when a read fails', async () => 
 });
 
 it('confirms no lost object while the bucket is still being listed', async () => {
-  const listing = Promise.withResolvers<void>();
+  let beginListing = () => {};
+  const mayList = new Promise<void>((resolve) => (beginListing = resolve));
   const bucket = fixture.bucket as NonNullable<typeof fixture.bucket>;
   fixture.bucket = {
     ...bucket,
     async *list(signal) {
-      await listing.promise;
+      await mayList;
       yield* bucket.list(signal);
     },
   };
   objects.delete(first);
   await fixture.restart();
   const kept = await fixture.blobs.keep([first, second]);
-  listing.resolve();
+  beginListing();
   expect(kept).toEqual(new Set([second]));
 });

@@ -58,7 +58,7 @@ async function member(name: string, account: string) {
   stores.push(fixture);
   fixture.clock = clock;
   const blobs = await fixture.open();
-  const ledger = new ReplicationLedger({ store: test.store, clock });
+  const ledger = new ReplicationLedger({ store: test.store, clock, logger: silentLogger });
   await ledger.start();
   states.set(name, 'serving');
   let isCutOff = false;

@@ -1,11 +1,12 @@
 import { expect, it } from 'vitest';
 import { FollowedJournals } from '../../../../protocol/log/followed-journals.js';
 import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../protocol/log/push-allowance.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
 it('saves the position of a steadily pushed journal once a second, and keeps it after a failed save', async () => {
-  const deps = { store: new MemoryStore(), clock: new ManualClock() };
+  const deps = { store: new MemoryStore(), clock: new ManualClock(), logger: silentLogger };
   const followed = new FollowedJournals(deps);
   const positions = async () => ({
     running: await followed.position('peer', 'w'),

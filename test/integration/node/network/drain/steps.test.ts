@@ -826,7 +826,7 @@ describe('an account sealed for handover', () => {
 describe('replication in a drain', () => {
   it('sends blobs without any copy first, and creates the agreed number of copies', async () => {
     const clock = new ManualClock();
-    const ledger = new ReplicationLedger({ store: new CrashableStore(), clock });
+    const ledger = new ReplicationLedger({ store: new CrashableStore(), clock, logger: silentLogger });
     const holders = ['repo', 'b', 'c'].map(
       (peer) => new FakeHolder(peer, peer, peer === 'repo' ? 'repository' : 'node'),
     );

@@ -18,7 +18,7 @@ async function createFixture(
 ) {
   const clock = new ManualClock();
   const store = new MemoryStore();
-  const ledger = new ReplicationLedger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
   await ledger.start();
   const holders = new FakeHolders(
     overrides.holders ?? [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
@@ -314,7 +314,7 @@ describe('the blobs of an adopted account', () => {
     await first.ledger.track([{ blob: 'far', size: 1 }]);
     await first.replicator.stop();
     const { clock, holders, lanes, store } = first;
-    const ledger = new ReplicationLedger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
     await ledger.start();
     for (const peer of ['repo', 'b']) holders.of(peer).blobs.add('far');
     const replicator = new BlobReplicator(

@@ -16,7 +16,7 @@ function createFixture() {
   const warnings: unknown[] = [];
   const logger = Object.assign(Object.create(silentLogger), { warn: (data: unknown) => warnings.push(data) });
   const state = { left: only, isPaused: false, isStuck: false };
-  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock, logger: silentLogger });
   const replication = { onlyHere: () => state.left };
   const begun = clock.now();
   const leave = (signal = new AbortController().signal) =>

@@ -27,7 +27,7 @@ afterEach(async () => {
 async function createFixture(held: Record<string, string[]>) {
   const clock = new ManualClock();
   const store = new MemoryStore();
-  const ledger = new ReplicationLedger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock, logger });
   await ledger.start();
   const holders = new FakeHolders([...'abc'].map((peer) => new FakeHolder(peer)));
   for (const [peers, blobs] of Object.entries(held)) {

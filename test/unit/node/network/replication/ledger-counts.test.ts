@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { getConfirmedFailureDomains, ReplicationLedger } from '../../../../../node/network/replication/ledger.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import type { KeyValueWriteOp } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -119,7 +120,7 @@ describe('the ledger', () => {
       fc.asyncProperty(fc.array(anyAction, { minLength: 1, maxLength: 25 }), async (actions) => {
         const store = new FlakyStore();
         const clock = new ManualClock();
-        let ledger = new ReplicationLedger({ store, clock });
+        let ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
         await ledger.start();
         let expected: Copies = new Map();
         const stores = new Map<string, string>();
@@ -133,7 +134,7 @@ describe('the ledger', () => {
             else if (one.do === 'release') await ledger.release(one.blobs, async () => false);
             else if (one.do === 'fail') Object.assign(store, one);
             else {
-              ledger = new ReplicationLedger({ store, clock });
+              ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
               await ledger.start();
             }
           };
@@ -172,7 +173,7 @@ describe('ledger rows from an earlier version', () => {
 
   async function expectMigrated(store: MemoryStore): Promise<void> {
     const clock = new ManualClock();
-    const ledger = new ReplicationLedger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
     await ledger.start();
     expect(await ledger.blob('a')).toEqual({
       size: 1,
@@ -199,7 +200,7 @@ describe('ledger rows from an earlier version', () => {
       await store.commit(old);
       store.left = cut;
       store.fails = cut % 2 === 0 ? 'lost' : 'comes back';
-      const ended = await new ReplicationLedger({ store, clock: new ManualClock() }).start().then(
+      const ended = await new ReplicationLedger({ store, clock: new ManualClock(), logger: silentLogger }).start().then(
         () => true,
         () => false,
       );
@@ -212,7 +213,7 @@ describe('ledger rows from an earlier version', () => {
 
   it('are also counted if that version ran again after the migration', async () => {
     const store = new MemoryStore();
-    const before = new ReplicationLedger({ store, clock: new ManualClock() });
+    const before = new ReplicationLedger({ store, clock: new ManualClock(), logger: silentLogger });
     await before.start();
     await before.track([
       { blob: 'a', size: 3 },

@@ -2,6 +2,7 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { ReplicationLedger, type ReplicationLedgerChange } from '../../../../../node/network/replication/ledger.js';
 import { PUSH_BURST, PUSH_INTERVAL_MS } from '../../../../../protocol/log/push-allowance.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { type KeyValueStore, openStore } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -14,7 +15,7 @@ let count = 0;
 async function openLedger(folder = `${scratch.path}/${count++}`) {
   const store = await openStore(folder);
   open.push(store);
-  const ledger = new ReplicationLedger({ store, clock: systemClock });
+  const ledger = new ReplicationLedger({ store, clock: systemClock, logger: silentLogger });
   await ledger.start();
   return { ledger, folder, store };
 }
@@ -29,7 +30,7 @@ const domainOf = (peer: string) => domains[peer];
 
 describe('the ledger', () => {
   it('saves a stream of log confirmations at the stop, and a step back at once', async () => {
-    const deps = { store: new MemoryStore(), clock: new ManualClock() };
+    const deps = { store: new MemoryStore(), clock: new ManualClock(), logger: silentLogger };
     const start = async () => {
       const ledger = new ReplicationLedger(deps);
       await ledger.start();
@@ -129,10 +130,10 @@ describe('the ledger on an in-memory store', () => {
   async function openInMemory() {
     const store = new MemoryStore();
     const clock = new ManualClock();
-    const ledger = new ReplicationLedger({ store, clock });
+    const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
     await ledger.start();
     const again = async () => {
-      const restarted = new ReplicationLedger({ store, clock });
+      const restarted = new ReplicationLedger({ store, clock, logger: silentLogger });
       await restarted.start();
       return restarted;
     };
@@ -218,7 +219,7 @@ describe('the ledger on an in-memory store', () => {
 
   it('drops the confirmations of released blobs, even if one is tracked again concurrently', async () => {
     const store = new MemoryStore();
-    const ledger = new ReplicationLedger({ store, clock: new ManualClock() });
+    const ledger = new ReplicationLedger({ store, clock: new ManualClock(), logger: silentLogger });
     await ledger.start();
     const [gone, needed] = [
       { blob: 'gone', size: 1 },
@@ -229,7 +230,7 @@ describe('the ledger on an in-memory store', () => {
     const released = ledger.release(['gone', 'needed'], async (blob) => blob === 'needed');
     const [count, fresh] = await Promise.all([released, ledger.track([gone, needed])]);
     expect([count, fresh]).toEqual([1, ['gone']]);
-    const again = new ReplicationLedger({ store, clock: new ManualClock() });
+    const again = new ReplicationLedger({ store, clock: new ManualClock(), logger: silentLogger });
     await again.start();
     for (const one of [ledger, again]) {
       expect((await one.blob('gone'))?.confirmations).toEqual([]);
@@ -240,7 +241,7 @@ describe('the ledger on an in-memory store', () => {
   it("invalidates all confirmations when the node's own store id changes", async () => {
     const store = new MemoryStore();
     const start = async (storeId: string) => {
-      const ledger = new ReplicationLedger({ store, clock: new ManualClock() }, { storeId });
+      const ledger = new ReplicationLedger({ store, clock: new ManualClock(), logger: silentLogger }, { storeId });
       await ledger.start();
       return ledger;
     };

@@ -40,7 +40,7 @@ async function createFixture(
   const clock = new ManualClock();
   const store = new MemoryStore();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => store });
-  const ledger = new ReplicationLedger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
   await ledger.start();
   const holders = new FakeHolders(all);
   const lanes = new FakeReplicationTransport(holders);

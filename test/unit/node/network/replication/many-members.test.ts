@@ -24,7 +24,7 @@ afterEach(async () => {
 
 async function createFixture() {
   const clock = new ManualClock();
-  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock, logger });
   await ledger.start();
   const nodes = Array.from({ length: 200 }, (_, n) => new FakeHolder(`node ${n}`));
   const all = new FakeHolders([...nodes, new FakeHolder('repo', 'repository', 'repository')]);

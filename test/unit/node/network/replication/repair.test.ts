@@ -30,7 +30,7 @@ async function createFixture(
   members = 'abc',
 ) {
   const clock = new ManualClock();
-  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock, logger });
   await ledger.start();
   for (const [blob, by] of Object.entries(held)) {
     await ledger.track([{ blob, size: BYTES }]);

@@ -45,7 +45,7 @@ async function createFixture() {
   // Use separate stores, so that the ledger's store can fail while the log's still works.
   const store = new MemoryStore();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
-  const ledger = new ReplicationLedger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
   await ledger.start();
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b')]);
   const foreign = { atRisk: 3, isSafe: true, uploadsLeft: 0 };

@@ -9,7 +9,7 @@ let stop: () => Promise<void> = async () => {};
 afterEach(() => stop());
 
 it("a restored holder's earlier confirmations are invalidated, and those of other holders are retained", async () => {
-  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock: new ManualClock() });
+  const ledger = new ReplicationLedger({ store: new MemoryStore(), clock: new ManualClock(), logger: silentLogger });
   await ledger.track([{ blob: 'b', size: 1 }]);
   await ledger.confirmBlobs('restored', 'old', ['b']);
   await ledger.confirmBlobs('other', 'same', ['b']);

@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 
 async function openLedger(): Promise<ReplicationLedger> {
-  const ledger = new ReplicationLedger({ store, clock });
+  const ledger = new ReplicationLedger({ store, clock, logger: silentLogger });
   await ledger.start();
   return ledger;
 }
