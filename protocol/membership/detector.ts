@@ -32,6 +32,8 @@ const ACCUSERS_ENOUGH = 3;
 /** A node with at least this many contacts, none of which responds, assumes that it is itself isolated. */
 const CUT_OFF_FROM = 3;
 const CUT_OFF_FACTOR = 3;
+/** Time that a node has after its isolation to reconnect to a contact, before it accuses that contact. */
+const RECONNECT_MS = 30_000;
 /** Interval after which the failure detector forgets one of the false suspicions that a member has refuted. */
 const REMEMBERED_MS = 20_000;
 const REMEMBERED_MAX = 9;
@@ -116,6 +118,8 @@ export class FailureDetector {
   private contacts: ReadonlySet<string> = new Set();
   /** Contacts already probed in this round. */
   private readonly visited = new Set<string>();
+  /** Contacts that were lost while this node was isolated, with the time left to reconnect. */
+  private readonly unaccused = new Map<string, number>();
   private observer: EventLoopLagScore;
   private localMs = 0;
   private probedAt = 0;
@@ -189,6 +193,7 @@ export class FailureDetector {
 
   connected(peer: string): FailureDetectorAction[] {
     this.visited.delete(peer);
+    this.unaccused.delete(peer);
     this.connections.set(peer, { probedAt: this.localMs, askedAt: undefined, answeredAt: this.localMs });
     this.answeredAt = this.localMs;
     const liveness = this.members.get(peer)?.liveness;
@@ -206,6 +211,7 @@ export class FailureDetector {
   lost(peer: string, cause: PeerFailureAccusation['cause']): FailureDetectorAction[] {
     const member = this.members.get(peer);
     if (member === undefined || !this.contacts.has(peer) || this.connections.has(peer)) return [];
+    if (cause === 'silent' && this.isCutOff) this.unaccused.set(peer, RECONNECT_MS);
     return this.accuse(member, cause);
   }
 
@@ -256,6 +262,7 @@ export class FailureDetector {
       contact.askedAt = undefined;
       if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
     }
+    if (!this.isCutOff) effects.push(...this.accuseStillLost());
     for (const peer of this.suspects) effects.push(...this.checkSuspect(this.members.get(peer) as Member));
     return effects;
   }
@@ -317,6 +324,19 @@ export class FailureDetector {
     this.comparedAt = this.localMs;
     this.compared += 1;
     return [{ do: 'compare', peer }];
+  }
+
+  /** The members that saw such a contact die may have restarted since, and it would then count as alive for ever. */
+  private accuseStillLost(): FailureDetectorAction[] {
+    const effects: FailureDetectorAction[] = [];
+    for (const [peer, leftMs] of this.unaccused) {
+      if (leftMs > 0) this.unaccused.set(peer, leftMs - FAILURE_DETECTOR_TICK_MS);
+      else {
+        this.unaccused.delete(peer);
+        effects.push(...this.lost(peer, 'silent'));
+      }
+    }
+    return effects;
   }
 
   private accuse(member: Member, cause: PeerFailureAccusation['cause']): FailureDetectorAction[] {
