@@ -239,7 +239,9 @@ export class BucketBlobStorage {
     const { index } = this.deps;
     const checkOne = async (blob: BlobId) => {
       const record = await index.records.read(blob);
-      if (record !== undefined) await this.restoreObject({ blob, size: record.size }, this.background.signal);
+      if (record === undefined) return;
+      this.assertThere();
+      await this.restoreObject({ blob, size: record.size }, this.background.signal);
     };
     for (let at = 0; at < ids.length && !this.isCompared; at += CONCURRENT_CHECKS)
       await Promise.all(ids.slice(at, at + CONCURRENT_CHECKS).map(checkOne));

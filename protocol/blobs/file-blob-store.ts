@@ -221,13 +221,17 @@ export class FileBlobStore implements BlobStore {
   }
 
   async removeRemnants(id: BlobId): Promise<boolean> {
-    const { index, folders, deletions, shelf } = this.deps;
+    const { index, folders, deletions, shelf, offsite } = this.deps;
     // A crash during a deletion leaves a file that the comparison would bring back later.
     await this.checkFile(id);
     return shelf.exclusively(id, async () => {
       if (index.has(id) || this.incoming.has(id)) return false;
       // A file that counts as missing may only be unreadable, and would be indexed again once it can be read.
-      if (index.damage(id) !== undefined) await deletions.deleteEverywhere(folders, id);
+      const damage = index.damage(id);
+      if (damage !== undefined) {
+        await deletions.deleteEverywhere(folders, id);
+        await offsite?.remove(id, damage.size);
+      }
       await deletions.delete(folders.added, id, (folder) => folder.remnantsOf(id));
       // The blob's folder may have returned meanwhile.
       if (index.has(id)) return false;

@@ -147,16 +147,23 @@ export class AccountEraser implements LifecycleService {
     const { holder } = this.deps;
     if ((await holder.finishRecords?.(account)) === false) return false;
     let isDone = true;
+    let failure: { error: unknown } | undefined;
     let after: string | undefined;
     do {
       const page = await holder.unsharedFiles(account, after, signal);
       if (page === null) return false;
       for (const blob of page) {
         signal.throwIfAborted();
-        if (!(await this.eraseFile(blob))) isDone = false;
+        try {
+          if (!(await this.eraseFile(blob))) isDone = false;
+        } catch (error) {
+          // One file that cannot be deleted must not keep the others.
+          failure ??= { error };
+        }
       }
       after = page.at(-1);
     } while (after !== undefined);
+    if (failure !== undefined) throw failure.error;
     if (isDone) await holder.finish?.(account);
     return isDone;
   }

@@ -87,3 +87,10 @@ it('confirms no lost object while the bucket is still being listed', async () =>
   beginListing();
   expect(kept).toEqual(new Set([second]));
 });
+
+it('erases what is left of a damaged object', async () => {
+  objects.set(first, new Uint8Array(10));
+  await expect(readStreamToBuffer(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
+  await compared();
+  expect([await fixture.blobs.removeRemnants?.(first), objects.has(first)]).toEqual([true, false]);
+});
