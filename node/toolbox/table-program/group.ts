@@ -1,4 +1,6 @@
 /** Group (`Grouping1`): sorts a table, and aggregates one group at a time. */
+
+import { randomInt } from 'node:crypto';
 import { GroupNumbers } from './group-numbers.js';
 import { GroupTextCounts, GroupTexts } from './group-texts.js';
 import { LineSorter } from './line-sorter.js';
@@ -211,7 +213,7 @@ function aggregateOf(
         { seen: 0, chosen: '' },
         ({ seen, chosen }, cell) => ({
           seen: seen + 1,
-          chosen: Math.random() * (seen + 1) < 1 ? cell : chosen,
+          chosen: randomInt(seen + 1) === 0 ? cell : chosen,
         }),
         ({ chosen }) => stripCell(chosen),
       );
