@@ -6,8 +6,7 @@
  * only on disk and counted by holder set (blob-table.ts), so the cost of a report or a holder change does not grow with
  * their number. Confirmations of log entries are in log-table.ts. The other namespaces, as key → value:
  * - `ledger.cursor`: writer → the journal position scanned for blobs
- * - `ledger.own`: `store` → this node's store id (see `start`); `restored` → the writers restored from a backup;
- *   `recovered` → the writers that a snapshot set back, each with the position up to which its entries were fetched
+ * - `ledger.own`: `store` → this node's store id (see `start`); the rows of restored-writers.ts
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -28,6 +27,7 @@ import {
 import { type FailureDomainLookup, parseHolderNumbersFromSetKey } from './holder-sets.js';
 import { type AccountLogCopyConfirmation, LogConfirmationsTable } from './log-table.js';
 import type { ConfirmedBlobHolders } from './repair.js';
+import { createRestoredWritersOp, LEDGER_OWN_NAMESPACE, RestoredWriters } from './restored-writers.js';
 
 export interface BlobCopyConfirmation {
   peer: string;
@@ -64,7 +64,6 @@ export interface ReplicationLedgerChange {
 const CURSOR_STEP = 256;
 
 const NS_CURSOR = 'ledger.cursor';
-const NS_OWN = 'ledger.own';
 
 /** A group of under-replicated blobs with the same holders, and the number of failure domains that have them. */
 export interface UnderReplicatedBlobGroup extends ConfirmedBlobHolders {
@@ -75,14 +74,13 @@ export interface UnderReplicatedBlobGroup extends ConfirmedBlobHolders {
 }
 
 export class ReplicationLedger implements LifecycleService {
+  readonly restoredWriters: RestoredWriters;
   private readonly table: BlobHolderConfirmationsTable;
   private readonly logTable: LogConfirmationsTable;
   private readonly positions: PositionWriter;
   private readonly cursors = new Map<string, number>();
   /** The writers whose cursor was saved since the start. */
   private readonly savedWriters = new Set<string>();
-  private restoredWriters = new Set<string>();
-  private recoveredPositions: Record<string, number> = {};
   /** The store id of each holder's confirmations; an empty string while they span several stores. */
   private readonly stores = new Map<string, string>();
   private readonly listeners = new Listeners<ReplicationLedgerChange>();
@@ -95,6 +93,7 @@ export class ReplicationLedger implements LifecycleService {
     private readonly deps: { store: KeyValueStore; clock: Clock; logger: Logger },
     private readonly options: { storeId?: string } = {},
   ) {
+    this.restoredWriters = new RestoredWriters(deps.store);
     this.table = new BlobHolderConfirmationsTable(deps.store);
     this.positions = new PositionWriter(deps);
     this.logTable = new LogConfirmationsTable(deps.store, this.positions);
@@ -107,21 +106,18 @@ export class ReplicationLedger implements LifecycleService {
   async start(): Promise<void> {
     const { store } = this.deps;
     const { storeId } = this.options;
-    const known = await store.get(NS_OWN, 'store');
+    const known = await store.get(LEDGER_OWN_NAMESPACE, 'store');
     if (storeId !== undefined && (known === undefined || parseStoredJson(known) !== storeId)) {
-      const ops = [json(NS_OWN, 'store', storeId)];
+      const ops = [json(LEDGER_OWN_NAMESPACE, 'store', storeId)];
       if (known !== undefined) {
         await this.forgetCopies();
         const writers: string[] = [];
         for await (const [writer] of store.iterate(NS_CURSOR)) writers.push(writer);
-        ops.push(json(NS_OWN, 'restored', writers));
+        ops.push(createRestoredWritersOp(writers));
       }
       await store.commit(ops);
     }
-    const restored = await store.get(NS_OWN, 'restored');
-    this.restoredWriters = new Set(restored && z.array(z.string()).parse(parseStoredJson(restored)));
-    const recovered = await store.get(NS_OWN, 'recovered');
-    if (recovered) this.recoveredPositions = z.record(z.string(), z.number()).parse(parseStoredJson(recovered));
+    await this.restoredWriters.load();
     await this.table.start();
     await this.logTable.start();
     for (const { peer, storeId } of [...this.table.stores(), ...this.logTable.stores()])
@@ -139,26 +135,8 @@ export class ReplicationLedger implements LifecycleService {
     return this.table.forgetHolders();
   }
 
-  /**
-   * Whether the writer's journal came from a backup. Its segments may then have later entries, which came back from
-   * holders.
-   */
   isRestored(writer: string): boolean {
     return this.restoredWriters.has(writer);
-  }
-
-  /** A restore fetches its later entries by itself, so its writers need no recovery. */
-  isRecovered(writer: string, position: number): boolean {
-    const recovered = this.recoveredPositions[writer];
-    return recovered === undefined ? this.isRestored(writer) : position <= recovered;
-  }
-
-  markRecovered(writer: string, position: number): Promise<void> {
-    this.recoveredPositions[writer] = Math.max(position, this.recoveredPositions[writer] ?? 0);
-    return this.deps.store.commit([
-      json(NS_OWN, 'restored', [...this.restoredWriters.add(writer)]),
-      json(NS_OWN, 'recovered', this.recoveredPositions),
-    ]);
   }
 
   /** Returns the position up to which a writer's journal has been scanned for blobs to track. */

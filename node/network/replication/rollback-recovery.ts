@@ -26,7 +26,7 @@ export class RollbackRecovery {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'accounts' | 'writer'>;
-      ledger: Pick<ReplicationLedger, 'isRecovered' | 'markRecovered'>;
+      ledger: Pick<ReplicationLedger, 'restoredWriters'>;
       leases: AccountLogWriteLeaseSource;
       lane: Pick<SingleAccountLogPushChannel, 'pull'>;
       /** Called for each account, because no journal lists the fetched entries for the other partners. */
@@ -42,7 +42,12 @@ export class RollbackRecovery {
     const { peer, writer, position } = partner;
     const { log, ledger, background, clock, logger } = this.deps;
     const name = `${peer}/${writer}`;
-    if (writer === log.writer || ledger.isRecovered(writer, position) || this.running.get(name) === until) return;
+    if (
+      writer === log.writer ||
+      ledger.restoredWriters.isRecovered(writer, position) ||
+      this.running.get(name) === until
+    )
+      return;
     this.running.set(name, until);
     logger.warn({ peer }, "this data folder is older than a partner's copy of its logs; fetching the later changes");
     background.repeat('fetch the changes that a snapshot lacks', {
@@ -56,7 +61,7 @@ export class RollbackRecovery {
   private async recover({ peer, writer, position }: PartnerPosition, signal: AbortSignal): Promise<void> {
     const { log, leases, lane, ledger, logger } = this.deps;
     // From the first fetched entry on, the journal no longer lists all that the other partners need.
-    await ledger.markRecovered(writer, 0);
+    await ledger.restoredWriters.markRecovered(writer, 0);
     const accounts: string[] = [];
     for await (const account of log.accounts()) if (leases.current(account) !== undefined) accounts.push(account);
     let isComplete = true;
@@ -76,6 +81,6 @@ export class RollbackRecovery {
         this.deps.onRecovered(account);
       }
     }
-    if (isComplete) await ledger.markRecovered(writer, position);
+    if (isComplete) await ledger.restoredWriters.markRecovered(writer, position);
   }
 }
