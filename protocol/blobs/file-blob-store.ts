@@ -1,6 +1,6 @@
 /** The operations of the local blob store, on the parts that blob-store.ts assembles. */
 
-import { open, rename, rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { SmallBlobFsyncQueue } from './backlog.js';
 import type {
@@ -26,7 +26,7 @@ import type { BlobCommitter } from './blob-committer.js';
 import { type BlobIndex, SMALL_BLOB_BYTES_MAX } from './blob-index.js';
 import type { BucketBlobStorage } from './bucket-storage.js';
 import type { BlobDeletionLock } from './deletion-lock.js';
-import { type DiskOperations, getErrnoCode, isDiskDamage } from './disk.js';
+import { type DiskOperations, getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
 import type { BlobFileReconciler } from './file-reconciler.js';
 import type { FolderComparison } from './folder-comparison.js';
@@ -38,10 +38,10 @@ import { FileAndStreamBlobWriter } from './intake.js';
 import { BlobIntegrityChecker } from './integrity.js';
 import { parseManifest } from './manifest.js';
 import type { PendingDeletions } from './pending-deletions.js';
+import { BlobQuarantine } from './quarantine.js';
 import { readFully, restoreBlobIfIntact } from './recover.js';
 import { SharedFolderBlobImporter } from './shared-folder-importer.js';
 import type { SmallFileIo } from './small-files.js';
-import type { StorageFolder } from './storage-folder.js';
 import { StorageFolders } from './storage-folders.js';
 import type { BlobStoreDeps, BlobStoreOptions } from './store-options.js';
 
@@ -68,8 +68,7 @@ export class FileBlobStore implements BlobStore {
     signal: AbortSignal,
     onComing?: InFlightBlobReaderCallback,
   ) => Promise<boolean>;
-  /** Quarantines in progress. A new copy of the blob waits for them, so that its file is not quarantined too. */
-  private readonly quarantining = new Map<BlobId, Promise<void>>();
+  private readonly blobQuarantine: BlobQuarantine;
   private stopped = false;
   private readonly running = new Set<Promise<unknown>>();
 
@@ -91,6 +90,7 @@ export class FileBlobStore implements BlobStore {
     private readonly options: BlobStoreOptions,
   ) {
     const { folders, offsite, comparison } = deps;
+    this.blobQuarantine = new BlobQuarantine(deps);
     this.incoming = new IncomingBlobs({ ...deps, writes: this.writes }, options.folder);
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
@@ -116,7 +116,8 @@ export class FileBlobStore implements BlobStore {
       };
       this.verify = verify;
       deps.shelf.onAdded(({ blob }) => integrity.remember(blob));
-      deps.shelf.checkExisting = (id) => this.quarantining.get(id) ?? (this.has(id) ? verify(id, 'job') : undefined);
+      deps.shelf.checkExisting = (id) =>
+        this.blobQuarantine.inProgress(id) ?? (this.has(id) ? verify(id, 'job') : undefined);
     }
     if (options.shared !== undefined) {
       const siblings = new SharedFolderBlobImporter(
@@ -229,7 +230,8 @@ export class FileBlobStore implements BlobStore {
       // A file that counts as missing may only be unreadable, and would be indexed again once it can be read.
       const damage = index.damage(id);
       if (damage !== undefined) {
-        await deletions.deleteEverywhere(folders, id);
+        await deletions.delete(folders.added, id, (folder) => [folder.fileOf(id)]);
+        if (!(await deletions.deleteNow(folders.first, [folders.first.fileOf(id)]))) return false;
         await offsite?.remove(id, damage.size);
       }
       await deletions.delete(folders.added, id, (folder) => folder.remnantsOf(id));
@@ -297,10 +299,7 @@ export class FileBlobStore implements BlobStore {
 
   quarantine(id: BlobId, reason: string): Promise<void> {
     this.integrity?.noteDamage(id);
-    const work =
-      this.quarantining.get(id) ?? this.quarantineNow(id, reason).finally(() => this.quarantining.delete(id));
-    this.quarantining.set(id, work);
-    return this.track(work);
+    return this.track(this.blobQuarantine.add(id, reason));
   }
 
   reinstate(id: BlobId): Promise<BlobRecheckResult> {
@@ -380,34 +379,6 @@ export class FileBlobStore implements BlobStore {
     }
     if (found.length > 0) for (const id of await this.keepChecked(found)) kept.add(id);
     return kept;
-  }
-
-  private async quarantineNow(id: BlobId, reason: string): Promise<void> {
-    const { folders, index, comparison, keeping, shelf } = this.deps;
-    await index.records.read(id);
-    const suspect = index.has(id) ? folders.of(id) : undefined;
-    if (comparison.needsChecks) await comparison.check([id]);
-    if (suspect === undefined || (await comparison.isIntactSubstitute(id))) return;
-    // The file of a missing disk is not damaged. The check takes that disk's blobs out of the index.
-    await suspect.check();
-    await keeping.whileKept(id, () => shelf.exclusively(id, () => this.quarantineIn(suspect, id, reason)));
-  }
-
-  private async quarantineIn(folder: StorageFolder, id: BlobId, reason: string): Promise<void> {
-    const size = this.deps.index.size(id);
-    if (size === undefined || this.deps.folders.of(id) !== folder) return;
-    if (await this.deps.offsite?.drop(id)) {
-      this.deps.log.warn({ blob: id, reason }, 'evicted a damaged cache file; the blob is still in the bucket');
-      return;
-    }
-    // Record the damage before moving the file. After a crash in between, recovery verifies the file again.
-    await this.deps.index.recordDamage({ id, size, reason }, this.deps.clock.now());
-    this.deps.log.error({ blob: id, reason }, 'quarantined a damaged blob');
-    try {
-      if (folder.health === 'ok') await folder.guard(rename(folder.fileOf(id), folder.quarantineFileOf(id)));
-    } catch (error) {
-      if (getErrnoCode(error) !== 'ENOENT' && !isDiskDamage(error)) throw error;
-    }
   }
 
   private async deleteFile(id: BlobId, size: number): Promise<void> {

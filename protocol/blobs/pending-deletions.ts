@@ -28,12 +28,6 @@ export class PendingDeletions {
     if (ops.length > 0) await this.deps.store.commit(ops);
   }
 
-  /** Also deletes the blob's file in the first folder, where a failure is thrown instead of stored. */
-  async deleteEverywhere({ first, added }: { first: StorageFolder; added: readonly StorageFolder[] }, id: BlobId) {
-    await this.delete(added, id, (folder) => [folder.fileOf(id)]);
-    await this.deleteNow(first, [first.fileOf(id)]);
-  }
-
   /** Returns whether the files are gone. On an unmounted disk they only seem to be, so the disk is checked afterwards. */
   async deleteNow(folder: StorageFolder, files: readonly string[]): Promise<boolean> {
     if (!folder.isWritable || (folder.ownership && !(await folder.guard(folder.ownership.check())))) return false;
