@@ -19,6 +19,11 @@ export const dataPlacementErrors = defineErrors('placement', {
     say: 'This account is local-only, so its requests may not pass through a server outside its institution.',
     mend: "Use the node's own address, which its administrator can tell you.",
   },
+  'user-not-proxied': {
+    kind: 'forbidden',
+    say: "This user's keys and settings may not pass through the server that proxies your request; nothing was changed.",
+    mend: "Use the node's own address.",
+  },
   'not-own-user': {
     kind: 'forbidden',
     say: "{login} registered at another institution, and only that institution decides where this user's data may be stored; nothing was changed.",

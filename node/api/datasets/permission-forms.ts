@@ -6,7 +6,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
 import { listSelectableRoles } from '../users/roles.js';
-import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from '../users/users.js';
+import { requireAllowedProxy, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from '../users/users.js';
 
 const one = <S extends z.ZodType>(schema: S) => z.union([z.array(schema).max(100), schema.transform((id) => [id])]);
 const permissionsForm = z.object({
@@ -35,7 +35,7 @@ export const permissionFormRoutes: ApiRouteRegistrar<'histories' | 'accounts'> =
   });
 
   app.get('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.servedViewOf(requireSelfOrAdmin(request));
+    const view = await accounts.servedViewOf(requireAllowedProxy(request, requireSelfOrAdmin(request)));
     return { inputs: buildPermissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
   });
   app.put('/api/users/:id/permissions/inputs', async (request) => {

@@ -6,7 +6,7 @@ import type { CustomGenomeBuildRecord } from '../../../protocol/account/records.
 import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
 import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
-import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
+import { requireAllowedProxy, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type CustomBuild = components['schemas']['CustomBuildModel'];
 
@@ -26,7 +26,9 @@ export const customGenomeBuildRoutes: ApiRouteRegistrar<'accounts' | 'histories'
     accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));
 
   app.get('/api/users/:id/custom_builds', async (request) =>
-    listCustomBuilds(await accounts.servedViewOf(requireSelfOrAdmin(request))).map(customBuild),
+    listCustomBuilds(await accounts.servedViewOf(requireAllowedProxy(request, requireSelfOrAdmin(request)))).map(
+      customBuild,
+    ),
   );
 
   app.put('/api/users/:id/custom_builds/:key', async (request, reply) => {

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRequestInput } from '../http/validation.js';
-import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
+import { requireAllowedProxy, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Favorites = Required<components['schemas']['FavoriteObjectsSummary']>;
 
@@ -34,7 +34,7 @@ export const favoriteRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (app, {
   ): Promise<Favorites> => {
     // Store favourites as a JSON string, which is the format that Galaxy's client reads.
     const value = await accounts.changePreference(
-      await requireSelfOrInstitutionAdmin(request, accounts),
+      requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts)),
       'favorites',
       (old) => JSON.stringify(withoutEmpty(change(parseFavorites(old)))),
     );
@@ -42,7 +42,9 @@ export const favoriteRoutes: ApiRouteRegistrar<'accounts' | 'toolbox'> = (app, {
   };
 
   app.get('/api/users/:id/favorites', async (request) =>
-    parseFavorites((await accounts.record(requireSelfOrAdmin(request))).preferences.favorites),
+    parseFavorites(
+      (await accounts.record(requireAllowedProxy(request, requireSelfOrAdmin(request)))).preferences.favorites,
+    ),
   );
 
   app.put('/api/users/:id/favorites/order', (request) => {

@@ -13,7 +13,12 @@ import { apiErrors } from '../http/errors.js';
 import { sendTextAsQuotedJson } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
-import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
+import {
+  getAdministeredUserView,
+  requireAllowedProxy,
+  requireSelfOrAdmin,
+  requireSelfOrInstitutionAdmin,
+} from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
@@ -23,7 +28,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
   const isStrict = () => deps.options?.['api.strictGalaxy'] ?? false;
   // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
   const create = async (request: FastifyRequest, replaces = isStrict() || request.session !== undefined) => {
-    const account = await requireSelfOrInstitutionAdmin(request, accounts);
+    const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
     await getAdministeredUserView(accounts, account);
     const authorize = () => recheckCredentials(request, deps);
     if (await accounts.remote.has(account)) {
@@ -36,7 +41,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     return replaces ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
   };
   const newestKey = async (request: FastifyRequest) => {
-    const account = await requireSelfOrInstitutionAdmin(request, accounts);
+    const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
     return accounts.keys.newest(account);
   };
@@ -64,7 +69,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
   });
 
   app.get('/api/users/:id/api_keys', async (request) => {
-    const account = await requireSelfOrInstitutionAdmin(request, accounts);
+    const account = requireAllowedProxy(request, await requireSelfOrInstitutionAdmin(request, accounts));
     await getAdministeredUserView(accounts, account);
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
     const used = hashApiKey(getRequestApiKey(request) ?? '');

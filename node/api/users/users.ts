@@ -12,6 +12,7 @@ import {
   isAccountPurged,
   isAnonymousAccount,
 } from '../../../protocol/account/records.js';
+import { dataPlacementErrors } from '../../../protocol/calls/placement.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
@@ -81,7 +82,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     requireAdmin(request);
     const { account } = await accounts.signUp(parseRequestInput(createBody, request.body));
     const { last_password_change } = serializeBasicUser(await accounts.record(account));
-    return { ...(await loadUserDetails(accounts, account)), last_password_change };
+    return { ...(await loadUserDetails(accounts, request.caller, account)), last_password_change };
   });
 
   app.get('/api/users/current', async (request) => current(request));
@@ -93,11 +94,11 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   app.get('/api/users/:id', async (request) => {
     if (isCurrent(request)) return current(request);
-    return loadUserDetails(accounts, requireSelfOrAdmin(request));
+    return loadUserDetails(accounts, request.caller, requireSelfOrAdmin(request));
   });
   app.get('/api/users/deleted/:id', async (request) => {
     requireAdmin(request);
-    return loadUserDetails(accounts, entityIdParam(request.params));
+    return loadUserDetails(accounts, request.caller, entityIdParam(request.params));
   });
 
   app.put('/api/users/:id', async (request) => {
@@ -112,7 +113,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     if (body.username != null)
       await runAdminActionOnUser(deps, account, { type: 'rename', username: body.username }, request.caller.account);
     if (activates) await runAdminActionOnUser(deps, account, { type: 'verify' });
-    return loadUserDetails(accounts, account);
+    return loadUserDetails(accounts, request.caller, account);
   });
 
   app.delete('/api/users/:id', async (request) => {
@@ -125,14 +126,14 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
       requireAdmin(request);
       await runAdminActionOnUser(deps, account, { type: 'purge' });
     } else await runAdminActionOnUser(deps, account, { type: 'disable', disabled: true }, request.caller.account);
-    return loadUserDetails(accounts, account);
+    return loadUserDetails(accounts, request.caller, account);
   });
 
   app.post('/api/users/deleted/:id/undelete', async (request) => {
     requireAdmin(request);
     const account = entityIdParam(request.params);
     await runAdminActionOnUser(deps, account, { type: 'disable', disabled: false });
-    return loadUserDetails(accounts, account);
+    return loadUserDetails(accounts, request.caller, account);
   });
 
   app.get('/api/users/:id/roles', async (request) => {
@@ -206,6 +207,12 @@ export async function requireSelfOrInstitutionAdmin(request: FastifyRequest, acc
   return account;
 }
 
+/** For routes that reveal a user's keys or settings, which a proxy can read. Returns the account. */
+export function requireAllowedProxy({ caller }: FastifyRequest, account: string): string {
+  if (caller.hasForbiddenProxy?.(account)) throw dataPlacementErrors('user-not-proxied');
+  return account;
+}
+
 /** The view of a user whom this node administers. A purged user counts as missing. */
 export async function getAdministeredUserView(accounts: Accounts, account: string): Promise<AccountView> {
   const { view } = await accounts.administration.user(account);
@@ -241,9 +248,10 @@ function isCurrent(request: FastifyRequest): boolean {
   return (request.params as { id?: string }).id === 'current';
 }
 
-async function loadUserDetails(accounts: Accounts, account: string): Promise<DetailedUser> {
+async function loadUserDetails(accounts: Accounts, caller: ApiCaller, account: string): Promise<DetailedUser> {
   const { view, record } = await accounts.administration.user(account);
-  return serializeDetailedUser(record, view, accounts);
+  const details = serializeDetailedUser(record, view, accounts);
+  return withholdFromProxy(caller, account) ? { ...details, preferences: {}, tags_used: [] } : details;
 }
 
 function ownRecord(

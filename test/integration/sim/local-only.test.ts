@@ -222,6 +222,24 @@ describe('a local-only account', () => {
           expect(JSON.stringify(direct.body), path).toContain(history);
           expect([proxied.status, JSON.stringify(proxied.body).includes(history)], path).toEqual([200, false]);
         }
+        const user = `/api/users/${anna.account}`;
+        for (const part of [
+          'api_key',
+          'api_key/detailed',
+          'api_keys',
+          'custom_builds',
+          'favorites',
+          'permissions/inputs',
+        ]) {
+          const path = `${user}/${part}`;
+          const [direct, proxied] = [await request('GET', path, home), await request('GET', path)];
+          expect([direct.status, proxied.status], part).toEqual([200, 403]);
+        }
+        expect((await request('POST', `${user}/api_key`)).status).toBe(403);
+        await request('PUT', `${user}/theme/lightblue`, home);
+        const [direct, proxied] = [await request('GET', user, home), await request('GET', user)];
+        expect(direct.body).toMatchObject({ preferences: { theme: 'lightblue' } });
+        expect(proxied.body).toEqual({ ...(direct.body as object), preferences: {}, tags_used: [] });
         await runLocalOnlyCommand(scene, home, admin, true);
         expect(await attempts()).toEqual([200, 200, 200, 200]);
         await scene.world.pass(10_000);
