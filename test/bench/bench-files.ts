@@ -45,7 +45,8 @@ export async function benchFiles(options: FilesBenchOptions): Promise<BenchResul
         const paths = readdirSync(blobs, { recursive: true, encoding: 'utf8' }).map((name) => join(blobs, name));
         const file = paths.find((path) => statSync(path).size === MiB) as string;
         say(`adding ${count} files to each program`);
-        await Promise.all([home.folder, small.network.folderOf('coordinator')].map((one) => fill(one, count, options)));
+        const folders = [home.folder, small.network.folderOf('coordinator')];
+        await Promise.all(folders.map((one) => fill(one, count, options)));
         for (let run = 1; run <= runs; run++) {
           say(`${count} files: run ${run}`);
           rmSync(file, { force: true });
@@ -53,6 +54,8 @@ export async function benchFiles(options: FilesBenchOptions): Promise<BenchResul
             results.add({ ...row, case: `${row.case} ${count}` });
           await stopPrograms(small);
         }
+        // The network's own removal works on all files at once, which takes gigabytes for millions of them.
+        for (const folder of folders) rmSync(join(folder, 'blobs'), { recursive: true });
       },
     );
   }

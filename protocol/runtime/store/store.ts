@@ -31,6 +31,7 @@ import {
   type LevelDbBatchOperation,
   openLevel,
 } from './level-db.js';
+import { readRowBatches } from './row-batches.js';
 import {
   type LevelDbIntegrityCheckOptions,
   removeLevelDbChecksumFile,
@@ -217,11 +218,14 @@ export class LevelStore implements KeyValueStore {
           },
         };
         this.iterators.add(reader);
-        for await (const [key, value] of iterator) {
-          if (limit > 0) limit -= 1;
-          if (reverse) upper = { lt: key };
-          else lower = { gt: key };
-          yield [key.slice(prefix.length), value];
+        for await (const rows of readRowBatches(iterator)) {
+          for (const [key, value] of rows) {
+            if (isInterrupted) break;
+            if (limit > 0) limit -= 1;
+            if (reverse) upper = { lt: key };
+            else lower = { gt: key };
+            yield [key.slice(prefix.length), value];
+          }
         }
         if (!isInterrupted) return;
       } catch (error) {
