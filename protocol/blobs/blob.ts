@@ -189,9 +189,9 @@ export interface BlobStore extends LifecycleService {
   list(after?: BlobId): AsyncIterable<BlobRefWithLastKeptTime>;
   /**
    * Returns which of the blobs are present, and durably restarts their retention period so that the caller can rely on
-   * them.
+   * them. With `checksFiles`, a file of the wrong size is noticed even after the folders have been compared.
    */
-  keep(ids: readonly BlobId[]): Promise<Set<BlobId>>;
+  keep(ids: readonly BlobId[], options?: { checksFiles: boolean }): Promise<Set<BlobId>>;
   /** Reports new references to the blobs, which cancels any removal that has not started deleting. */
   refer(ids: readonly BlobId[]): void;
   /**

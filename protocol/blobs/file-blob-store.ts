@@ -161,10 +161,7 @@ export class FileBlobStore implements BlobStore {
   }
 
   async checkFiles(ids: readonly BlobId[]): Promise<void> {
-    const { comparison } = this.deps;
-    if (!comparison.needsChecks) return;
-    for (const id of await this.track(comparison.check(ids)))
-      await this.quarantine(id, 'its file is unreadable or has the wrong size');
+    if (this.deps.comparison.needsChecks) await this.quarantineWrongFiles(ids);
   }
 
   /** Never rejects, because other nodes can do without the manifests. */
@@ -208,8 +205,8 @@ export class FileBlobStore implements BlobStore {
     return this.deps.index.list(after);
   }
 
-  keep(ids: readonly BlobId[]): Promise<Set<BlobId>> {
-    return this.track(this.keepChecked(ids));
+  keep(ids: readonly BlobId[], options?: { checksFiles: boolean }): Promise<Set<BlobId>> {
+    return this.track(this.keepChecked(ids, options?.checksFiles));
   }
 
   refer(ids: readonly BlobId[]): void {
@@ -364,14 +361,22 @@ export class FileBlobStore implements BlobStore {
     await this.deps.index.records.read(id);
   }
 
-  private async keepChecked(ids: readonly BlobId[]): Promise<Set<BlobId>> {
+  private async quarantineWrongFiles(ids: readonly BlobId[]): Promise<void> {
+    for (const id of await this.track(this.deps.comparison.check(ids)))
+      await this.quarantine(id, 'its file is unreadable or has the wrong size');
+  }
+
+  private async keepChecked(ids: readonly BlobId[], checksFiles = false): Promise<Set<BlobId>> {
     const { keeping, comparison, index, offsite } = this.deps;
     if (offsite?.comparison.isUnderWay) await offsite.checkObjects(ids);
     const neededChecks = comparison.needsChecks;
     const kept = await keeping.keep(ids);
-    if (!neededChecks && !comparison.needsChecks) return kept;
+    const isInDoubt = neededChecks || comparison.needsChecks;
+    const checksKept = checksFiles && kept.size > 0 && offsite === undefined;
+    if (!isInDoubt && !checksKept) return kept;
     // The check comes last, so that it covers a disk that returns meanwhile. It may also find further files.
     await this.checkFiles(ids);
+    if (checksKept) await this.quarantineWrongFiles([...kept]);
     const found: BlobId[] = [];
     for (const id of ids) {
       if ((await index.keptAt(id)) === undefined) kept.delete(id);

@@ -77,8 +77,10 @@ export class BlobPushReceiver {
   async run(items: readonly OfferedBlob[]): Promise<void> {
     try {
       const decisions: BlobOfferDecision[] = [];
-      // Renew the retention of all present blobs in one batch, before confirming them to the sender.
-      const held = await this.deps.blobs.keep(items.map(({ id }) => id));
+      // Renew the retention of all present blobs in one batch, before confirming them to the sender. Their files are
+      // checked, because the sender can replace a bad one now.
+      const ids = items.map(({ id }) => id);
+      const held = await this.deps.blobs.keep(ids, { checksFiles: true });
       const slices = new EventLoopYielder('evaluating a blob offer');
       const permissions = await this.checkPermissions(items, held, slices);
       for (const [index, item] of items.entries()) {

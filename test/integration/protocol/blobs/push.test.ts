@@ -143,6 +143,17 @@ describe('a push', () => {
     expect(await home.push('holder', [id])).toEqual([{ id, held: true, storeId: 'store-of-holder', sent: false }]);
   });
 
+  it.each(['truncated', 'missing'])("replaces a holder's %s file instead of confirming it", async (fault) => {
+    const bytes = generateTestBytes(52_000);
+    const id = await storeAtHome(bytes);
+    await putTestBlob(holder.blobs, bytes);
+    const path = holder.blobs.path(id);
+    await rm(path);
+    if (fault === 'truncated') await writeFile(path, '');
+    expect(await home.push('holder', [id])).toMatchObject([{ id, held: true, sent: true }]);
+    expect((await readFile(path)).equals(bytes)).toBe(true);
+  });
+
   it('reports blobs that the sender lacks and transfers the others', async () => {
     const id = await storeAtHome(generateTestBytes(10));
     const missing = (await putTestBlob(holder.blobs, generateTestBytes(11))).blob;
