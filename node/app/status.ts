@@ -52,16 +52,19 @@ export function createStatusReports(
     status,
   });
   const localData = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
-  const canStop = createCanStopCommand({
-    ...localData,
-    uploadOwners: {
-      list: () => domain.uploads.listUnusedOwners(),
-      nameOf: async (account) => (await core.accounts.record(account)).email,
+  const canStop = createCanStopCommand(
+    {
+      ...localData,
+      uploadOwners: {
+        list: () => domain.uploads.listUnusedOwners(),
+        nameOf: async (account) => (await core.accounts.record(account)).email,
+      },
+      absence: () => neighbours.now.absence,
+      leaving: () => neighbours.now.leaving,
+      drainState: () => drain.state,
     },
-    absence: () => neighbours.now.absence,
-    leaving: () => neighbours.now.leaving,
-    drainState: () => drain.state,
-  });
+    () => replication.shownStatus().lost?.objects ?? 0,
+  );
   const overview = new NodeAdminOverviewService({
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,

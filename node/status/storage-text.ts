@@ -35,7 +35,8 @@ export function findStorageIssues({ folders, unavailable }: StorageStatus): Stor
       return [{ level: 'problem', what: `${subject} is only read, because it belongs to ${otherOwner}.`, mend }];
     }
     if (state === 'refusing') {
-      const mend = "Check the disk's inodes (`df -i`), quotas and health. The node tries it again by itself.";
+      const mend =
+        "Check the disk's inodes (`df -i`), quotas, permissions and health. The node tries it again by itself.";
       return [{ level: 'problem', what: `${subject} is avoided: ${problem}.`, mend }];
     }
     if (state === 'read-only') {
@@ -47,6 +48,8 @@ export function findStorageIssues({ folders, unavailable }: StorageStatus): Stor
       return [{ level: 'notice', what: `${subject} cannot be emptied: ${problem}`, mend: 'The node retries.' }];
     if (state === 'emptied' && !isFirst)
       return [{ level: 'notice', what: `${subject} is empty and unused.`, mend: 'Run `galaxy-node storage remove`.' }];
+    if (state === 'ok' && problem !== null)
+      return [{ level: 'notice', what: `${subject} is in use, but ${problem}.`, mend: 'The node retries.' }];
     return [];
   });
 }

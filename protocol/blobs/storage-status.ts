@@ -47,7 +47,8 @@ export function describeStorageFolder(folder: StorageFolder, folders: StorageFol
   const twin = folders.all.find((one) => isReadable && one.isReadable && one.disk?.device === disk?.device);
   const state = getFolderState(folder, content.files);
   const fault = folder.health === 'ok' || state === 'emptied' ? undefined : folder.reason;
-  const refusal = state === 'refusing' ? folder.refusal.reason : undefined;
+  const refusal =
+    state === 'refusing' ? [folder.refusal.reason, folder.comparisonProblem].filter(Boolean).join('; ') : undefined;
   const otherOwner = folder.ownership?.otherOwner;
   const delay = state === 'waiting' ? WAITING_REASON : state === 'emptying' ? folder.obstacle : undefined;
   return {

@@ -100,7 +100,7 @@ export interface SafeToStopReport extends Record<string, unknown> {
   text: string[];
 }
 
-export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHandler {
+export function createCanStopCommand(deps: CanStopCommandDeps, countLostFiles = () => 0): ControlCommandHandler {
   return async (_args, _progress, signal): Promise<SafeToStopReport> => {
     const { queued, running } = deps.jobs.counts();
     // The plan comes first, because it waits for the checks of holders that have lost files.
@@ -119,7 +119,11 @@ export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHa
     const may = describeUnreplicatedWork(onlyHere) === '' && plan.doubted === undefined;
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
-    return { ...report, ...rest, text: [...canStopText(report, plan), ...(await describeUploadOwners(deps))] };
+    return {
+      ...report,
+      ...rest,
+      text: [...canStopText(report, plan, countLostFiles()), ...(await describeUploadOwners(deps))],
+    };
   };
 }
 
@@ -160,9 +164,13 @@ function canStopText(
     awayMs: away,
   }: Pick<SafeToStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
   plan: DrainDryRunReport,
+  lostFiles: number,
 ): string[] {
   const left = describeUnreplicatedWork(onlyHere);
-  const lines = may ? ['Yes: all data that users created on this node has a copy elsewhere in the network.'] : [];
+  const exception = lostFiles > 0 ? `, except ${pluralise(lostFiles, 'lost file')} (see \`galaxy-node doctor\`)` : '';
+  const lines = may
+    ? [`Yes: all data that users created on this node has a copy elsewhere in the network${exception}.`]
+    : [];
   if (left !== '') lines.push(`Not yet. Only this node has ${left}. ${UNREPLICATED_WORK_HINT}`);
   if (plan.doubted) lines.push(`Not yet: ${describeDoubtedHolders(plan.doubted)}. Try again shortly.`);
   if (plan.unknown.blobs > 0) {

@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createPathResolver } from '../../../../node/jobs/isolation/path-resolver.js';
 import { getStagedInputsFolderName } from '../../../../node/jobs/run-folder/run-state.js';
+import { findStorageIssues } from '../../../../node/status/storage-text.js';
 import { chooseFolder, sumRoomBytes } from '../../../../protocol/blobs/folder-choice.js';
 import { FOLDER_CHECK_INTERVAL_MS } from '../../../../protocol/blobs/folder-monitor.js';
 import { listBlobFolders } from '../../../../protocol/blobs/shared-folder.js';
@@ -346,6 +347,9 @@ describe('emptying a folder', () => {
     await writeFile(unreadable, '');
     await start();
     expect(fixture.blobs.comparison?.()).toMatchObject({ isUnderWay: false, hasFailed: true });
+    expect(findStorageIssues(folders().status())).toMatchObject([
+      { what: expect.stringContaining('cannot be compared') },
+    ]);
     for (const name of ['c', 'b']) await folders().beginEmptying(at(name));
     let failure: unknown;
     folders()
