@@ -328,7 +328,7 @@ export class CoordinatorStorageRebuilder implements LifecycleService {
     const { blobs, accounts } = this.deps.repository;
     const damaged = new Set(blobs.damaged().map(({ id }) => id));
     const batch: string[] = [];
-    for await (const { id } of blobs.listDamaged?.() ?? blobs.damaged()) {
+    for await (const { id } of blobs.listDamaged?.(undefined, signal) ?? blobs.damaged()) {
       signal.throwIfAborted();
       if (batch.push(id) === QUERY_BATCH_SIZE) yield batch.splice(0);
     }

@@ -23,6 +23,8 @@ const REPUBLISH_MS = 12 * 3600 * 1000;
 const SETTLE_MS = 2000;
 /** Maximum number of new blobs queued for publishing in the DHT. Beyond it, all stored blobs are scanned instead. */
 const WAITING_MAX = 10_000;
+/** Each new connection causes a scan of the whole index, which must not take a core or hold up a stop or new blobs. */
+const SCAN_PACE = { blobs: 5000, pauseMs: 250 };
 export const DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX = 100;
 /**
  * Pause between publishing accounts to the DHT, after the first `DHT_UNTHROTTLED_ACCOUNT_PUBLISHES_MAX`. Shortened if
@@ -137,7 +139,7 @@ export class DhtProviderPublisher implements LifecycleService {
     if (!this.areBlobsDue && !isRetry) return 'idle';
     await sleep(this.deps.clock, SETTLE_MS, signal);
     this.areBlobsDue = false;
-    await this.round(this.largeBlobs(), signal);
+    await this.round(this.largeBlobs(signal), signal);
     return 'again';
   }
 
@@ -161,8 +163,18 @@ export class DhtProviderPublisher implements LifecycleService {
     }
   }
 
-  private async *largeBlobs(): AsyncIterable<string> {
-    for await (const { blob, size } of this.deps.blobs.list()) if (size >= this.options.bytesMin) yield blob;
+  private async *largeBlobs(signal: AbortSignal): AsyncIterable<string> {
+    let scanned = 0;
+    for await (const { blob, size } of this.deps.blobs.list()) {
+      if (size >= this.options.bytesMin) yield blob;
+      scanned += 1;
+      if (scanned % SCAN_PACE.blobs !== 0) continue;
+      await sleep(this.deps.clock, SCAN_PACE.pauseMs, signal).catch(() => {});
+      if (signal.aborted) return;
+      const added = [...this.fresh];
+      this.fresh.clear();
+      yield* added;
+    }
   }
 
   private async provide(key: string, signal: AbortSignal): Promise<void> {

@@ -173,7 +173,7 @@ export class BlobIndex {
   }
 
   /** Lists the damaged blobs. Without `among`, it scans the records, but only if `damaged` lacks some. */
-  async *listDamaged(among?: ReadonlySet<BlobId>): AsyncGenerator<DamagedBlob, void, undefined> {
+  async *listDamaged(among?: ReadonlySet<BlobId>, signal?: AbortSignal): AsyncGenerator<DamagedBlob, void, undefined> {
     if (among !== undefined) {
       for (const id of among) {
         const damage = this.describeDamage(id, await this.records.read(id));
@@ -184,6 +184,7 @@ export class BlobIndex {
     const seen = this.damaged();
     if (seen.length >= this.countDamaged().files) return yield* seen;
     for await (const page of this.records.pages()) {
+      signal?.throwIfAborted();
       for (const [id, record] of page) {
         const damage = this.observe(id, record) && this.damage(id);
         if (damage) yield damage;

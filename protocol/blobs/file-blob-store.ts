@@ -189,8 +189,8 @@ export class FileBlobStore implements BlobStore {
     return this.deps.index.damaged();
   }
 
-  listDamaged(among?: ReadonlySet<BlobId>): AsyncIterable<DamagedBlob> {
-    return this.deps.index.listDamaged(among);
+  listDamaged(among?: ReadonlySet<BlobId>, signal?: AbortSignal): AsyncIterable<DamagedBlob> {
+    return this.deps.index.listDamaged(among, signal);
   }
 
   countDamaged(): { files: number; bytes: number } {

@@ -52,7 +52,9 @@ export async function benchFiles(options: FilesBenchOptions): Promise<BenchResul
           rmSync(file, { force: true });
           for (const row of await measureRun(small, dataset, options))
             results.add({ ...row, case: `${row.case} ${count}` });
+          const begun = performance.now();
           await stopPrograms(small);
+          results.add({ case: `both ${count}`, metric: 'stop', unit: 'ms', value: performance.now() - begun });
         }
         // The network's own removal works on all files at once, which takes gigabytes for millions of them.
         for (const folder of folders) rmSync(join(folder, 'blobs'), { recursive: true });

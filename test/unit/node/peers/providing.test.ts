@@ -167,3 +167,14 @@ describe('the records of many accounts', () => {
     await providing.stop();
   });
 });
+
+it('a long scan of small blobs holds up neither a new blob nor a stop', async () => {
+  const small = Object.fromEntries(Array.from({ length: 100_000 }, (_, index) => [`small${index}`, 1]));
+  const { clock, provided, providing, add } = createFixture({ first: 1000, ...small, last: 1000 });
+  await providing.start();
+  await advanceClockUntil(clock, () => provided.includes('first'));
+  add('new', 1000);
+  await advanceClockUntil(clock, () => provided.includes('new'));
+  await providing.stop();
+  expect(provided).toEqual(['first', 'new']);
+});
