@@ -11,6 +11,7 @@ import { booleanParam, entityId, parseRequestInput } from '../http/validation.js
 import { formatGalaxySize } from '../serializers/time.js';
 import { changeQuota, createQuota } from './quotas.js';
 import { REVOKE_KEYS_INPUT } from './user-forms.js';
+import { requireAllowedProxy } from './users.js';
 
 type Accounts = ApiDeps['accounts'];
 type Option = [label: string, value: string];
@@ -19,6 +20,8 @@ interface AdminForm {
   path: string;
   /** Set if the form creates a record, and so is opened without an id. */
   isNew?: true;
+  /** Set if the form shows something that gives access to the user's account. */
+  hasSecret?: true;
   show(id: string, onIncomplete: () => void): Promise<{ title: string; inputs: object[] }>;
   /** Saves the form and resolves with the confirmation message to display. */
   save(id: string, body: unknown): Promise<string>;
@@ -43,7 +46,7 @@ export const adminFormRoutes: ApiRouteRegistrar<'accounts' | 'passwords' | 'log'
   app,
   { accounts, passwords, log },
 ) => {
-  for (const { path, isNew, show, save } of [
+  for (const { path, isNew, hasSecret, show, save } of [
     ...userForms(accounts, passwords, log),
     ...groupForms(accounts),
     ...quotaForms(accounts),
@@ -51,6 +54,7 @@ export const adminFormRoutes: ApiRouteRegistrar<'accounts' | 'passwords' | 'log'
     const idOf = (query: unknown) => (isNew ? '' : parseRequestInput(named, query).id);
     app.get(path, async (request) => {
       requireAdmin(request);
+      if (hasSecret) requireAllowedProxy(request, idOf(request.query));
       return show(idOf(request.query), () => request.caller.markIncomplete?.('unconfirmed'));
     });
     app.put(path, async (request) => {
@@ -65,6 +69,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
   return [
     {
       path: '/admin/reset_user_password',
+      hasSecret: true,
       async show(id) {
         const { email } = (await accounts.administration.user(id)).record;
         const password = (field: string, label: string) => ({ name: field, label, type: 'password', value: '' });

@@ -7,6 +7,7 @@ import { requireAdmin, setSessionCookie } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
 import { entityId, parseRequestInput } from '../http/validation.js';
+import { requireAllowedProxy } from './users.js';
 
 export const END_IMPERSONATION_PATH = '/admin/own_account';
 
@@ -19,6 +20,7 @@ export const impersonationRoutes: ApiRouteModuleInstaller = (app, context) => {
     // Impersonation needs a browser session. Callers with an API key use the `run-as` header instead.
     if (request.session === undefined) throw apiErrors('sign-in-needed');
     const { id } = parseRequestInput(z.object({ id: entityId }), request.query);
+    requireAllowedProxy(request, id);
     setSessionCookie(request, reply, await impersonations.begin(request.session, id), context);
     return reply.header('cache-control', 'no-store').redirect('/', 303);
   });

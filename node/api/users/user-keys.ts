@@ -93,6 +93,7 @@ export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
     // A request with a name from the directory is never passed on to the home, so this node fetches the key.
     const isServed = accounts.isAdmin(account) || (accounts.vouched.isOffered && (await accounts.remote.has(account)));
     if (!here && !(isServed && isDirectClientRequest(request))) throw accountErrors('elsewhere');
+    requireAllowedProxy(request, account);
     const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);

@@ -236,6 +236,8 @@ describe('a local-only account', () => {
           expect([direct.status, proxied.status], part).toEqual([200, 403]);
         }
         expect((await request('POST', `${user}/api_key`)).status).toBe(403);
+        const reset = `/admin/reset_user_password?id=${anna.account}`;
+        expect([(await request('GET', reset, home)).status, (await request('GET', reset)).status]).toEqual([200, 403]);
         await request('PUT', `${user}/theme/lightblue`, home);
         const [direct, proxied] = [await request('GET', user, home), await request('GET', user)];
         expect(direct.body).toMatchObject({ preferences: { theme: 'lightblue' } });
