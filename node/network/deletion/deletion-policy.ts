@@ -17,6 +17,8 @@ import type { ReplicationLedger } from '../replication/ledger.js';
 
 /** Number of blobs released from the ledger in one batch, during which other ledger updates wait. */
 const RELEASE_BATCH_SIZE = 200;
+/** Further blobs are looked up twice, so that memory does not grow with the node's files. */
+const CACHED_NEEDS_MAX = 100_000;
 
 export interface NodeBlobDeletionPolicyDeps {
   log: Pick<AccountLog, 'needs'>;
@@ -68,7 +70,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
     const at = this.deps.clock.now();
     const isNeeded = async (blob: string) => {
       const needed = await this.isNeeded(blob);
-      if (needed) this.needed.add(blob);
+      if (needed && this.needed.size < CACHED_NEEDS_MAX) this.needed.add(blob);
       return needed;
     };
     this.needed.clear();
