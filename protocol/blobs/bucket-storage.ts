@@ -162,6 +162,7 @@ export class BucketBlobStorage {
   /** Deletes a blob from the bucket, after it was removed from the index. */
   async remove(id: BlobId, size: number): Promise<void> {
     if (this.cached.delete(id)) this.cachedBytes -= size;
+    this.assertThere();
     if (await this.isOwn()) await this.callBucket((signal) => this.deps.bucket.remove(id, signal));
   }
 

@@ -226,11 +226,11 @@ export class FileBlobStore implements BlobStore {
       if (index.has(id) || this.incoming.has(id)) return false;
       // A file that counts as missing may only be unreadable, and would be indexed again once it can be read.
       const damage = index.damage(id);
-      if (damage !== undefined) {
-        await deletions.delete(folders.added, id, (folder) => [folder.fileOf(id)]);
-        if (!(await deletions.deleteNow(folders.first, [folders.first.fileOf(id)]))) return false;
-        await offsite?.remove(id, damage.size);
-      }
+      if (damage !== undefined) await deletions.delete(folders.added, id, (folder) => [folder.fileOf(id)]);
+      // `remove` only logs a failure in these two places. Storage that was taken over is erased by its new owner.
+      const isGone = await deletions.deleteNow(folders.first, [folders.first.fileOf(id)]);
+      if (!isGone && folders.first.ownership?.otherOwner === undefined) return false;
+      await offsite?.remove(id, damage?.size ?? 0);
       await deletions.delete(folders.added, id, (folder) => folder.remnantsOf(id));
       // The blob's folder may have returned meanwhile.
       if (index.has(id)) return false;
@@ -376,7 +376,12 @@ export class FileBlobStore implements BlobStore {
     if (!isInDoubt && !checksKept) return kept;
     // The check comes last, so that it covers a disk that returns meanwhile. It may also find further files.
     await this.checkFiles(ids);
-    if (checksKept) await this.quarantineWrongFiles([...kept]);
+    if (checksKept) {
+      // One unreadable file must not hold up the others. The scrub reports it.
+      await this.quarantineWrongFiles([...kept]).catch((err: unknown) =>
+        this.deps.log.warn({ err }, 'failed to check the files of held blobs'),
+      );
+    }
     const found: BlobId[] = [];
     for (const id of ids) {
       if ((await index.keptAt(id)) === undefined) kept.delete(id);

@@ -131,6 +131,12 @@ describe('one folder', () => {
     expect(await fixture.blobs.removeRemnants?.(erased)).toBe(false);
   });
 
+  it('erases a file that outlived its record, as after a failed deletion', async () => {
+    await finish();
+    const blob = await leaveUnrecorded('erased');
+    expect([await fixture.blobs.removeRemnants?.(blob), existsSync(firstPath(blob))]).toEqual([true, false]);
+  });
+
   it('erases a file that counted as missing, but is there', async () => {
     await rename(firstPath(last), at('hidden'));
     await restart();

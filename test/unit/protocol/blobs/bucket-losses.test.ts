@@ -94,3 +94,10 @@ it('erases what is left of a damaged object', async () => {
   await compared();
   expect([await fixture.blobs.removeRemnants?.(first), objects.has(first)]).toEqual([true, false]);
 });
+
+it('does not report a blob as erased while the bucket refuses to delete it', async () => {
+  const { blobs, bucket } = fixture;
+  Object.assign(bucket ?? {}, { remove: () => Promise.reject(new Error('access denied')) });
+  await blobs.remove(first, async () => true);
+  await expect(blobs.removeRemnants?.(first)).rejects.toMatchObject({ code: 'blobs/bucket-away' });
+});
