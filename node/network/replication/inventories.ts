@@ -102,7 +102,8 @@ export class HolderBlobInventoryAuditor implements LifecycleService {
       this.progress.set(peer, progressShape.parse(parseStoredJson(bytes)));
     this.background.repeat('audit holders', {
       clock,
-      retryMs: this.pollMs,
+      // Nothing wakes the loop after an error, and an urgent audit may become due meanwhile.
+      retryMs: () => Math.min(this.pollMs, URGENT_RETRY_MS),
       wakeOn: [(wake) => holders.onChange(() => this.findProgressChanges().size > 0 && wake())],
       failureMessage: "failed to audit the holders' copies; will retry",
       pass: async (signal) => Math.max(this.pauseMs, Math.min(this.pollMs, await this.compareDue(signal))),

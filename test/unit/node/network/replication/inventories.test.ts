@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import {
   getNextStaggeredTimeSlot,
@@ -128,6 +128,19 @@ describe('holder audits', () => {
       await pass(1);
     }
     expect([await copies('x'), askedOf('a')]).toEqual(['a', ['x']]);
+  });
+
+  it("follow a loss within seconds after this node's own disk was full", async () => {
+    const { start, copies, holders, store, clock } = await createFixture({ ab: ['x'] });
+    const commit = vi.spyOn(store, 'commit').mockRejectedValueOnce(new Error('the disk is full'));
+    await start();
+    await advanceClockUntil(clock, () => commit.mock.calls.length > 0 && clock.timersLeft > 0, 0);
+    holders.of('b').blobs.delete('x');
+    Object.assign(holders.of('b'), { lostAt: 5 });
+    holders.changed();
+    const end = clock.monotonic() + 60_000;
+    await advanceClockUntil(clock, () => clock.monotonic() >= end, 500);
+    expect(await copies('x')).toBe('a');
   });
 
   it('resume where they stopped after a restart', async () => {
