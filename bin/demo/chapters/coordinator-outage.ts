@@ -50,13 +50,12 @@ export const coordinatorOutageChapter: DemoChapter = {
           (await node.status()).peers.some((peer) => peer.connected && peer.name === other.place.name),
         );
         const [large, sha256] = await scene.largest();
-        const before = (await node.status()).fetched.dht;
         const got = await visitor.download(large);
         assertEqual(got.sha256, sha256, 'the hash of the download');
         // Chunks are served as soon as they are verified, so the download can finish before the blob is synced and
-        // counted.
-        await eventually('the fetch has finished', 60_000, async () => (await node.status()).fetched.dht > before);
-        assertEqual((await node.status()).fetched.dht, before + 1, 'blobs found by DHT');
+        // counted. The count begins at the restart, because the node may repair the file before the download.
+        await eventually('the fetch has finished', 60_000, async () => (await node.status()).fetched.dht > 0);
+        assertEqual((await node.status()).fetched.dht, 1, 'blobs found by DHT');
         count(got.bytes);
       },
     );
