@@ -34,6 +34,10 @@ export const enrolVolunteerCall = defineCall({
 
 const report = z.object({
   release: version,
+  /** What its program can do. A volunteer without this list must run its sponsor's release. */
+  features: z.array(z.string().max(64)).max(256).optional(),
+  /** Random for each start of the program, so that copies of one folder can be told apart. */
+  instance: z.string().max(64).optional(),
   /** Why the volunteer takes no new jobs, as a clause: "its owner has paused it". Absent if it takes them. */
   pause: shortTextSchema.optional(),
   /** The cores and memory that its owner allows for all jobs together. */
@@ -43,6 +47,8 @@ const report = z.object({
   roomBytes: z.number().nonnegative(),
   /** Every job that it has accepted and whose result the sponsor has not acknowledged. */
   runs: runRefs,
+  /** The runs whose processes are stopped until the owner allows jobs again. The sponsor may start them elsewhere. */
+  paused: runRefs.optional(),
   /** All files that it has. Sent in the first report of a connection, and after it has dropped files. */
   files: z.array(z.string().max(128)).max(VOLUNTEER_REPORTED_FILES_MAX).optional(),
   /** Changes when it has installed something or failed to, so that the sponsor asks about rejected tools again. */
@@ -55,10 +61,12 @@ export type VolunteerStanding = z.output<typeof volunteerStandingSchema>;
 
 const reportResponse = z.object({
   standing: volunteerStandingSchema,
-  /** The sponsor's release. A volunteer with another one gets no jobs. */
+  /** The sponsor's release. */
   release: version.optional(),
   /** Why it gets no jobs, as a clause. */
   reason: shortTextSchema.optional(),
+  /** Set while the sponsor drains. It will then stop responding. */
+  isDraining: z.boolean().optional(),
   /** The reported runs that are no longer wanted. */
   obsolete: runRefs,
   /** When this changes, the volunteer deletes every user's file that none of its current runs needs. */
@@ -90,11 +98,18 @@ export const volunteerResultCall = defineCall({
   response: z.object({ isDone: z.boolean() }),
 });
 
+/** What a job had when it was returned for lack of memory or space. It needs more than that. */
+const shortage = z.object({
+  memoryMb: z.number().nonnegative().optional(),
+  diskBytes: z.number().nonnegative().optional(),
+});
+export type VolunteerShortage = z.output<typeof shortage>;
+
 /** From a volunteer: it will not finish a job that it accepted. */
 export const volunteerGaveUpCall = defineCall({
   protocol: 'volunteer',
   name: 'gave-up',
-  request: z.object({ job: entityId, reason: shortTextSchema }),
+  request: z.object({ job: entityId, reason: shortTextSchema, shortage: shortage.optional() }),
   response: z.object({}),
 });
 
@@ -114,7 +129,11 @@ export const probeVolunteerCall = defineCall({
 
 const assignment = jobOfferSchema
   .omit({ lease: true, isUnchecked: true, isRemoteOnly: true, mayUseVolunteers: true })
-  .required({ resources: true });
+  .required({ resources: true })
+  .extend({
+    /** The memory that the tool is told of, as at the sponsor. Unlike `resources.memoryMb`, it is no limit. */
+    announcedMemoryMb: z.number().nonnegative().optional(),
+  });
 export type VolunteerAssignment = z.output<typeof assignment>;
 
 /** From the sponsor: a job to run with exactly the given resources. Unless it rejects, the volunteer has fsynced it. */
