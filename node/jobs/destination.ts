@@ -10,6 +10,8 @@ export interface JobDestination {
   cores: number;
   /** Memory for the job, or null if no rule sets it. The job then has no memory limit of its own. */
   memoryMb: number | null;
+  /** The memory that the tool is told of, if that is not its limit. */
+  announcedMemoryMb?: number | undefined;
   gpus: number;
   /** Maximum run time, or null for no limit. */
   walltimeMs: number | null;

@@ -1,4 +1,6 @@
 import { defineErrors } from '../../protocol/runtime/errors.js';
+// Only an error's code crosses the wire, so a volunteer needs the sponsor's catalogue to show its text and remedy.
+import '../jobs/volunteers/errors.js';
 
 export const volunteerMachineErrors = defineErrors('volunteer-machine', {
   'no-sandbox': {
@@ -45,6 +47,11 @@ export const volunteerMachineErrors = defineErrors('volunteer-machine', {
     kind: 'forbidden',
     say: '{url} does not admit this machine. The invitation has probably expired, or was used up or withdrawn.',
     mend: "Ask the institution's administrator for a new one. If it is new, check that no proxy blocks the address.",
+  },
+  copied: {
+    kind: 'conflict',
+    say: 'A copy of {folder} is already volunteering as {name}, for example on a machine made from the same image.',
+    mend: 'Delete the folder on this machine, and start again with an invitation. Leave the folder out of images.',
   },
   revoked: {
     kind: 'forbidden',

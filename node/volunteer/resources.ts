@@ -1,12 +1,17 @@
 /** Decides whether a job fits into the owner's limits, and gives it the resources that the sponsor assigned. */
+
 import type { JobResources, LendingRejection } from '../../protocol/calls/lending.js';
+import type { VolunteerAssignment } from '../../protocol/calls/volunteer.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { type JobRoutingInput, type JobRoutingResult, JobRoutingRules } from '../jobs/routing/routing.js';
 import type { VolunteerCapacity } from './options.js';
 
 export type GrantedResources = JobResources & VolunteerCapacity;
 
-/** A job without a memory limit gets its cores' share of the owner's limit, which must hold for all jobs together. */
+/** What a job's run is limited to, and told of. */
+export type RunResources = JobResources & Pick<VolunteerAssignment, 'announcedMemoryMb'>;
+
+/** Returns what is reserved for a job. For one without a memory limit, that is its cores' share of the owner's limit. */
 export function grantResources(wanted: JobResources, capacity: VolunteerCapacity): GrantedResources {
   const share = Math.floor((capacity.memoryMb * Math.ceil(wanted.cores)) / capacity.cores);
   return { ...wanted, memoryMb: wanted.memoryMb ?? Math.max(1, share) };
@@ -40,7 +45,7 @@ export class AssignedResourceRules extends JobRoutingRules {
 
   override readonly dependsOnlyOnTool = false;
 
-  constructor(private readonly resourcesOf: (job: string) => JobResources | undefined) {
+  constructor(private readonly resourcesOf: (job: string) => RunResources | undefined) {
     super(undefined, { cores: 1, memoryMb: null, walltimeMs: null });
   }
 

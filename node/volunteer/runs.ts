@@ -30,7 +30,13 @@ import { listLentJobInputFiles, sumFileSizes } from '../jobs/rules/loan.js';
 import type { RunFileNeeds, VolunteerFileCache } from './cache.js';
 import type { SponsorLink } from './link.js';
 import type { VolunteerCapacity } from './options.js';
-import { checkFreeResources, checkOwnerLimits, type GrantedResources, grantResources } from './resources.js';
+import {
+  checkFreeResources,
+  checkOwnerLimits,
+  type GrantedResources,
+  grantResources,
+  type RunResources,
+} from './resources.js';
 import type { VolunteerSupply } from './supply/supply.js';
 
 export interface VolunteerRunsDeps {
@@ -66,6 +72,7 @@ interface Run extends VolunteerRunRef {
   tool: string;
   kind: VolunteerJobKind;
   resources: GrantedResources;
+  limits: GrantedResources & RunResources;
   inputs: { blob: string; size: number }[];
   acceptedAt: number;
   isAccepting: boolean;
@@ -130,6 +137,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
       tool,
       kind,
       resources,
+      limits: { ...resources, announcedMemoryMb: assignment.announcedMemoryMb },
       inputs,
       acceptedAt,
       isAccepting: true,
@@ -181,8 +189,8 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     this.runs.clear();
   }
 
-  resourcesOf(job: string): GrantedResources | undefined {
-    return this.runs.get(job)?.resources;
+  resourcesOf(job: string): (GrantedResources & RunResources) | undefined {
+    return this.runs.get(job)?.limits;
   }
 
   listKinds(): VolunteerJobKind[] {

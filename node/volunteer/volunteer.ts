@@ -20,7 +20,7 @@ import { getErrorMessage, isDomainError, throwIfUnexpected } from '../../protoco
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import type { Random } from '../../protocol/runtime/random.js';
+import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
@@ -53,6 +53,9 @@ const LEAVE_MS = 10_000;
 const LAST_REPORT_MS = 2000;
 /** A connection that breaks while it opens looks refused, so an enrolment is repeated this many times. */
 const REFUSALS_MAX = 3;
+/** A restarted volunteer looks like a copy until the sponsor has noticed the silence of its predecessor. */
+const COPIED_WAIT_MS = 30_000;
+const COPIED_CODE = 'sponsor/copied';
 
 export interface VolunteerServiceDeps {
   link: SponsorLink;
@@ -91,6 +94,9 @@ export class VolunteerService implements LifecycleService {
   private response: VolunteerReportResponse | undefined;
   /** Why the sponsor cannot be reached, the number of failed attempts, and the monotonic time of the first. */
   private outage: { reason: string; misses: number; since: number } | undefined;
+  /** The monotonic time since which the sponsor has taken this volunteer for a copy of another. */
+  private copiedSince: number | undefined;
+  private readonly instance: string;
   private unmetCondition: string | undefined;
   /** The monotonic time from which running jobs are returned. */
   private returnAt: number | undefined;
@@ -110,6 +116,7 @@ export class VolunteerService implements LifecycleService {
   ) {
     this.enrolment = options.enrolment;
     this.secret = options.secret;
+    this.instance = randomHex(deps.random, 16);
     this.expiredRevision = options.enrolment.filesRevision;
     this.background = new BackgroundTasks(deps);
     this.reports = new WakeupSignal(deps.clock);
@@ -218,9 +225,7 @@ export class VolunteerService implements LifecycleService {
       return { state: 'stopping', reason: this.phase === 'finishing' ? 'running jobs finish first' : null };
     if (response === undefined || outage) return { state: 'connecting', reason: outage?.reason ?? null };
     if (response.standing === 'suspended') return { state: 'suspended', reason: response.reason ?? null };
-    const { release = packageVersion() } = response;
-    const mismatch = `this is release ${packageVersion()} of galaxy-node, but the sponsor runs ${release}. Install that`;
-    const reason = release === packageVersion() ? (hindrance ?? response.reason) : `${mismatch}, and start again`;
+    const reason = hindrance ?? (response.isDraining ? 'the sponsor is shutting down' : response.reason);
     return { state: reason === undefined ? 'waiting' : 'paused', reason: reason ?? null };
   }
 
@@ -268,8 +273,10 @@ export class VolunteerService implements LifecycleService {
       throwIfUnexpected([error]);
       const { misses = 0, since = clock.monotonic() } = this.outage ?? {};
       this.outage = { reason: this.describeOutage(error), misses: misses + 1, since };
-      if (this.secret !== undefined && misses >= REFUSALS_MAX && isRefusal(error)) {
-        this.leave(volunteerMachineErrors('not-admitted', { url: this.enrolment.url }, { cause: error }));
+      if (isDomainError(error, COPIED_CODE)) this.copiedSince ??= clock.monotonic();
+      const failure = this.findFinalFailure(error, misses);
+      if (failure) {
+        this.leave(failure);
         return 'done';
       }
       this.showState();
@@ -278,11 +285,27 @@ export class VolunteerService implements LifecycleService {
       return getExponentialDelayMs(misses, RECONNECT) * (0.5 + random.float() / 2);
     }
     this.outage = undefined;
+    this.copiedSince = undefined;
     this.showState();
     return this.response?.standing === 'revoked' ? 'done' : VOLUNTEER_REPORT_INTERVAL_MS;
   }
 
+  /** Returns the error to exit with, if further attempts to reach the sponsor are pointless. */
+  private findFinalFailure(cause: unknown, misses: number): Error | undefined {
+    const { url, name } = this.enrolment;
+    if (this.secret !== undefined && misses >= REFUSALS_MAX && isRefusal(cause))
+      return volunteerMachineErrors('not-admitted', { url }, { cause });
+    const now = this.deps.clock.monotonic();
+    return isDomainError(cause, COPIED_CODE) && now - (this.copiedSince ?? now) >= COPIED_WAIT_MS
+      ? volunteerMachineErrors('copied', { folder: this.options.folder, name }, { cause })
+      : undefined;
+  }
+
   private describeOutage(error: unknown): string {
+    if (isDomainError(error) && error.code === COPIED_CODE)
+      return 'the sponsor is still in contact with a copy of this folder, or with an earlier start of this volunteer';
+    if (this.response?.isDraining)
+      return `${this.enrolment.url} was shut down by its administrator. Work continues when it is back`;
     const cause = isDomainError(error) ? (error.data.reason ?? error.message) : getErrorMessage(error);
     return `no contact with ${this.enrolment.url} (${String(cause).replace(/\.$/, '')})`;
   }
@@ -308,6 +331,7 @@ export class VolunteerService implements LifecycleService {
     const { cores, memoryMb } = this.options.capacity;
     return {
       release: packageVersion(),
+      instance: this.instance,
       pause: this.pause,
       slots: cores,
       memoryMb,

@@ -142,7 +142,7 @@ export class JobRouter {
     const memoryMbMax = destination.memoryMb === null ? undefined : Math.ceil(destination.memoryMb);
     return {
       cores: given,
-      memoryMb: memoryMbMax ?? memoryMb * Math.min(given, this.deps.executor.slots()),
+      memoryMb: destination.announcedMemoryMb ?? memoryMbMax ?? memoryMb * Math.min(given, this.deps.executor.slots()),
       limits: {
         ...limits,
         walltimeMs,
