@@ -50,6 +50,7 @@ import { ApiKeyEncryptionKeys } from '../accounts/auth/key-ring.js';
 import type { PasswordHasher } from '../accounts/auth/passwords.js';
 import type { TrustedSessionTokenIssuers } from '../accounts/auth/session.js';
 import { HeldAccountLeases } from '../accounts/held-leases.js';
+import { HomeCalls } from '../accounts/home-calls.js';
 import { ImportedServerRegistry } from '../accounts/institution/imported-servers.js';
 import { InstitutionLogLeaseSource } from '../accounts/institution/institution-lease.js';
 import { InstitutionRoleGroupQuotaLogs } from '../accounts/institution/institutions.js';
@@ -154,6 +155,7 @@ export interface NodeCore {
   keyRing: ApiKeyEncryptionKeys;
   secrets: UrlSecrets;
   accounts: Accounts;
+  homeCalls: HomeCalls;
   audit: AuditLog;
   fileSourceCatalog: FileSourceCatalog;
   /** The issuers whose sessions this node accepts. */
@@ -469,5 +471,9 @@ function createAccounts(
       })),
     ),
   );
-  return { sessionTrust, accounts, audit };
+  const homeCalls = new HomeCalls({
+    isHome: (account) => accounts.isHome(account),
+    elsewhere: () => neighbours.now.accountCalls,
+  });
+  return { sessionTrust, accounts, audit, homeCalls };
 }

@@ -154,7 +154,6 @@ function createRemoteServices(
     visitors: core.accounts.visitors,
     secondHolder: deps.secondHolder,
     copies: domain.histories.sharing.copies,
-    warnOfResults: domain.warnOfResults,
     member,
     homeOf,
     isHome: (account) => core.accounts.isHome(account),
@@ -264,7 +263,7 @@ function createServices(deps: JoinedNodeServicesDeps, network: NodePeerNetwork) 
 type Services = ReturnType<typeof createServices>;
 
 function listInStartOrder(
-  { domain, record }: JoinedNodeServicesDeps,
+  { core, domain, record }: JoinedNodeServicesDeps,
   services: Services,
 ): [string, LifecycleService | undefined][] {
   const { homes, fit, isLeaving, sharedReads, detour, placement, institutions } = services;
@@ -275,7 +274,7 @@ function listInStartOrder(
   };
   return [
     ['job calls', { start: () => services.jobCalls.serve([createLogCopyHandler(homes, record.coordinator)]) }],
-    ['account calls', { start: () => services.accountCalls.serve() }],
+    ['account calls', { start: () => services.accountCalls.serve(core.homeCalls.handlers) }],
     ['course calls', { start: () => services.courseCalls.serve() }],
     ['waiting', services.waiting],
     ['homes', homes],

@@ -1,21 +1,12 @@
-/** Builds the service for users' own file sources, and keeps its templates current. Called by services.ts. */
+/** Builds the service for users' own file sources. Called by services.ts. */
+
 import { InstitutionKeys } from '../accounts/institution/institution-keys.js';
-import type { FileSourceTemplate } from '../data/file-sources/own/template.js';
+import { OfferedTemplates } from '../data/file-sources/own/offered-templates.js';
 import { UserSources } from '../data/file-sources/own/user-sources.js';
 import { checkFileSource, forgetHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
-import type { AdminFiles } from '../formats/admin-files.js';
-import { logConfigProblems } from '../formats/config-problems.js';
 import type { NodeOptions } from '../options.js';
 import type { NodeCore } from './core.js';
 import { listOwnFolders, registerKnownUsers } from './file-source-catalog.js';
-
-/** Returns undefined if no file is configured. */
-async function loadSourceTemplates(options: NodeOptions, adminFiles: AdminFiles) {
-  const file = options['uploads.fileSourceTemplates'];
-  if (file === null) return undefined;
-  const { readTemplateFile } = await import('../data/file-sources/own/template-file.js');
-  return readTemplateFile(file, process.env, adminFiles);
-}
 
 export async function createUserSourceServices(core: NodeCore) {
   const { options, live, key, institutions, keyRing, ids, isOwnUser } = core;
@@ -34,25 +25,24 @@ export async function createUserSourceServices(core: NodeCore) {
     clock,
     random,
   });
-  let fromFile: FileSourceTemplate[] = [];
-  const offerTemplates = () => {
-    userSources.resolver.templates = [...fromFile, ...core.fileSourceCatalog.conf.templates];
+  const templates = new OfferedTemplates({
+    resolver: userSources.resolver,
+    catalog: core.fileSourceCatalog,
+    adminFiles: core.adminFiles,
+    environment: process.env,
+    onLoaded: () => {
+      // Jobs must not see the templates' folders.
+      live.recompute();
+      return registerKnownUsers(core);
+    },
+    logger,
+  });
+  live.follow(() => {
+    templates.refresh();
     return {};
-  };
-  live.follow(offerTemplates);
+  });
   core.fileSourceCatalog.useProvider(userSources.resolver);
-  const prepare = (next: NodeOptions) =>
-    core.adminFiles.prepareChange(async (adminFiles) => {
-      const loaded = await loadSourceTemplates(next, adminFiles);
-      return () => {
-        logConfigProblems(logger, loaded?.problems ?? []);
-        fromFile = loaded?.templates ?? [];
-        offerTemplates();
-        // Jobs must not see the templates' folders.
-        live.recompute();
-        return registerKnownUsers(core);
-      };
-    });
+  const prepare = (next: NodeOptions) => templates.prepare(next['uploads.fileSourceTemplates']);
   await (await prepare(options))();
   live.prepare(['uploads.fileSourceTemplates'], prepare);
   return { userSources, institutionKeys };

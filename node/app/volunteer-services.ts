@@ -2,17 +2,16 @@
 
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
-import type { JsonObject } from '../../protocol/account/entry.js';
+import { homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import { refuseUpgrade } from '../../protocol/runtime/http/web-sockets.js';
 import { packageRoot, packageVersion } from '../../protocol/runtime/package.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
-import { accountErrors } from '../accounts/errors.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
-import { VOLUNTEER_OPT_OUT_PREFERENCE } from '../accounts/volunteer-choice.js';
+import { watchConsent } from '../accounts/volunteer-choice.js';
 import type { PeerSocketAcceptor } from '../api/http/upgrades.js';
 import type { JobManager } from '../jobs/manager.js';
 import { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
-import { buildResultWarningNotification, type ResultWarning } from '../jobs/volunteers/warnings.js';
+import { buildResultWarningNotification } from '../jobs/volunteers/warnings.js';
 import { VolunteerSupplier } from '../network/bundles/volunteer-supplier.js';
 import { VolunteerHost } from '../peers/volunteer-host.js';
 import type { NodeCore } from './core.js';
@@ -25,7 +24,7 @@ export async function createVolunteerServices(
   jobs: JobManager,
   notifications: Notifications,
 ) {
-  const { options, live, lifecycle, folder, store, log, blobs, accounts, membership, neighbours } = core;
+  const { options, live, lifecycle, folder, store, log, blobs, accounts, membership, homeCalls } = core;
   const { clock, logger, random, createHost } = core.runtime;
   // A key of its own keeps a volunteer's connection apart from a member's. Deriving it leaves nothing more to back up.
   const key = await NodeKey.fromSeed(createHash('sha256').update('volunteers').update(core.key.seed()).digest());
@@ -46,18 +45,16 @@ export async function createVolunteerServices(
     log: logger,
   });
   const rules = createVolunteerRules(core);
-  const warnHere = async (warning: ResultWarning) => {
-    if (!accounts.isHome(warning.account)) throw accountErrors('elsewhere');
+  const warn = homeCalls.serve(homeNodeAccountCalls.warnOfResults, async (warning) => {
     await notifications.send(warning.account, buildResultWarningNotification(await log.view(warning.account), warning));
-  };
+    return {};
+  });
   const volunteers = new VolunteerSponsor(
     {
       ...{ side: jobs.jobSide, store, blobs, client: host, rules, random },
-      onRulesChange: (listener) => watchConsent(core, listener),
+      onRulesChange: (listener) => watchConsent({ rules: core.placement.rules, accountLog: log }, listener),
       groupsOf: (account) => accounts.membershipsOf(account).groups,
-      warn: (warning) =>
-        (accounts.isHome(warning.account) ? undefined : neighbours.now.accountCalls.warnOfResults?.(warning)) ??
-        warnHere(warning),
+      warn: async (warning) => void (await warn(warning)),
       nodeName: () => membership.record?.name ?? options.name,
       folders: () =>
         [
@@ -89,19 +86,5 @@ export async function createVolunteerServices(
     volunteerHost: host,
     volunteerKey: key,
     acceptVolunteer,
-    warnOfResults: warnHere,
-  };
-}
-
-function watchConsent({ placement, log }: NodeCore, listener: () => void): () => void {
-  const optsOut = ({ type, payload }: { type: string; payload: JsonObject }) =>
-    type === 'account.updated' &&
-    (payload.preferences as JsonObject | undefined)?.[VOLUNTEER_OPT_OUT_PREFERENCE] === true;
-  const releases = [
-    placement.rules.onChange(listener),
-    log.onApplied(({ entries }) => entries.some(optsOut) && listener()),
-  ];
-  return () => {
-    for (const release of releases) release();
   };
 }

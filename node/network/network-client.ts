@@ -20,13 +20,13 @@ import type { RemoteTallyClient } from '../accounts/courses/reports.js';
 import { DelegatingUserDirectory } from '../accounts/current-directory.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import { accountErrors } from '../accounts/errors.js';
+import type { HomeCallClient } from '../accounts/home-calls.js';
 import type { HomeNodeOpenIdSignInClient } from '../accounts/openid/sign-in.js';
 import type { SignInSite } from '../accounts/vouching/password-rules.js';
 import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { LibraryDatasetCopyRestrictor } from '../data/sharing/copy-restrictions.js';
 import type { OtherNodeSharedItemAccess } from '../data/sharing/owners.js';
 import { alwaysFailingJobReportClient, type HomeNodeJobReportClient } from '../jobs/handover/outbox.js';
-import type { ResultWarning } from '../jobs/volunteers/warnings.js';
 import type { TemporaryNodeShutdown } from './away/absence.js';
 import type { ToolAndDataBundleService } from './bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from './deletion/deletion-policy.js';
@@ -105,12 +105,13 @@ export interface NetworkDataReplicationClient {
 
 /** Network operations on accounts and their home nodes. */
 export interface NetworkAccountsClient {
-  /** Remote calls to an account's home node, on behalf of a user who is connected to this node. */
+  /** Remote calls to an account's home node, for a user of this node. New calls go through `HomeCalls`. */
   readonly accountCalls: HomeNodePasswordResetClient &
     HomeNodeOpenIdSignInClient &
     RemoteAnonymousDataImporter &
     RemoteLandingRequestClient &
-    LibraryDatasetCopyRestrictor & { warnOfResults?(warning: ResultWarning): Promise<void> };
+    LibraryDatasetCopyRestrictor &
+    HomeCallClient;
   /** Reaches the institutions of courses and the homes of their participants. Absent on a standalone node. */
   readonly courseCalls?: RemoteEnrolmentClient & RemoteTallyClient;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
@@ -234,6 +235,7 @@ export interface JoinedNetworkClient extends NetworkClient {
 
 export const standaloneNetworkClient: NetworkClient = {
   accountCalls: {
+    callHome: () => Promise.reject(accountErrors('elsewhere')),
     sendLink: async () => {},
     choose: () => Promise.reject(accountErrors('bad-link')),
     enter: () => Promise.reject(accountErrors('elsewhere')),

@@ -3,6 +3,7 @@
  * node.
  */
 
+import type { z } from 'zod';
 import type { LandingRequestContent } from '../../protocol/account/kinds/landing.js';
 import { type DatasetAccessRolesChange, homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import {
@@ -13,11 +14,18 @@ import {
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
-import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import {
+  callPeer,
+  defineRpcHandler,
+  type RpcHandler,
+  type RpcMethodDefinition,
+  serveCalls,
+} from '../../protocol/wire/rpc.js';
 import type { SignInResult } from '../accounts/accounts.js';
 import type { AnonymousUsers, RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
 import type { HomeNodePasswordResetClient, PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { accountErrors } from '../accounts/errors.js';
+import { defineHomeHandler, type HomeCallClient, type HomeRequestSchema } from '../accounts/home-calls.js';
 import type { HomeNodeOpenIdSignInClient, OpenIdSignIn } from '../accounts/openid/sign-in.js';
 import type { LandingRequestQuery, LandingRequests, RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { DatasetCopyAccessPropagator } from '../data/sharing/copy-restrictions.js';
@@ -27,6 +35,7 @@ import type { WriteReplicationWaiter } from '../network/replication/second-holde
 
 export class AccountRpcEndpoint
   implements
+    HomeCallClient,
     HomeNodePasswordResetClient,
     HomeNodeOpenIdSignInClient,
     RemoteAnonymousDataImporter,
@@ -40,7 +49,6 @@ export class AccountRpcEndpoint
       visitors: Pick<AnonymousUsers, 'takeIn'>;
       landings: Pick<LandingRequests, 'answer'>;
       copies?: Pick<DatasetCopyAccessPropagator, 'inLibrariesOf'>;
-      warnOfResults?: (warning: ResultWarning) => Promise<void>;
       /** Programs written against 0.2.0 may omit it. */
       secondHolder: Pick<WriteReplicationWaiter, 'wrap'>;
       administer?: (
@@ -59,29 +67,26 @@ export class AccountRpcEndpoint
     },
   ) {}
 
-  async serve(): Promise<void> {
+  /** `featureCalls` are the handlers that features have registered, such as those of `HomeCalls`. */
+  async serve(featureCalls: readonly RpcHandler[] = []): Promise<void> {
     const { passwords, entrance, visitors, landings, courier } = this.deps;
     const calls = [
-      defineRpcHandler(homeNodeAccountCalls.sendLink, async ({ account }) => {
-        this.assertHome(account);
+      defineHomeHandler(this.deps, homeNodeAccountCalls.sendLink, async ({ account }) => {
         await passwords.mailTo(account);
         return {};
       }),
-      defineRpcHandler(
+      defineHomeHandler(
+        this.deps,
         homeNodeAccountCalls.choosePassword,
-        async ({ account, link, password, revokesKeys = false }) => {
-          // Never forward the call: two nodes that each consider the other the home would loop.
-          this.assertHome(account);
+        async ({ link, password, revokesKeys = false }) => {
           const signedIn = await passwords.choose(link, password, undefined, revokesKeys);
           return { ...toSignInResponse(signedIn), areKeysRevoked: revokesKeys };
         },
       ),
-      defineRpcHandler(homeNodeAccountCalls.enter, async ({ account, ...credentials }) => {
-        this.assertHome(account);
+      defineHomeHandler(this.deps, homeNodeAccountCalls.enter, async ({ account, ...credentials }) => {
         return toSignInResponse(await entrance.enter(account, credentials));
       }),
-      defineRpcHandler(homeNodeAccountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
-        this.assertHome(account);
+      defineHomeHandler(this.deps, homeNodeAccountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
         await courier.pull(peer, visitor, signal);
         await visitors.takeIn(visitor, account);
         return {};
@@ -94,17 +99,12 @@ export class AccountRpcEndpoint
         if (this.deps.administer === undefined) throw accountErrors('elsewhere');
         return this.deps.administer(peer, account, action);
       }),
-      defineRpcHandler(homeNodeAccountCalls.restrictCopies, async ({ account, changes }) => {
-        this.assertHome(account);
+      defineHomeHandler(this.deps, homeNodeAccountCalls.restrictCopies, async ({ account, changes }) => {
         if (this.deps.copies === undefined) throw accountErrors('elsewhere');
         await this.deps.copies.inLibrariesOf(account, changes);
         return {};
       }),
-      defineRpcHandler(homeNodeAccountCalls.warnOfResults, async (warning) => {
-        if (this.deps.warnOfResults === undefined) throw accountErrors('elsewhere');
-        await this.deps.warnOfResults(warning);
-        return {};
-      }),
+      ...featureCalls,
     ];
     // Respond only once a second holder has the log entries that the call wrote, because the calling node cannot itself
     // wait for their replication.
@@ -113,7 +113,7 @@ export class AccountRpcEndpoint
   }
 
   async sendLink(account: string): Promise<void> {
-    await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.sendLink, { account });
+    await this.callHome(homeNodeAccountCalls.sendLink, { account });
   }
 
   async choose(
@@ -140,7 +140,7 @@ export class AccountRpcEndpoint
   }
 
   async takeVisitor(account: string, visitor: string): Promise<void> {
-    await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.takeVisitor, { account, visitor });
+    await this.callHome(homeNodeAccountCalls.takeVisitor, { account, visitor });
   }
 
   async landing(node: number, request: LandingRequestQuery): Promise<LandingRequestContent | undefined> {
@@ -150,15 +150,19 @@ export class AccountRpcEndpoint
   }
 
   async restrictCopies(account: string, changes: DatasetAccessRolesChange[]): Promise<void> {
-    await callPeer(this.deps.host, await this.home(account), homeNodeAccountCalls.restrictCopies, { account, changes });
+    await this.callHome(homeNodeAccountCalls.restrictCopies, { account, changes });
   }
 
+  /** @deprecated Use `callHome`. */
   async warnOfResults(warning: ResultWarning): Promise<void> {
-    await callPeer(this.deps.host, await this.home(warning.account), homeNodeAccountCalls.warnOfResults, warning);
+    await this.callHome(homeNodeAccountCalls.warnOfResults, warning);
   }
 
-  private assertHome(account: string): void {
-    if (!this.deps.isHome(account)) throw accountErrors('elsewhere');
+  async callHome<Req extends HomeRequestSchema, Res extends z.ZodType>(
+    call: RpcMethodDefinition<Req, Res>,
+    request: z.input<Req>,
+  ): Promise<z.output<Res>> {
+    return callPeer(this.deps.host, await this.home(request.account), call, request);
   }
 
   private async home(account: string): Promise<string> {

@@ -1,7 +1,9 @@
 import { afterEach, expect, it } from 'vitest';
 import { accountErrors } from '../../../../node/accounts/errors.js';
+import { HomeCalls } from '../../../../node/accounts/home-calls.js';
 import { AccountRpcEndpoint } from '../../../../node/peers/account-calls.js';
 import type { LandingRequestContent } from '../../../../protocol/account/kinds/landing.js';
+import { homeNodeAccountCalls } from '../../../../protocol/calls/account.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
@@ -15,7 +17,7 @@ const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
-it('password resets are forwarded to the home node, and a landing request is found on the node that stores it', async () => {
+it('password resets and registered calls run at the home node, and a landing request is found on the node that stores it', async () => {
   const [home, other] = [await hosts.start(), await hosts.start()];
   await other.connect(home.peerId, home.addresses(), AbortSignal.timeout(HANG_MS));
   const actions: string[][] = [];
@@ -44,8 +46,20 @@ it('password resets are forwarded to the home node, and a landing request is fou
       clock: systemClock,
       log: silentLogger,
     });
-  await calls(home).serve();
   const client = calls(other);
+  const warnedAt: string[] = [];
+  const register = (name: string, isHome: () => boolean) => {
+    const homeCalls = new HomeCalls({ isHome, elsewhere: () => client });
+    const warn = homeCalls.serve(homeNodeAccountCalls.warnOfResults, async () => {
+      warnedAt.push(name);
+      return {};
+    });
+    return { homeCalls, warn: () => warn({ account: ANNA, volunteer: 'pc1', jobs: [ANNA] }) };
+  };
+  const [atHome, atOther] = [register('home', () => isHome), register('other', () => false)];
+  await calls(home).serve(atHome.homeCalls.handlers);
+  await atHome.warn();
+  await atOther.warn();
   await client.sendLink(ANNA);
   expect(await client.choose(ANNA, 'good', 'a new one')).toEqual({ home: home.peerId, handOff: 'a.b.c' });
   await expect(client.choose(ANNA, 'used', 'a new one')).rejects.toMatchObject({ code: 'accounts/bad-link' });
@@ -54,6 +68,8 @@ it('password resets are forwarded to the home node, and a landing request is fou
   expect(await client.landing(7, { ...query, claim: undefined })).toBeUndefined();
   expect(await client.landing(8, query)).toBeUndefined();
   isHome = false;
+  await expect(atOther.warn()).rejects.toMatchObject({ code: 'accounts/elsewhere' });
+  expect(warnedAt).toEqual(['home', 'home']);
   await expect(client.choose(ANNA, 'good', 'a new one')).rejects.toMatchObject({ code: 'accounts/elsewhere' });
   expect(actions).toEqual([
     ['mail', ANNA],
