@@ -3,14 +3,17 @@
  * web address, the key of its host for volunteers, and a secret. The sponsor stores only the secret's hash.
  */
 import { z } from 'zod';
-import { defineErrors } from '../runtime/errors.js';
+import { defineErrors, isDomainError } from '../runtime/errors.js';
 import { nodeOrInstitutionNameSchema, timestampMsSchema } from './credential.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
 
 const KIND = 'volunteer-invitation';
 const PREFIX = 'galaxy-volunteer:';
-const LINE_CHARS_MAX = 8192;
+/** Enough for a mail around the invitation. */
+export const INVITATION_TEXT_CHARS_MAX = 64 * 1024;
+const TOKEN_CHARS_MAX = 8192;
+const ATTEMPTS_MAX = 1000;
 
 export const volunteerInvitationErrors = defineErrors('volunteer-invitation', {
   malformed: {
@@ -36,20 +39,50 @@ export function issueVolunteerInvitation(signer: Signer, invitation: Omit<Volunt
 }
 
 /**
- * Parses a pasted invitation, ignoring white space. The sponsor checks its expiry.
+ * Parses the invitation in a text, such as the output of `pool invite` or a mail. The sponsor checks its expiry.
  * @throws `volunteer-invitation/malformed`
  */
-export function parseVolunteerInvitation(line: string): VolunteerInvitation {
-  const malformed = (reason: string, cause?: unknown) => volunteerInvitationErrors('malformed', { reason }, { cause });
-  if (line.length > LINE_CHARS_MAX) throw malformed('it is too long');
-  const text = line.replace(/\s+/g, '').replace(/^["']|["']$/g, '');
-  if (text === '') throw malformed('it is empty');
-  if (!text.startsWith(PREFIX)) throw malformed(`it does not begin with "${PREFIX}"`);
-  try {
-    const { payload, signer } = verifySignedToken(text.slice(PREFIX.length), KIND, volunteerInvitationSchema);
-    if (signer === payload.sponsor) return payload;
-  } catch (cause) {
-    throw malformed('a part of it is missing or changed', cause);
+export function parseVolunteerInvitation(text: string): VolunteerInvitation {
+  const found = findVolunteerInvitation(text);
+  if (found !== undefined) return found;
+  const malformed = (reason: string) => volunteerInvitationErrors('malformed', { reason });
+  if (text.length > INVITATION_TEXT_CHARS_MAX) throw malformed('it is too long');
+  if (text.trim() === '') throw malformed('it is empty');
+  if (!splitIntoPieces(text).join('').includes(PREFIX)) throw malformed(`it does not begin with "${PREFIX}"`);
+  throw malformed('a part of it is missing or changed');
+}
+
+/**
+ * Returns the first intact invitation in a text. A wrapped invitation's last line looks like any word after it, so
+ * pieces are added until the signature is valid.
+ */
+export function findVolunteerInvitation(text: string): VolunteerInvitation | undefined {
+  let tail = '';
+  let token: string | undefined;
+  let attempts = 0;
+  for (const piece of splitIntoPieces(text)) {
+    tail = (tail + piece).slice(-PREFIX.length);
+    if (tail === PREFIX) token = '';
+    else if (token !== undefined && token.length < TOKEN_CHARS_MAX && attempts++ < ATTEMPTS_MAX) {
+      token += piece;
+      const invitation = verifyInvitation(token);
+      if (invitation !== undefined) return invitation;
+    }
   }
-  throw malformed('it was not signed by the node that it names');
+  return undefined;
+}
+
+/** Drops the characters that no invitation has, such as white space, quotes and the `>` of a reply. */
+function splitIntoPieces(text: string): string[] {
+  return text.slice(0, INVITATION_TEXT_CHARS_MAX).match(/[\w-]+|[.:]/g) ?? [];
+}
+
+function verifyInvitation(token: string): VolunteerInvitation | undefined {
+  try {
+    const { payload, signer } = verifySignedToken(token, KIND, volunteerInvitationSchema);
+    return signer === payload.sponsor ? payload : undefined;
+  } catch (error) {
+    if (!isDomainError(error)) throw error;
+    return undefined;
+  }
 }
