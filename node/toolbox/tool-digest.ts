@@ -4,10 +4,12 @@
  * The digest covers the release, the wrapper, and the files that it references directly or indirectly. The whole folder
  * is not hashed, because unrelated tools often share one.
  */
+
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative } from 'node:path';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { identifyTableProgram } from './table-program/launch.js';
 import type { Tool } from './tool.js';
 
 type DigestedTool = Pick<Tool, 'file' | 'source' | 'confine'>;
@@ -20,9 +22,13 @@ const HASHED_BYTES_MAX = 32 * 1024 ** 2;
 const SCRIPT_BYTES_MAX = 1024 ** 2;
 const IGNORED = /(?:^|\/)(?:\.\w[^/]*|test-data|static|__pycache__)(?:\/|$)/;
 
+const PROVIDED_METADATA = /galaxy\.json|provided_metadata/;
+
 interface Digests {
   code: string;
   run: string;
+  volunteer: string;
+  mayProvideMetadata: boolean;
   stamps: [path: string, stamp: string][];
 }
 
@@ -41,13 +47,33 @@ export function computePortableToolCodeDigest(tool: DigestedTool): string {
 }
 
 /**
+ * Like `computeNodeSpecificToolDigest`, but covers the part of this program that the tool runs instead of the release.
+ * The rest of a volunteer's program is compared for each job (jobs/volunteers/compatibility.ts).
+ */
+export function computeVolunteerToolDigest(tool: DigestedTool): string {
+  return getDigests(tool).volunteer;
+}
+
+/** Whether a peer's digest, of a node's or a volunteer's kind, identifies this copy of the tool. */
+export function hasToolDigest(tool: DigestedTool, digest: string): boolean {
+  const { run, volunteer } = getDigests(tool);
+  return digest === run || digest === volunteer;
+}
+
+/** Whether the wrapper or its scripts mention the file in which a tool can set its outputs' datatypes and metadata. */
+export function mayProvideMetadata(tool: DigestedTool): boolean {
+  return getDigests(tool).mayProvideMetadata;
+}
+
+/**
  * Returns a tool's cached digests, recomputing them if a file changed: jobs read scripts at run time, not load time.
  */
 function getDigests(tool: DigestedTool): Digests {
   const known = digests.get(tool);
   if (known?.stamps.every(([path, stamp]) => getFileStamp(tryStat(path)) === stamp)) return known;
   const hash = createHash('sha256').update(`${tool.source}\0`);
-  const runHash = createHash('sha256').update(packageVersion());
+  const texts = [tool.source];
+  let unhashedTimes = '';
   const stamps: [string, string][] = [];
   const hasFiles = tool.confine === undefined && Boolean(tool.source) && isAbsolute(tool.file);
   const paths = new Set(hasFiles ? findWrapperReferences(tool.source, dirname(tool.file)) : []);
@@ -60,15 +86,27 @@ function getDigests(tool: DigestedTool): Digests {
       const bytes = stats.size <= bytesLeft ? ifReadable(() => readFileSync(path)) : undefined;
       bytesLeft -= bytes?.length ?? 0;
       hash.update(`\0${relative(dirname(tool.file), path)}\0${stats.size}\0`).update(bytes ?? '');
-      if (bytes === undefined) runHash.update(`\0${stats.mtimeMs}`);
+      if (bytes === undefined) unhashedTimes += `\0${stats.mtimeMs}`;
       if (bytes && bytes.length <= SCRIPT_BYTES_MAX) {
-        named = (path.endsWith('.xml') ? findWrapperReferences : findReferencedPaths)(bytes.toString(), dirname(path));
+        const text = bytes.toString();
+        texts.push(text);
+        named = (path.endsWith('.xml') ? findWrapperReferences : findReferencedPaths)(text, dirname(path));
       }
     }
     for (const next of named) if (paths.size < FILES_MAX) paths.add(next);
   }
   const code = hash.digest('base64url').slice(0, 22);
-  const found = { code, run: runHash.update(`\0${code}`).digest('base64url').slice(0, 22), stamps };
+  const digestWith = (program: string) =>
+    createHash('sha256').update(`${program}${unhashedTimes}\0${code}`).digest('base64url').slice(0, 22);
+  const isMentioned = (pattern: RegExp) => texts.some((text) => pattern.test(text));
+  const program = isMentioned(/__table_program__/) ? (ifReadable(identifyTableProgram) ?? packageVersion()) : '';
+  const found = {
+    code,
+    run: digestWith(packageVersion()),
+    volunteer: digestWith(program),
+    mayProvideMetadata: isMentioned(PROVIDED_METADATA),
+    stamps,
+  };
   digests.set(tool, found);
   return found;
 }

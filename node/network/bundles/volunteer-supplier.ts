@@ -27,7 +27,7 @@ import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
 import { describeProgramSources } from '../../toolbox/requirements/installed-versions.js';
 import type { ToolDependencyResolver } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
-import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
+import { hasToolDigest } from '../../toolbox/tool-digest.js';
 import { toolOrDataBundleErrors } from './errors.js';
 import { type StoredToolOrDataBundle, ToolAndDataBundleStore } from './held.js';
 import type { NodeToolboxAndDataTables } from './local-tools.js';
@@ -151,7 +151,7 @@ export class VolunteerSupplier implements LifecycleService {
 
   private findTool({ id, version, digest }: SuppliedToolRef): Tool | undefined {
     const tool = this.deps.local.toolbox.tool(id, version);
-    return tool && computeNodeSpecificToolDigest(tool) === digest ? tool : undefined;
+    return tool && hasToolDigest(tool, digest) ? tool : undefined;
   }
 
   private startPreparation(item: SuppliedItemRef): Preparation {

@@ -10,7 +10,7 @@ import type { ToolOrDataBundleInstaller } from '../../network/bundles/installer.
 import type { NodeToolboxAndDataTables } from '../../network/bundles/local-tools.js';
 import type { ToolOrDataBundleManifest } from '../../network/bundles/manifest.js';
 import { bundleCliNameFormatters } from '../../network/bundles/names.js';
-import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
+import { hasToolDigest } from '../../toolbox/tool-digest.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import type { SupplyShelf } from './shelf.js';
 
@@ -36,7 +36,7 @@ export class BundleSupply {
 
   hasTool({ id, version, digest }: ToolName & { digest: string }): boolean {
     const tool = this.deps.local.toolbox.tool(id, version);
-    return tool !== undefined && computeNodeSpecificToolDigest(tool) === digest;
+    return tool !== undefined && hasToolDigest(tool, digest);
   }
 
   /** Returns the id of the bundle from which the toolbox has a tool. */
@@ -60,13 +60,13 @@ export class BundleSupply {
     if (response.state === 'unavailable') throw new Error(`It is not available, because ${response.reason}.`);
     if (item.kind === 'tool') await this.removeTool(item);
     if (response.state === 'ready') await this.installBundle(response.bundle, signal);
-    if (!(await this.has(item, signal))) {
+    if (await this.has(item, signal)) return;
+    if (response.state === 'built-in')
       throw new Error(
-        item.kind === 'tool'
-          ? "The copy differs from the sponsor's. Both machines need the same release, and the tool's scripts and data must be under 32 MiB."
-          : "The copy differs from the sponsor's.",
+        "It is part of galaxy-node, and differs in the sponsor's release. Install that release to run it.",
       );
-    }
+    const hint = " The tool's scripts and data must be under 32 MiB, and it may need the sponsor's release.";
+    throw new Error(`The copy differs from the sponsor's.${item.kind === 'tool' ? hint : ''}`);
   }
 
   private async has(item: SuppliedItemRef, signal: AbortSignal): Promise<boolean> {

@@ -1,0 +1,80 @@
+/**
+ * Decides which jobs a volunteer of another release may run. Has no side effects.
+ *
+ * Digests compare a tool's code (toolbox/tool-digest.ts) and a job's command (work-digest.ts). What a program does while
+ * and after the command runs cannot be compared in advance, so it is declared as features, each written `name/revision`.
+ */
+
+import type { VolunteerReport } from '../../../protocol/calls/volunteer.js';
+import { compareVersions } from '../../../protocol/wire/versions.js';
+import { DATATYPE_TABLE } from '../../formats/datatypes/datatypes-table.js';
+import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
+
+/**
+ * Raise a revision with every change that could give a job another result. Choose the narrowest feature, because older
+ * volunteers lose all jobs that need it. test/unit/structure/volunteer-features.test.ts notices changes of their code.
+ */
+const REVISIONS = {
+  /** The calls between the two. A field that the other side may ignore needs no new revision. */
+  protocol: 1,
+  /** A command's environment, the detection of its failure, and the collection of declared outputs. */
+  run: 1,
+  /** The further environment of tools that are not bundled. */
+  wrappers: 1,
+  /** Discovered datasets and tool-provided metadata. */
+  discovery: 1,
+  sniffing: 1,
+  'datatype-table': digestOfJson(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent])).slice(0, 12),
+  /** The metadata, peek and index of a datatype and its descendants. Add a key such as `metadata:bam` to change one. */
+  'metadata:data': 1,
+};
+
+export const VOLUNTEER_FEATURES: string[] = Object.entries(REVISIONS).map(([name, revision]) => `${name}/${revision}`);
+
+const NEEDED_BY_EVERY_JOB = ['protocol', 'run', 'metadata:data'];
+
+type VolunteerProgram = Pick<VolunteerReport, 'release' | 'features'>;
+
+export interface JobFeatureNeeds {
+  isBundled: boolean;
+  /** Whether the job discovers datasets, or describes its own outputs. */
+  hasDiscovery: boolean;
+  /** The outputs' datatypes with their ancestors, or `any` if the run decides on one. */
+  datatypes: readonly string[] | 'any';
+}
+
+/** Returns why a volunteer gets no jobs at all and what its owner should do, as a clause. */
+export function checkVolunteerRelease(report: VolunteerProgram, sponsorRelease: string): string | undefined {
+  const { release, features } = report;
+  const isUsable = features
+    ? !listDifferences(features).some((name) => NEEDED_BY_EVERY_JOB.includes(name))
+    : release === sponsorRelease;
+  if (isUsable) return undefined;
+  const action = compareVersions(release, sponsorRelease) < 0 ? 'upgrade it to' : 'install';
+  return `it runs release ${release}, and its sponsor runs ${sponsorRelease}; its owner must ${action} the sponsor's release and start it again`;
+}
+
+/** Returns why a volunteer that has passed `checkVolunteerRelease` cannot run a job, as a clause. */
+export function checkJobFeatures(report: VolunteerProgram, job: JobFeatureNeeds): string | undefined {
+  const lacking = listDifferences(report.features ?? VOLUNTEER_FEATURES).find((name) => isNeeded(name, job));
+  return (
+    lacking &&
+    `the job needs the feature "${lacking}", which differs in its release ${report.release}; its owner can install the sponsor's release`
+  );
+}
+
+function isNeeded(feature: string, { isBundled, hasDiscovery, datatypes }: JobFeatureNeeds): boolean {
+  const [name, datatype = ''] = feature.split(':');
+  if (name === 'wrappers') return !isBundled;
+  if (name === 'discovery') return hasDiscovery;
+  if (name === 'sniffing' || name === 'datatype-table') return datatypes === 'any';
+  return name === 'metadata' && (datatypes === 'any' || datatypes.includes(datatype));
+}
+
+/** Lists the names of the features that only one side has, or that the two have in different revisions. */
+function listDifferences(features: readonly string[]): string[] {
+  return [
+    ...VOLUNTEER_FEATURES.filter((one) => !features.includes(one)),
+    ...features.filter((one) => !VOLUNTEER_FEATURES.includes(one)),
+  ].map((one) => one.replace(/\/.*/s, ''));
+}
