@@ -4,9 +4,10 @@
  * docs/design/protocol/volunteer.md.
  */
 
+import type { z } from 'zod';
 import type { BlobServerDeps } from '../../protocol/blobs/serve.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
-import { readWholeFile } from '../../protocol/blobs/whole-files.js';
+import { readWholeFileResuming } from '../../protocol/blobs/whole-files.js';
 import type { LendingRejection } from '../../protocol/calls/lending.js';
 import {
   assignVolunteerJobCall,
@@ -15,6 +16,8 @@ import {
   readVolunteerConsoleCall,
   recallVolunteerJobCall,
   reportVolunteerCall,
+  type VolunteerReport,
+  type VolunteerReportResponse,
   volunteerGaveUpCall,
   volunteerResultCall,
 } from '../../protocol/calls/volunteer.js';
@@ -23,13 +26,22 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
-import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { P2pConnection, P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { p2pHostErrors } from '../../protocol/runtime/p2p/host-errors.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { callPeer, defineRpcHandler, type RpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
+import {
+  callPeer,
+  defineRpcHandler,
+  type RpcHandler,
+  type RpcMethodDefinition,
+  serveCalls,
+  withCallerCheck,
+} from '../../protocol/wire/rpc.js';
 import { sponsorErrors } from '../jobs/volunteers/errors.js';
-import type { VolunteerClient } from '../jobs/volunteers/presence.js';
+import { VOLUNTEER_SILENCE_MS, type VolunteerClient } from '../jobs/volunteers/presence.js';
 import { VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
 import type { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
 import type { VolunteerSupplier } from '../network/bundles/volunteer-supplier.js';
@@ -52,6 +64,12 @@ export interface VolunteerHostDeps {
 export class VolunteerHost implements LifecycleService, VolunteerClient {
   private readonly background: BackgroundTasks;
   private readonly visits = new Map<string, AbortController>();
+  /**
+   * The connection of each volunteer's last accepted report. Calls use no other, because that may be broken, or lead to
+   * a copy of the volunteer's folder.
+   */
+  private readonly accepted = new Map<string, { connection: P2pConnection; knowsOfDrain: boolean }>();
+  private readonly changes = new Listeners();
   private opening: Promise<P2pHost> | undefined;
 
   constructor(private readonly deps: VolunteerHostDeps) {
@@ -77,24 +95,76 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
 
   probe: VolunteerClient['probe'] = async (peer, kind, signal) => {
     this.deps.supplier.allow(peer, kind);
-    return printable(await callPeer(await this.open(), peer, probeVolunteerCall, kind, signal));
+    return printable(await this.call(peer, probeVolunteerCall, kind, signal));
   };
 
   assign: VolunteerClient['assign'] = async (peer, assignment, signal) =>
-    printable(await callPeer(await this.open(), peer, assignVolunteerJobCall, assignment, signal));
+    printable(await this.call(peer, assignVolunteerJobCall, assignment, signal));
 
   recall: VolunteerClient['recall'] = async (peer, run, signal) => {
-    await callPeer(await this.open(), peer, recallVolunteerJobCall, run, signal);
+    await this.call(peer, recallVolunteerJobCall, run, signal);
   };
 
   readConsole: VolunteerClient['readConsole'] = (peer, job, log, { position, length }) =>
     runWithTimeout(this.deps.clock, CONSOLE_MS, undefined, async (limit) => {
       const request = { job, log, position, length: Math.min(length, CONSOLE_BYTES_MAX) };
-      return (await callPeer(await this.open(), peer, readVolunteerConsoleCall, request, limit)).text;
+      return (await this.call(peer, readVolunteerConsoleCall, request, limit)).text;
     });
 
-  async *readFile(peer: string, blob: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    yield* readWholeFile({ host: await this.open(), clock: this.deps.clock }, peer, blob, signal);
+  readFile(peer: string, blob: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const untilConnected = async (limit: AbortSignal) => {
+      while (!this.accepted.get(peer)?.connection.isOpen()) await this.changes.next(limit);
+      return this.requireConnection(peer);
+    };
+    return readWholeFileResuming({ untilConnected, clock: this.deps.clock }, peer, blob, signal);
+  }
+
+  /** Waits until each connected volunteer has learnt of the drain from the response to a report, or is silent. */
+  async untilDrainAnnounced(signal: AbortSignal): Promise<void> {
+    await runWithTimeout(this.deps.clock, VOLUNTEER_SILENCE_MS, signal, async (limit) => {
+      for (const peer of this.accepted.keys())
+        while (this.accepted.get(peer)?.knowsOfDrain === false) await this.changes.next(limit);
+    }).catch(() => {});
+  }
+
+  private async call<Req extends z.ZodType, Res extends z.ZodType>(
+    peer: string,
+    method: RpcMethodDefinition<Req, Res>,
+    request: z.input<Req>,
+    signal: AbortSignal,
+  ): Promise<z.output<Res>> {
+    const { clock } = await this.open();
+    return callPeer(this.requireConnection(peer), peer, method, request, signal, clock);
+  }
+
+  private requireConnection(peer: string): P2pConnection {
+    const connection = this.accepted.get(peer)?.connection;
+    if (connection === undefined) throw p2pHostErrors('not-connected', { peer });
+    return connection;
+  }
+
+  private report(peer: string, report: VolunteerReport, connection: P2pConnection): VolunteerReportResponse {
+    const previous = this.accepted.get(peer)?.connection;
+    // The host announces only the end of a peer's last connection.
+    if (previous?.isOpen() === false) this.disconnected(peer);
+    const response = this.deps.sponsor().report(peer, {
+      ...report,
+      release: withoutControlCharacters(report.release),
+      pause: report.pause && withoutControlCharacters(report.pause),
+    });
+    this.accepted.set(peer, { connection, knowsOfDrain: response.isDraining === true });
+    // Closing moves stalled transfers to the new connection. Copies without `instance` would keep displacing each other.
+    if (previous !== connection && report.instance !== undefined) previous?.close();
+    this.changes.tell();
+    return response;
+  }
+
+  private disconnected(peer: string): void {
+    this.accepted.delete(peer);
+    this.deps.sponsor().disconnected(peer);
+    // The volunteer is probed again after it has reconnected.
+    this.deps.supplier.forget(peer);
+    this.changes.tell();
   }
 
   private async createHost(): Promise<P2pHost> {
@@ -105,7 +175,11 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
       { listen: [], announce: [], gossip: false, dht: false, peersMax: 2 * VOLUNTEERS_MAX },
     );
     host.onPeer(({ peer, connected }) => this.onPeer(host, peer, connected));
+    const onlyConnection: P2pConnection = { openStream: host.openStream.bind(host), isOpen: () => true, close() {} };
     await serveCalls({ host, clock, log }, 'volunteer', [
+      defineRpcHandler(reportVolunteerCall, async (report, { peer, connection = onlyConnection }) =>
+        this.report(peer, report, connection),
+      ),
       ...createHandlers(sponsor),
       ...createSupplyHandlers(sponsor, supplier),
     ]);
@@ -130,9 +204,7 @@ export class VolunteerHost implements LifecycleService, VolunteerClient {
     this.visits.get(peer)?.abort();
     this.visits.delete(peer);
     if (!connected) {
-      sponsor.disconnected(peer);
-      // The volunteer is probed again after it has reconnected.
-      this.deps.supplier.forget(peer);
+      this.disconnected(peer);
       return;
     }
     const visit = new AbortController();
@@ -150,13 +222,6 @@ function createHandlers(sponsor: VolunteerSponsor): RpcHandler[] {
     defineRpcHandler(enrolVolunteerCall, async ({ secret, name }, { peer }) => ({
       name: await sponsor.enrol(peer, secret, name),
     })),
-    defineRpcHandler(reportVolunteerCall, async (report, { peer }) =>
-      sponsor.report(peer, {
-        ...report,
-        release: withoutControlCharacters(report.release),
-        pause: report.pause && withoutControlCharacters(report.pause),
-      }),
-    ),
     defineRpcHandler(volunteerResultCall, async ({ outcome, folders }, { peer }) => ({
       isDone: await sponsor.result(peer, outcome, folders),
     })),

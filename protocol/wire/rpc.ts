@@ -12,7 +12,7 @@ import { type Cancel, type Clock, systemClock } from '../runtime/clock.js';
 import { DomainError, type ErrorData, errorFromCode } from '../runtime/errors.js';
 import { isWithinJsonLimits } from '../runtime/json-bounds.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { P2pByteStream, P2pHost } from '../runtime/p2p/host.js';
+import type { P2pByteStream, P2pConnection, P2pHost } from '../runtime/p2p/host.js';
 import { formatSchemaProblem, validateWithSchema } from '../runtime/text/schema-messages.js';
 import { raceWithAbortSignal, startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -49,6 +49,8 @@ export interface RpcCallContext {
   peer: string;
   /** Aborts when the call's deadline passes or the caller disconnects. */
   signal: AbortSignal;
+  /** The connection that carried the call, if the host tells them apart. */
+  connection?: P2pConnection | undefined;
 }
 
 /** An RPC method with its handler. Create it with `defineRpcHandler`, which checks that their types match. */
@@ -100,7 +102,7 @@ export async function serveCalls(
     if (def.protocol !== protocol) throw new Error(`${def.name} does not belong to protocol ${protocol}`);
   const quota = new PeerRateLimiter({ perMinute: limits.callsPerMinuteMax });
 
-  const respond = async (frame: Uint8Array, peer: string, ended: AbortSignal): Promise<Uint8Array> => {
+  const respond = async (frame: Uint8Array, peer: string, ended: AbortSignal, connection?: P2pConnection) => {
     let method = '?';
     try {
       if (!quota.take(peer, deps.clock.monotonic())) {
@@ -120,7 +122,11 @@ export async function serveCalls(
       const limit = startDeadline(deps.clock, limits.deadlineMs, ended);
       let result: unknown;
       try {
-        result = await raceWithAbortSignal(call.handle(body, { peer, signal: limit.signal }), limit.signal, gone);
+        result = await raceWithAbortSignal(
+          call.handle(body, { peer, signal: limit.signal, connection }),
+          limit.signal,
+          gone,
+        );
       } finally {
         limit.cancel();
         markTaskForEventLoopMonitor(work, 'ends');
@@ -139,7 +145,7 @@ export async function serveCalls(
     }
   };
 
-  await deps.host.handle(LIBP2P_PROTOCOLS[protocol], limits, async (stream, ended) => {
+  await deps.host.handle(LIBP2P_PROTOCOLS[protocol], limits, async (stream, ended, connection) => {
     const reader = new FrameReader(stream);
     while (true) {
       // Wait twice as long as the client, so that it never sends a call on a stream that the server is closing.
@@ -161,7 +167,7 @@ export async function serveCalls(
         cancelIdle();
       }
       if (frame === undefined) return;
-      const reply = await respond(frame, stream.remotePeer, ended);
+      const reply = await respond(frame, stream.remotePeer, ended, connection);
       const cancelWrite = deps.clock.after(limits.deadlineMs, () =>
         stream.abort(new Error('the caller did not read the response')),
       );

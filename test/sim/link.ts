@@ -1,4 +1,5 @@
 /** The connections of the simulated network, direct and relayed. */
+import type { P2pConnection } from '../../protocol/runtime/p2p/host.js';
 import type { SimHost, SimNetwork } from './network.js';
 import { SimStream, type SimStreamFrame } from './stream.js';
 
@@ -121,6 +122,11 @@ export class LinkEnd {
   /** Number of open outbound streams, by protocol. */
   readonly opened = new Map<string, number>();
   readonly held: (() => void)[] = [];
+  readonly connection: P2pConnection = {
+    openStream: (peer, protocol, signal) => this.host.openStream(peer, protocol, signal, this),
+    isOpen: () => !this.isClosed,
+    close: () => this.close('disconnected'),
+  };
   lastArrival = 0;
   isClosed = false;
 

@@ -381,9 +381,8 @@ export class SimHost implements P2pHost {
     for (const listener of [...this.listeners]) listener({ peer, connected });
   }
 
-  async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<SimStream> {
-    const end = this.bestEnd(peer);
-    if (end === undefined) throw p2pHostErrors('not-connected', { peer });
+  async openStream(peer: string, protocol: string, signal: AbortSignal, end = this.bestEnd(peer)): Promise<SimStream> {
+    if (end === undefined || end.isClosed) throw p2pHostErrors('not-connected', { peer });
     signal.throwIfAborted();
     const id = this.network.nextStream();
     let lost = () => {};
@@ -430,13 +429,13 @@ export class SimHost implements P2pHost {
       served.open.set(peer, (served.open.get(peer) ?? 1) - 1);
       ended.abort(STREAM_OVER);
     });
-    void this.serve(stream, served.handler, ended.signal);
+    void this.serve(stream, () => served.handler(stream, ended.signal, end.connection));
     return 'open';
   }
 
-  private async serve(stream: SimStream, handler: InboundP2pStreamHandler, ended: AbortSignal): Promise<void> {
+  private async serve(stream: SimStream, handle: () => Promise<void>): Promise<void> {
     try {
-      await handler(stream, ended);
+      await handle();
       if (stream.closed) return;
       await stream.closeWrite();
       await stream.discardRest();

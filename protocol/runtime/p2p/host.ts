@@ -96,11 +96,22 @@ export interface BulkTransferTlsTransport {
   ): Promise<FastChannelStream>;
 }
 
+/** One connection to a peer. A peer has several if a broken one still looks open, or if two machines share its key. */
+export interface P2pConnection extends Pick<P2pHost, 'openStream'> {
+  isOpen(): boolean;
+  close(): void;
+}
+
 /**
  * Handles an inbound stream. When it resolves, the stream is half-closed and remaining input is discarded; if it
- * throws, the stream is aborted. `ended` aborts when the stream has fully closed.
+ * throws, the stream is aborted. `ended` aborts when the stream has fully closed. `connection` is the same object for
+ * all streams of a connection, and absent in hosts that have only one per peer.
  */
-export type InboundP2pStreamHandler = (stream: P2pByteStream, ended: AbortSignal) => Promise<void>;
+export type InboundP2pStreamHandler = (
+  stream: P2pByteStream,
+  ended: AbortSignal,
+  connection?: P2pConnection,
+) => Promise<void>;
 
 export interface ConcurrentP2pStreamLimits {
   /** Maximum number of inbound streams of this protocol per connection. */

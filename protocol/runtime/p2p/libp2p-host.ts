@@ -23,6 +23,7 @@ import type {
   GossipValidationResult,
   InboundP2pStreamHandler,
   P2pByteStream,
+  P2pConnection,
   P2pHost,
   P2pHostStats,
 } from './host.js';
@@ -94,6 +95,7 @@ class Libp2pHost implements P2pHost {
   readonly peerId: string;
   readonly clock: Clock;
   private readonly open = new Set<MuxedStream>();
+  private readonly wrappedConnections = new WeakMap<Connection, P2pConnection>();
   private readonly handling = new Set<Promise<void>>();
   private readonly dials = new SharedDials((peer, addresses) =>
     runWithTimeout(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)),
@@ -241,7 +243,10 @@ class Libp2pHost implements P2pHost {
   }
 
   async openStream(peer: string, protocol: string, signal: AbortSignal): Promise<P2pByteStream> {
-    const connection = this.connections.best(peer);
+    return this.openStreamOn(this.connections.best(peer), peer, protocol, signal);
+  }
+
+  private async openStreamOn(connection: Connection | undefined, peer: string, protocol: string, signal: AbortSignal) {
     if (connection === undefined) throw p2pHostErrors('not-connected', { peer });
     try {
       const since = this.clock.monotonic();
@@ -264,7 +269,9 @@ class Libp2pHost implements P2pHost {
       (stream, connection) => {
         const ended = new AbortController();
         const wrapped = this.wrap(stream, connection, () => ended.abort(new Error('the stream was closed')));
-        const handled = this.handleOne(wrapped, (given) => handler(given, ended.signal));
+        const handled = this.handleOne(wrapped, (given) =>
+          handler(given, ended.signal, this.wrapConnection(connection)),
+        );
         const run: Promise<void> = handled.finally(() => this.handling.delete(run));
         this.handling.add(run);
       },
@@ -373,6 +380,16 @@ class Libp2pHost implements P2pHost {
   private requireGossip(): NonNullable<Libp2pServices['gossip']> {
     if (this.gossip === undefined) throw new Error('gossip is not enabled on this host');
     return this.gossip;
+  }
+
+  private wrapConnection(connection: Connection): P2pConnection {
+    const wrapped: P2pConnection = this.wrappedConnections.get(connection) ?? {
+      openStream: (...request) => this.openStreamOn(connection, ...request),
+      isOpen: () => isUsable(connection),
+      close: () => connection.abort(new Error('disconnected')),
+    };
+    this.wrappedConnections.set(connection, wrapped);
+    return wrapped;
   }
 
   private wrap(stream: Stream, connection: Connection, onClosed?: () => void): MuxedStream {
