@@ -217,7 +217,7 @@ async function createServices(
     isDeletionPaused: isPaused,
   });
   const { gate } = core;
-  const drain = await openNodeDrainService(core, ledger, site);
+  const drain = await openNodeDrainService(core, ledger, site, domain.volunteerHost);
   return {
     core,
     domain,

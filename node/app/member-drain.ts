@@ -1,6 +1,7 @@
 /** Builds a member node's drain from the services whose work the drain hands over. */
 
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { summarizeLinkedInPlaceFiles } from '../network/drain/linked-files.js';
 import { createDrainProcedure, type DrainProcedure } from '../network/drain/procedure.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
@@ -102,5 +103,12 @@ function listDrainWarnings(
   const older = network.peers.listOlderThan(packageVersion()).find(({ version }) => version !== undefined);
   if (older !== undefined)
     warnings.push(`accounts may move to a node with an older version, such as ${older.name} (${older.version})`);
+  const volunteers = domain.volunteers.list().filter(({ standing }) => standing !== 'revoked');
+  if (volunteers.length > 0) {
+    const running = volunteers.reduce((sum, one) => sum + one.running, 0);
+    warnings.push(
+      `this node has ${pluralise(volunteers.length, 'volunteer')}, running ${pluralise(running, 'job')}. Volunteers do not move with the accounts: they wait for this node to return, and need a new invitation and folder to work for another`,
+    );
+  }
   return warnings;
 }
