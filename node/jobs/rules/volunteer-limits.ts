@@ -8,6 +8,24 @@ import type { Tool } from '../../toolbox/tool.js';
 
 const URL_START = /\b(?:https?|s?ftps?|s3|gs|rsync|drs):\/\/(?!www\.w3\.org\/)/i;
 const COMMENT_LINE = /^[ \t]*#.*$/gm;
+/** How much text on each side of a URL's start shows what the URL is for. */
+const URL_CONTEXT_CHARS = 200;
+/** Limits the time that one command takes. A job with more URLs stays at a node. */
+const CITED_URLS_MAX = 200;
+/** The DOIs of Zenodo, figshare and Dryad are left out, because they name data. */
+const PUBLICATION_URL =
+  /^https?:\/\/(?:www\.|dx\.)?(?:doi\.org\/(?!10\.(?:5281|6084|5061)\/)|(?:arxiv|biorxiv|medrxiv|orcid|creativecommons)\.org\/|pubmed\.ncbi\.|ncbi\.nlm\.nih\.gov\/(?:pubmed|pmc)\/)/i;
+/** What precedes a URL that is meant for a reader. */
+const BEFORE_CITED_URL = [
+  // A comment. After a quote or an operator, its sign was probably a part of an argument.
+  /\s(?:#+|\/\/)\s[^\n'"&|;]*$/,
+  /\n[ \t]*(?:\/\/|[%;*]\s)[^\n]*$/,
+  /<!--[^>]*$|\s\/\*+\s[^*]*$/,
+  // A link or a namespace.
+  /(?:\b(?:href|xmlns(?::\w+)?)=\\?["']?|\]\(|\\(?:url|href)\{)$/,
+  // A sentence, or the value of a key.
+  /(?<![\w./-])(?:cite|citations?|see|homepage|documentation|licen[cs]e)(?:_url)?["']?[\s:=]+["']?[^\n'"&|;]*$/i,
+];
 
 const DOWNLOAD_PROGRAMS = [
   ...['curl', 'wget', 'aria2c', 'axel', 'lftp', 'sftp', 'scp', 'ssh', 'ascp', 'rclone', 'gsutil', 's3cmd', 'iget'],
@@ -54,5 +72,16 @@ function findSignOfNetworkUse(tool: Tool, job: JobRecord, command: string): stri
     (DOWNLOAD_COMMAND.exec(command) ?? DOWNLOAD_CALL.exec(command))?.[0] ??
     tool.requirements.find(({ name }) => DOWNLOAD_PACKAGES.has(name.toLowerCase()))?.name;
   if (program !== undefined) return `the tool uses ${program}`;
-  return URL_START.test(command) ? 'the command has a URL' : undefined;
+  return hasDownloadUrl(command) ? 'the command has a URL' : undefined;
+}
+
+function hasDownloadUrl(command: string): boolean {
+  let count = 0;
+  for (const { index } of command.matchAll(new RegExp(URL_START, 'gi'))) {
+    if (++count > CITED_URLS_MAX) return true;
+    if (PUBLICATION_URL.test(command.slice(index, index + URL_CONTEXT_CHARS))) continue;
+    const before = command.slice(Math.max(0, index - URL_CONTEXT_CHARS), index);
+    if (!BEFORE_CITED_URL.some((pattern) => pattern.test(before))) return true;
+  }
+  return false;
 }
