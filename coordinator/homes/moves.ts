@@ -21,8 +21,8 @@ import type { HomeNodeAssigner } from './homes.js';
 import { canMoveOnward, getOnwardHome } from './interim.js';
 
 /**
- * A decision to move an account. `isUrgent` means that the home lacks a requirement or is an interim home, so the move
- * does not wait for the user to be idle.
+ * A decision to move an account. `isUrgent` means that the home lacks a requirement or is an interim home, or that
+ * volunteers are idle, so the move does not wait for the user to be idle.
  */
 export type AccountMoveDecision = AccountFailbackDecision & { isUrgent: boolean };
 
@@ -84,6 +84,22 @@ export class AccountMoveDecider {
     return onward.go ? onward : failback;
   }
 
+  /**
+   * Returns the move of an account with queued jobs to its preferred node, if that has idle volunteers. Volunteers do
+   * not follow accounts, and a user who waits for jobs may not pause for hours.
+   */
+  async toIdleVolunteers(account: AccountDirectoryEntry): Promise<AccountMoveDecision | undefined> {
+    const { homes, registry, demands, catalogs } = this.deps;
+    const move = homes.homecoming(account, this.urgentWellMs(account));
+    if (!move.go) return undefined;
+    const { cores = 0, running = 0 } = registry.get(move.to)?.load?.volunteers ?? {};
+    if (running >= cores) return undefined;
+    const demand = await demands.of(account.account);
+    if (decideFailbackTiming(demand, { home: account.home, preferred: move.to }, catalogs) === 'after open work')
+      return undefined;
+    return { ...move, reason: `${move.reason}, with idle volunteers`, isUrgent: true };
+  }
+
   private toPreferredNode(account: AccountDirectoryEntry, demand: AccountToolAndReferenceNeeds): AccountMoveDecision {
     const { homes, catalogs } = this.deps;
     const { home } = account;
@@ -110,7 +126,8 @@ export class AccountMoveDecider {
    * @throws `handover/stays`
    */
   async carryOut(account: AccountDirectoryEntry): Promise<{ account: AccountDirectoryEntry; reasons: string[] }> {
-    const move = await this.decide(account);
+    const decided = await this.decide(account);
+    const move = decided.go ? decided : ((await this.toIdleVolunteers(account)) ?? decided);
     if (!move.go) throw drainAndReceiptErrors('stays', { account: account.account, reason: move.reason });
     this.movedAt.set(account.account, this.deps.clock.monotonic());
     return { account: await this.deps.homes.move(account, move.to, move.reason), reasons: [move.reason] };

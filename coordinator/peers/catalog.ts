@@ -51,12 +51,13 @@ export async function serveToolCatalogRpc(deps: ToolCatalogRpcHandlerDeps): Prom
       const [account] = await homedAt(peer, [id]);
       return { moves: account !== undefined && (await moves.requested(account, needs)) };
     }),
-    defineRpcHandler(toolAndReferenceCatalogCalls.moves, async ({ accounts }, { peer }) => {
+    defineRpcHandler(toolAndReferenceCatalogCalls.moves, async ({ accounts, queued }, { peer }) => {
       const now: string[] = [];
       const later: string[] = [];
       for (const account of await homedAt(peer, accounts)) {
-        if (!(await moves.mayBecomeUrgent(account))) continue;
-        const move = await moves.decide(account);
+        const toVolunteers = queued?.includes(account.account) ? await moves.toIdleVolunteers(account) : undefined;
+        if (toVolunteers === undefined && !(await moves.mayBecomeUrgent(account))) continue;
+        const move = toVolunteers ?? (await moves.decide(account));
         const isDue = move.go && move.isUrgent && (await deps.homes.prepareMove(account, move.to));
         (isDue ? now : later).push(account.account);
       }

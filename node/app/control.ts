@@ -81,7 +81,15 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     'workflow-check': (args) =>
       checkWorkflowOnNode({ accounts, toolbox, tables: domain.tables, log: core.log, blobs, folder }, args),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
-    ...createJobCliCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
+    ...createJobCliCommandHandlers({
+      jobs,
+      viewWith: (job) => histories.items.viewWithJob(job),
+      findPreferredNode: async (account) => {
+        // The rest of the explanation must not depend on the coordinator.
+        const choice = await neighbours.now.prefer(account).catch(() => undefined);
+        return choice?.nodes.find(({ id }) => id === choice.preferred && id !== core.key.peerId)?.name;
+      },
+    }),
     ...createPoolCommandHandlers({
       volunteers: domain.volunteers,
       signer: domain.volunteerKey,

@@ -86,16 +86,20 @@ export function createAccountMover(
   { core, domain }: JoinedNodeServicesDeps,
   { fit: { calls, reporter, reports }, homes, homecoming, isAsking, isLeaving }: AccountMoverDeps,
 ): MissingToolAccountMover {
+  const { keeper } = domain.jobs.jobSide;
   const mover = new MissingToolAccountMover({
     coordinator: calls,
     homecoming,
     isAsking,
     mayMove: (account) => !isLeaving() && homes.status(account).at === 'here' && !domain.interactive?.runsFor(account),
+    accountsWithQueuedJobs: () => keeper.accountsWithQueuedJobs(),
     isBlocked: (account) => reporter.needs.get(account)?.isBlocked === true,
     reportAgain: (account) => reporter.reportOtherWork(account),
     clock: core.runtime.clock,
     logger: core.runtime.logger,
   });
   reports.add((accounts) => mover.consider(accounts));
+  // A job whose inputs have arrived is queued without a log entry, and so without a report.
+  keeper.onChange(({ account, state }) => state === 'queued' && mover.consider([account]));
   return mover;
 }

@@ -31,6 +31,8 @@ const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be 
 export function createJobCliCommandHandlers(deps: {
   jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
   viewWith(job: string): Promise<AccountView | undefined>;
+  /** Names the account's preferred node, unless that is this node. Programs written against 0.4.0 omit it. */
+  findPreferredNode: ((account: string) => Promise<string | undefined>) | undefined;
 }) {
   return {
     'job-explain': async (args: Record<string, unknown>): Promise<JobExplanation> => {
@@ -45,6 +47,7 @@ export function createJobCliCommandHandlers(deps: {
       const route = isUploadJob(record) ? null : deps.jobs.routeOf(view, record);
       const lending = deps.jobs.lendingOf(job);
       const place = describeJobPlace(record, local, 'this node')?.text ?? null;
+      const preferred = state === 'queued' && route ? await deps.findPreferredNode?.(view.account) : undefined;
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
         ...Object.entries(attempts).map(
@@ -57,6 +60,11 @@ export function createJobCliCommandHandlers(deps: {
           ? ['An upload runs on the node that received the file; routing rules do not apply.']
           : routeText(route, outcome !== undefined)),
         ...(lending.length > 0 ? ['Offloading to other nodes:', ...lending.map((line) => `  ${line}`)] : []),
+        ...(preferred === undefined
+          ? []
+          : [
+              `The owner's preferred node is ${preferred}, and volunteers do not move with an account. The account returns as soon as that node has idle volunteers and can run its jobs, or when the owner pauses.`,
+            ]),
       ];
       return { job, tool, state, reason, place, attempts, route, lending, text };
     },

@@ -105,8 +105,8 @@ export class ToolCatalogRpcEndpoint implements DrainToolCoverageQueries {
     return (await this.callCoordinator(toolAndReferenceCatalogCalls.requested, { account, needs }, signal)).moves;
   }
 
-  moves(accounts: string[], signal: AbortSignal) {
-    return this.callCoordinator(toolAndReferenceCatalogCalls.moves, { accounts }, signal);
+  moves(accounts: string[], signal: AbortSignal, queued?: string[]) {
+    return this.callCoordinator(toolAndReferenceCatalogCalls.moves, { accounts, queued }, signal);
   }
 
   unique(needs: ToolOrReferenceFingerprint[], signal?: AbortSignal) {

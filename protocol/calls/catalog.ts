@@ -83,11 +83,14 @@ export const toolAndReferenceCatalogCalls = {
     request: z.object({ account: entityId, needs: fingerprints(ACCOUNT_TOOL_AND_DATA_NEEDS_MAX) }),
     response: z.object({ moves: z.boolean() }),
   }),
-  /** Returns the accounts that should move because the caller lacks a requirement: `now`, or possibly `later`. */
+  /**
+   * Returns the accounts that should move because the caller lacks a requirement: `now`, or possibly `later`. `queued`
+   * names those whose jobs wait for a slot, which also move if their preferred node has idle volunteers (since 0.5.0).
+   */
   moves: defineCall({
     protocol,
     name: 'moves',
-    request: z.object({ accounts }),
+    request: z.object({ accounts, queued: accounts.optional() }),
     response: z.object({ now: accounts, later: accounts }),
   }),
   /** Which of `needs` no other serving node has. `unknown` counts the serving nodes that advertise no catalog. */

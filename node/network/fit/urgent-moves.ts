@@ -1,6 +1,7 @@
 /**
- * Hands over accounts for which this node lacks a tool or reference data, without waiting until their users are
- * idle. The coordinator decides whether and where they go (coordinator/homes/moves.ts).
+ * Hands over accounts for which this node lacks a tool or reference data, or whose queued jobs could run on their
+ * preferred node's volunteers, without waiting until their users are idle. The coordinator decides whether and where
+ * they go (coordinator/homes/moves.ts).
  */
 import type { ToolOrDataRequirement } from '../../../protocol/account/needs.js';
 import { TOOL_NEEDS_ACCOUNTS_PER_RPC_MAX } from '../../../protocol/calls/catalog.js';
@@ -16,11 +17,13 @@ export interface MissingToolAccountMoverDeps {
   homecoming: Pick<AccountFailback, 'isHosted' | 'move' | 'moveForWork'>;
   coordinator: {
     isAvailable(): boolean;
-    moves(accounts: string[], signal: AbortSignal): Promise<{ now: string[]; later: string[] }>;
+    moves(accounts: string[], signal: AbortSignal, queued: string[]): Promise<{ now: string[]; later: string[] }>;
     requested(account: string, needs: readonly ToolOrDataRequirement[], signal: AbortSignal): Promise<boolean>;
   };
   /** Whether the account has jobs that are ready to run, and this node can run none of them. */
   isBlocked(account: string): boolean;
+  /** Programs written against 0.4.0 omit it. */
+  accountsWithQueuedJobs: (() => ReadonlySet<string>) | undefined;
   /** Whether the account has a request in progress. */
   isAsking(account: string): boolean;
   /**
@@ -117,8 +120,12 @@ export class MissingToolAccountMover implements LifecycleService {
     const { coordinator, homecoming, isAsking, mayMove } = this.deps;
     const accounts = [...batch.keys()];
     for (const account of accounts) this.queue.delete(account);
-    const response = await coordinator.moves(accounts, signal).catch((error: unknown) => this.logFailure(error));
-    this.consider(response?.later ?? accounts);
+    const allQueued = this.deps.accountsWithQueuedJobs?.();
+    const queued = accounts.filter((account) => allQueued?.has(account) && homecoming.isHosted(account));
+    const response = await coordinator
+      .moves(accounts, signal, queued)
+      .catch((error: unknown) => this.logFailure(error));
+    this.consider([...(response?.later ?? accounts), ...queued]);
     for (const account of response?.later ?? []) this.deps.reportAgain(account);
     for (const account of response?.now ?? []) {
       const deferrals = batch.get(account) ?? 0;

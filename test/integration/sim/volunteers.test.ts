@@ -237,6 +237,36 @@ it("runs on volunteers outlast their sponsor's crash, and end well when it drain
     expect((await finish(during)).every(isRight)).toBe(true);
   }));
 
+it("a busy user's account returns to its restarted sponsor once a volunteer is idle there", () =>
+  runWithSponsor(
+    async ({ scene, world, uppsala, anna, submit, finish }) => {
+      const pc = await scene.volunteer(uppsala);
+      await world.until(pc.stop());
+      for (const node of world.nodes) node.runMs = 100_000;
+      pc.runMs = 1000;
+      await world.until(uppsala.terminate());
+      await world.until(anna.comeBack());
+      const jobs = await submit(6);
+      await scene.restart(uppsala);
+      await world.pass(20_000);
+      const home = scene.homeOf(anna) as NodeMachine;
+      expect(home.name).not.toBe('Uppsala');
+      const explanation = await world.until(home.command('job-explain', { job: jobs[5]?.job }));
+      expect(JSON.stringify(explanation)).toContain('preferred node is Uppsala, and volunteers');
+
+      uppsala.runMs = 5000;
+      await world.until(pc.start());
+      await world.pass(15_000);
+      expect(scene.homeOf(anna)?.name).toBe('Uppsala');
+      await world.until(anna.comeBack());
+      const job = (await finish(jobs)).find(({ volunteer }) => volunteer === 'pc1')?.job;
+      expect(job).toBeDefined();
+      const plan = await world.until(uppsala.command('drain', { dryRun: true }));
+      expect(JSON.stringify(plan)).toContain('this node has 1 volunteer, running 0 jobs');
+    },
+    { Freiburg: SPONSOR, Lyon: SPONSOR },
+  ));
+
 it('a restored sponsor uses its volunteers only after they are reinstated', () =>
   runWithSponsor(async ({ scene, world, uppsala, anna, submit, finish, isRight }) => {
     const pc = await scene.volunteer(uppsala);
