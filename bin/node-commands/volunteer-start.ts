@@ -1,7 +1,8 @@
 /** Starts a volunteer: reads the invitation, asks for the owner's consent, stores the limits and shows the progress. */
-import { createReadStream } from 'node:fs';
+
 import { join } from 'node:path';
-import { createVolunteer, type GalaxyVolunteer } from '../../node/app/volunteer.js';
+import { createVolunteer, type GalaxyVolunteer, type VolunteerSetup } from '../../node/app/volunteer.js';
+import { probeEnforcement } from '../../node/volunteer/enforcement.js';
 import { volunteerMachineErrors } from '../../node/volunteer/errors.js';
 import { findVolunteerFolder, openVolunteerFolder, readVolunteerEnrolment } from '../../node/volunteer/folder.js';
 import { LinuxMachine, lowerOwnPriority } from '../../node/volunteer/machine.js';
@@ -12,16 +13,22 @@ import {
   VOLUNTEER_OPTIONS,
   type VolunteerOptions,
 } from '../../node/volunteer/options.js';
-import { formatVolunteerGiven, formatVolunteerLimits, formatVolunteerStatus } from '../../node/volunteer/status.js';
+import {
+  formatEnforcementGaps,
+  formatVolunteerGiven,
+  formatVolunteerLimits,
+  formatVolunteerStatus,
+} from '../../node/volunteer/status.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { loadConfig, writeToConfig } from '../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { getErrorMessage, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
+import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
-import { parseVolunteerInvitation, type VolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
+import type { VolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
 import { parseSetFlags } from '../cli/options.js';
-import { promptConfirmation, promptHidden } from '../cli/prompt.js';
+import { promptConfirmation } from '../cli/prompt.js';
 import type { RunningServerControls } from '../cli/run.js';
+import { readVolunteerInvitation } from './volunteer-invitation.js';
 
 export interface VolunteerStartFlags {
   data?: string;
@@ -37,6 +44,8 @@ export interface VolunteerStartFlags {
   hours?: string;
   onlyWhenIdle?: boolean;
   onlyOnMains?: boolean;
+  /** In milliseconds. */
+  pauseFor?: number;
 }
 
 const CONFIG_SPEC = {
@@ -44,14 +53,10 @@ const CONFIG_SPEC = {
   prefix: VOLUNTEER_OPTION_ENV_VAR_PREFIX,
   configName: VOLUNTEER_CONFIG_NAME,
 };
-const INVITATION_BYTES_MAX = 16 * 1024;
 const REDRAW_MS = 1000;
 
-/** Does all that may need the owner's input. Returns the function that starts the volunteer. */
-export async function prepareVolunteer(
-  path: string,
-  flags: VolunteerStartFlags,
-): Promise<() => Promise<RunningServerControls>> {
+/** Reads the invitation, asks for consent, and stores the limits. */
+export async function prepareVolunteerSetup(path: string, flags: VolunteerStartFlags): Promise<VolunteerSetup> {
   const existing = findVolunteerFolder(path);
   const pid = existing && DataFolder.running(existing.path)?.pid;
   if (pid !== undefined) throw volunteerMachineErrors('in-use', { folder: path, pid });
@@ -60,16 +65,29 @@ export async function prepareVolunteer(
   const sources = { file, mayLackFile: true, environment: process.env, environmentPrefix: CONFIG_SPEC.prefix };
   const options = loadConfig(VOLUNTEER_OPTIONS, { ...sources, flags: changes });
   const isEnrolled = existing !== undefined && readVolunteerEnrolment(existing) !== undefined;
-  const invitation = isEnrolled && flags.invitationFile === undefined ? undefined : await readInvitation(flags);
+  const invitation =
+    isEnrolled && flags.invitationFile === undefined ? undefined : await readVolunteerInvitation(flags.invitationFile);
   if (invitation !== undefined && !isEnrolled && !flags.yes) await askForConsent(invitation, options, path);
   const folder = await openVolunteerFolder(path, systemClock.now(), systemRandom);
   for (const [name, value] of Object.entries(changes)) writeToConfig(VOLUNTEER_OPTIONS, file, name, value);
+  return { options, folder, invitation };
+}
 
+/** Does all that may need the owner's input. Returns the function that starts the volunteer. */
+export async function prepareVolunteer(
+  path: string,
+  flags: VolunteerStartFlags,
+): Promise<() => Promise<RunningServerControls>> {
+  const { options, folder, invitation } = await prepareVolunteerSetup(path, flags);
   return async () => {
+    // A closed terminal or pipe, or a log file on a full disk, must not end the program while it has users' files.
+    for (const stream of [process.stdout, process.stderr]) stream.removeAllListeners('error').on('error', () => {});
     if (options.onlyWhenIdle) await lowerOwnPriority();
     const volunteer = await createVolunteer({ options, folder, invitation });
     await volunteer.start();
-    const done = volunteer.done.finally(flags.json ? printReadyLine(volunteer) : showProgress(volunteer));
+    const done = volunteer.done.finally(
+      flags.json ? printReadyLine(volunteer) : showProgress(volunteer, invitation !== undefined),
+    );
     const after = (act: () => unknown) => async () => {
       await act();
       await done;
@@ -83,28 +101,12 @@ function getChangedOptions(flags: VolunteerStartFlags): Record<string, unknown> 
   const { name, cores, memory, disk: diskBytes, onlyWhenIdle, onlyOnMains } = flags;
   const memoryMb = memory && Math.round(memory / 2 ** 20);
   const hours = flags.hours === 'always' ? null : flags.hours;
-  const named = Object.entries({ name, cores, memoryMb, diskBytes, hours, onlyWhenIdle, onlyOnMains });
+  const pauseMinutes = flags.pauseFor && flags.pauseFor / 60_000;
+  const named = Object.entries({ name, cores, memoryMb, diskBytes, hours, onlyWhenIdle, onlyOnMains, pauseMinutes });
   return {
     ...parseSetFlags(CONFIG_SPEC, flags),
     ...Object.fromEntries(named.filter(([, value]) => value !== undefined)),
   };
-}
-
-async function readInvitation({ invitationFile }: VolunteerStartFlags): Promise<VolunteerInvitation> {
-  if (invitationFile === undefined && process.stdin.isTTY)
-    return parseVolunteerInvitation(await promptHidden('Paste the invitation (it is not shown): ').catch(() => ''));
-  let text = '';
-  try {
-    for await (const chunk of invitationFile === undefined ? process.stdin : createReadStream(invitationFile)) {
-      text += String(chunk);
-      // A script may keep standard input open after the line.
-      if (text.length > INVITATION_BYTES_MAX || (invitationFile === undefined && /\S\s*\n/.test(text))) break;
-    }
-  } catch (cause) {
-    const source = invitationFile ?? 'standard input';
-    throw volunteerMachineErrors('invitation-unreadable', { source, reason: getErrorMessage(cause) }, { cause });
-  }
-  return parseVolunteerInvitation(text);
 }
 
 async function askForConsent(invitation: VolunteerInvitation, options: VolunteerOptions, folder: string) {
@@ -114,6 +116,7 @@ async function askForConsent(invitation: VolunteerInvitation, options: Volunteer
     '  - run jobs here, in a sandbox that has no network and cannot see your files;',
     `  - install tools, programs and reference data in ${folder}.`,
     `Your limits: ${formatVolunteerLimits({ ...options, ...capacity })}. See --help to change them.`,
+    ...formatEnforcementGaps(await probeEnforcement(options, { ...capacity, folder }, systemRandom)),
   ];
   process.stderr.write(`${lines.map(sanitiseForDisplay).join('\n')}\n`);
   await promptConfirmation('Do you agree?', new AbortController().signal);
@@ -128,10 +131,11 @@ function printReadyLine(volunteer: GalaxyVolunteer): () => void {
 }
 
 /** Prints a line for each notice. A terminal also shows the current status below them. Returns the function that ends it. */
-function showProgress(volunteer: GalaxyVolunteer): () => void {
+function showProgress(volunteer: GalaxyVolunteer, isEnrolling: boolean): () => void {
   const { stdout } = process;
   let drawn = 0;
-  const print = (lines: string[], hasStatus = stdout.isTTY) => {
+  let hasBegun = false;
+  const print = (lines: string[], hasStatus = stdout.isTTY && hasBegun) => {
     const status = hasStatus ? ['', ...formatVolunteerStatus(volunteer.describe(), systemClock.now())] : [];
     // A line that wraps, or that scrolls out of the window, could not be erased.
     const fitted = status.slice(0, (stdout.rows || 24) - 1).map((line) => line.slice(0, (stdout.columns || 80) - 1));
@@ -139,15 +143,21 @@ function showProgress(volunteer: GalaxyVolunteer): () => void {
     stdout.write(erase + [...lines, ...fitted].map((line) => `${line}\n`).join(''));
     drawn = fitted.length;
   };
-  const { institution, limits } = volunteer.describe();
-  print(
-    [`Volunteering for ${institution} with ${formatVolunteerLimits(limits)}. Ctrl+C stops.`].map(sanitiseForDisplay),
-  );
+  const begin = () => {
+    hasBegun = true;
+    const { institution, limits } = volunteer.describe();
+    const line = `Volunteering for ${institution} with ${formatVolunteerLimits(limits)}. Ctrl+C stops.`;
+    print([sanitiseForDisplay(line), ...(stdout.isTTY ? [] : formatEnforcementGaps(limits))]);
+  };
+  // The sponsor may still reject an invitation.
+  if (isEnrolling) void volunteer.connected.then(begin);
+  else begin();
   const release = volunteer.onNotice((text) => print([`${new Date().toTimeString().slice(0, 8)} ${text}`]));
   const cancel = stdout.isTTY ? systemClock.every(REDRAW_MS, () => print([])) : undefined;
   return () => {
     release();
     cancel?.();
-    print([`Stopped. This machine has given ${formatVolunteerGiven(volunteer.describe().given)}.`], false);
+    if (hasBegun)
+      print([`Stopped. This machine has given ${formatVolunteerGiven(volunteer.describe().given)}.`], false);
   };
 }

@@ -9,7 +9,7 @@ import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
+import { collectRepeatedFlag, parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { printResult } from '../cli/options.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
 import type { VolunteerStartFlags } from './volunteer-start.js';
@@ -31,6 +31,11 @@ export function addVolunteerCommands(program: Command): void {
     .option('--no-only-when-idle', 'work also while it is in use (the default)')
     .option('--only-on-mains', 'work only on mains power (the default)')
     .option('--no-only-on-mains', 'work also on battery power')
+    .option(
+      '--pause-for <time>',
+      'while no job may run, pause running jobs for up to this time, such as 16h, instead of returning them (default: 0)',
+      (text) => (text === '0' ? 0 : parseDurationFlag(text)),
+    )
     .option('--set <name=value>', 'set any option of a volunteer; may be repeated', collectRepeatedFlag, [])
     .allowExcessArguments()
     .addHelpText(
@@ -71,10 +76,10 @@ Example:
       });
   const NOW = 'return running jobs to the sponsor at once';
   addControl('status', 'Show what the volunteer is doing and has given.');
-  addControl('pause', 'Take no jobs until `resume`. Jobs that still run after 30 seconds are returned.').option(
-    '--now',
-    NOW,
-  );
+  addControl(
+    'pause',
+    'Take no jobs until `resume`. Running jobs are returned after 30 seconds, or paused (--pause-for).',
+  ).option('--now', NOW);
   addControl('resume', 'Take jobs again after `pause`.');
   addControl('stop', 'Finish the running jobs, then stop the volunteer.', () => ['Stopped.']).option('--now', NOW);
 }

@@ -2,30 +2,35 @@
  * The composition root of a volunteer: a node's core, tools, job manager and lender, without a web server, users or
  * membership. The services of node/volunteer/ connect them to the sponsor.
  */
-import { hostname } from 'node:os';
+
 import { resolve } from 'node:path';
-import { volunteerNameSchema } from '../../protocol/calls/volunteer.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
 import { type ControlCommandHandler, ControlSocketServer } from '../../protocol/runtime/control.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { createLogger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
-import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { VolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
 import { JobSlotLender } from '../jobs/lending/lender.js';
 import type { JobManager } from '../jobs/manager.js';
 import { JOB_DB_NAMESPACES } from '../jobs/namespaces.js';
 import { killJobProcessesUnderFolder } from '../jobs/run-folder/process-sweep.js';
 import { listJobRunFolders, listPersistedJobRunStates, removeJobRunFolders } from '../jobs/run-folder/run-state.js';
+import { createCommandExecutor } from '../jobs/runners/local.js';
 import { removeRunCgroups } from '../jobs/runners/resource-limits.js';
+import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../toolbox/tool-folders.js';
 import { VolunteerFileCache } from '../volunteer/cache.js';
+import { probeEnforcement } from '../volunteer/enforcement.js';
 import { volunteerMachineErrors } from '../volunteer/errors.js';
-import { readVolunteerEnrolment, type VolunteerEnrolment, writeVolunteerEnrolment } from '../volunteer/folder.js';
+import { chooseEnrolment, type VolunteerEnrolment, writeVolunteerEnrolment } from '../volunteer/folder.js';
+import { VolunteerHandlerPool } from '../volunteer/handlers.js';
 import { SponsorLink } from '../volunteer/link.js';
 import { LinuxMachine, type VolunteerMachine } from '../volunteer/machine.js';
+import { OwnerNotices } from '../volunteer/notices.js';
 import { getVolunteerCapacity, toNodeOptions, type VolunteerOptions } from '../volunteer/options.js';
+import { createRunProcessFinder, type RunProcessFinder } from '../volunteer/processes.js';
 import { AssignedResourceRules } from '../volunteer/resources.js';
 import { VolunteerRuns } from '../volunteer/runs.js';
 import { VolunteerSandbox } from '../volunteer/sandbox.js';
@@ -46,6 +51,8 @@ export interface VolunteerSetup {
 
 export interface VolunteerSystemInterfaces extends NodeSystemInterfaces {
   machine?: VolunteerMachine;
+  /** Finds the processes of the runs of `createExecutor`. */
+  findProcesses?: RunProcessFinder;
   /** Replaces the control socket. */
   createControl?: (core: NodeCore, commands: Record<string, ControlCommandHandler>) => LifecycleService;
 }
@@ -76,31 +83,25 @@ export async function createVolunteer(
 ): Promise<GalaxyVolunteer> {
   const { options, folder } = setup;
   if (!folder.info.isVolunteer) throw volunteerMachineErrors('other-folder', { folder: folder.path, found: 'node' });
-  const enrolment = chooseEnrolment(setup);
+  const enrolment = chooseEnrolment(folder, setup.invitation, options.name);
   const nodeOptions = toNodeOptions(options, folder.path);
-  const runtime = system ?? systemRuntime(nodeOptions);
+  const { logLevel: level } = options;
+  const notices = new OwnerNotices(
+    { clock: system?.clock ?? systemClock, write: (line) => process.stderr.write(`${line}\n`) },
+    { folder: folder.path, isVerbose: level === 'info' || level === 'debug' },
+  );
+  const output = { write: (line: string) => notices.showLogLine(line) };
+  const runtime = system ?? {
+    ...systemRuntime(nodeOptions),
+    logger: createLogger({ level, name: 'galaxy-node', output }),
+  };
   const core = await openNodeCore(nodeOptions, folder, runtime);
   try {
-    return await assemble(core, setup, enrolment, runtime);
+    return await assemble(core, setup, enrolment, runtime, notices);
   } catch (error) {
     await core.lifecycle.stop();
     throw error;
   }
-}
-
-/** Returns the stored enrolment, or the one that the invitation offers. */
-function chooseEnrolment({ options, folder, invitation }: VolunteerSetup): VolunteerEnrolment {
-  const stored = readVolunteerEnrolment(folder);
-  const facts = { folder: folder.path, institution: stored?.institution };
-  if (stored?.isRevoked) throw volunteerMachineErrors('revoked', facts);
-  if (invitation === undefined) {
-    if (stored === undefined) throw volunteerMachineErrors('not-enrolled', facts);
-    return stored;
-  }
-  const { institution, url, sponsor } = invitation;
-  if (stored !== undefined && stored.sponsor !== sponsor) throw volunteerMachineErrors('other-sponsor', facts);
-  const name = options.name ?? volunteerNameSchema.safeParse(hostname().split('.')[0]).data ?? 'volunteer';
-  return { name, ...stored, institution, url, sponsor };
 }
 
 async function assemble(
@@ -108,18 +109,24 @@ async function assemble(
   { options, folder, invitation }: VolunteerSetup,
   enrolment: VolunteerEnrolment,
   system: VolunteerSystemInterfaces,
+  notices: OwnerNotices,
 ): Promise<GalaxyVolunteer> {
   const { lifecycle, key, store, blobs } = core;
   const { clock, random, logger: log } = core.runtime;
   const { sponsor } = enrolment;
   const { machine = new LinuxMachine({ clock }) } = system;
   const capacity = getVolunteerCapacity(options, machine.size);
-  const notices = new Listeners<string>();
-  const notify = (text: string) => notices.tell(sanitiseForDisplay(text));
+  const notify = (text: string) => notices.show(text);
   const toolFolders = options['tools.folders'].map((path) => resolve(path));
   const sandbox = new VolunteerSandbox({ folder: folder.path, toolFolders, readable: options['jobs.readable'] });
   // Another executor than the pool of handlers starts no processes.
-  if (system.createExecutor === undefined) lifecycle.add('sandbox', sandbox);
+  const hasProcesses = system.createExecutor === undefined;
+  if (hasProcesses) lifecycle.add('sandbox', sandbox);
+  const { cores, gaps } = hasProcesses
+    ? await probeEnforcement(options, { ...capacity, folder: folder.path }, random)
+    : { cores: undefined, gaps: [] };
+  const exec = createCommandExecutor({ PATH: getJobSearchPath() });
+  const findProcesses = hasProcesses ? createRunProcessFinder(exec, cores) : system.findProcesses;
 
   const host = await core.runtime.createHost(
     { key, gate: { admits: (peer) => peer === sponsor }, log, clock },
@@ -151,7 +158,7 @@ async function assemble(
   );
   const folders = [folder.path, packageRoot(), ...toolFolders].filter((path) => path.length >= 4);
   const runs: VolunteerRuns = new VolunteerRuns(
-    { jobs: () => jobs, lender: () => lender, cache: () => cache, link, blobs, supplier, clock, notify },
+    { jobs: () => jobs, lender: () => lender, cache: () => cache, link, blobs, supplier, findProcesses, clock, notify },
     { sponsor, capacity, folders: folders.slice(0, RESULT_FOLDERS_MAX) },
   );
   const cache = lifecycle.add(
@@ -164,7 +171,11 @@ async function assemble(
   // The sponsor gives the jobs of an absent volunteer to others, so no run is worth recovering.
   const dropRuns = () => removeAllRuns(core).then(() => runs.clear());
   lifecycle.add('leftover runs', { start: dropRuns, stop: dropRuns });
-  const jobs = await createJobManager(core, tools, undefined, undefined, {
+  const events = { onLogLine: notices.showLogLine.bind(notices), onShortage: runs.recordShortage.bind(runs) };
+  const createExecutor: NodeCore['runtime']['createExecutor'] =
+    system.createExecutor ?? ((deps, pool) => new VolunteerHandlerPool({ ...deps, ...events }, { ...pool, cores }));
+  const jobCore = { ...core, runtime: { ...core.runtime, createExecutor } };
+  const jobs = await createJobManager(jobCore, tools, undefined, undefined, {
     // Without a lease, the job manager treats every account as another node's.
     leases: { current: () => undefined },
     home: runs,
@@ -187,7 +198,7 @@ async function assemble(
   const storedBytes = () => blobs.usage().bytes;
   const service = new VolunteerService(
     { link, runs, cache, jobs, supplier, machine, storedBytes, save, notify, clock, random, log },
-    { folder: folder.path, owner: options, capacity, enrolment, secret: invitation?.secret },
+    { folder: folder.path, owner: options, capacity, enrolment, secret: invitation?.secret, gaps },
   );
   const commands = createControlCommands(service);
   lifecycle.add(
@@ -208,7 +219,7 @@ async function assemble(
     finish: () => service.finish(),
     setPaused: (...change) => service.setPaused(...change),
     describe: () => service.describe(),
-    onNotice: (listener) => notices.add(listener),
+    onNotice: (listener) => notices.subscribe(listener),
     connected: service.contact.ended,
     done,
     parts: { blobs, store, key, jobs, tools },

@@ -259,6 +259,8 @@ export interface JobRunSpec {
   };
   /** How memory, core and process limits are enforced. If omitted, they are not enforced. */
   bounds?: ResourceLimitBackend;
+  /** Whether a volunteer measures the run's memory and may pause it. Such a run ends when its handler does. */
+  isOnVolunteer?: boolean | undefined;
   /** Details that the node needs for the job's outcome. Saved with the run so that they survive a node restart. */
   facts?: {
     commandLine: string;

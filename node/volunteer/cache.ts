@@ -113,6 +113,11 @@ export class VolunteerFileCache implements LifecycleService {
     return this.spareBytes + this.deps.installed.usedBytes();
   }
 
+  /** Whether the disk has no space beyond what stays free for the rest of the machine. */
+  get isDiskFull(): boolean {
+    return this.deps.blobs.room() <= 0;
+  }
+
   /** Whether files must be dropped to make space for the inputs of the runs. */
   get isOverfull(): boolean {
     return this.deps.blobs.usage().bytes > this.bytesMax;
@@ -168,6 +173,7 @@ export class VolunteerFileCache implements LifecycleService {
   }
 
   private get bytesMax(): number {
+    if (this.isDiskFull) return 0;
     const awaited = [...this.deps.needs.files()].filter(([blob]) => !this.deps.blobs.has(blob));
     return this.capacityBytes - sum(awaited.map(([, size]) => size));
   }

@@ -24,3 +24,25 @@ export function findUnmetCondition(
   if (onlyOnMains && isOnBattery) return 'it is on battery power';
   return onlyWhenIdle && now - usedAt < VOLUNTEER_IDLE_AFTER_MS ? 'its owner is using it' : undefined;
 }
+
+/** How long running jobs may continue after a pause has begun or a condition has ended, unless they are paused. */
+export const VOLUNTEER_PAUSE_GRACE_MS = 30_000;
+
+/** A time in which the owner allows no jobs. */
+export interface Interruption {
+  /** Monotonic time. */
+  since: number;
+  /** Whether the owner wants the jobs returned at once. */
+  isUrgent: boolean;
+}
+
+/** Decides what happens to running jobs. `pauseMs` is how long they may stay paused. */
+export function decideRunHandling(
+  interruption: Interruption | undefined,
+  pauseMs: number,
+  now: number,
+): 'run' | 'pause' | 'return' {
+  if (interruption === undefined) return 'run';
+  if (interruption.isUrgent || now - interruption.since >= (pauseMs || VOLUNTEER_PAUSE_GRACE_MS)) return 'return';
+  return pauseMs > 0 ? 'pause' : 'run';
+}

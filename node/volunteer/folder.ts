@@ -1,7 +1,10 @@
 /** A volunteer's data folder, and the file in it that records the enrolment. The invitation's secret is never stored. */
+
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
+import { volunteerNameSchema } from '../../protocol/calls/volunteer.js';
 import {
   assertNoUnexpectedFiles,
   DataFolder,
@@ -13,6 +16,7 @@ import { getErrorMessage, isDomainError } from '../../protocol/runtime/errors.js
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { loadOrCreateNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
+import type { VolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
 import { volunteerMachineErrors } from './errors.js';
 import { VOLUNTEER_CONFIG_NAME } from './options.js';
 
@@ -80,4 +84,23 @@ export function readVolunteerEnrolment(folder: DataFolder): VolunteerEnrolment |
 
 export function writeVolunteerEnrolment(folder: DataFolder, enrolment: VolunteerEnrolment): void {
   writeDurably(folder.path, ENROLMENT_FILE, `${JSON.stringify(enrolmentSchema.parse(enrolment), null, 2)}\n`);
+}
+
+/** Returns the stored enrolment, or the one that the invitation offers. */
+export function chooseEnrolment(
+  folder: DataFolder,
+  invitation: VolunteerInvitation | undefined,
+  chosenName: string | null,
+): VolunteerEnrolment {
+  const stored = readVolunteerEnrolment(folder);
+  const facts = { folder: folder.path, institution: stored?.institution };
+  if (stored?.isRevoked) throw volunteerMachineErrors('revoked', facts);
+  if (invitation === undefined) {
+    if (stored === undefined) throw volunteerMachineErrors('not-enrolled', facts);
+    return stored;
+  }
+  const { institution, url, sponsor } = invitation;
+  if (stored !== undefined && stored.sponsor !== sponsor) throw volunteerMachineErrors('other-sponsor', facts);
+  const name = chosenName ?? volunteerNameSchema.safeParse(hostname().split('.')[0]).data ?? 'volunteer';
+  return { name, ...stored, institution, url, sponsor };
 }

@@ -55,6 +55,14 @@ export const VOLUNTEER_OPTIONS = {
   ),
   onlyWhenIdle: defineOption(z.boolean(), false, 'Whether jobs run only while nobody uses this machine.'),
   onlyOnMains: defineOption(z.boolean(), true, 'Whether jobs run only while this machine is not on its battery.'),
+  pauseMinutes: defineOption(
+    z
+      .number()
+      .min(0)
+      .max(7 * 24 * 60),
+    0,
+    'How long running jobs stay paused, in memory, while no job may run. 0: they are returned after 30 seconds.',
+  ),
   'tools.condaChannels': defineOption(
     NODE_OPTIONS['tools.condaChannels'].schema.nullable(),
     null,

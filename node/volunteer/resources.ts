@@ -39,6 +39,30 @@ export function checkFreeResources(
   return exceeds('memoryMb') ? { of: 'busy', reason: 'it has too little free memory' } : undefined;
 }
 
+export type ScarceResource = 'memory' | 'disk space';
+
+export interface RunMemory {
+  usedMb: number;
+  reservedMb: number;
+  limitMb: number;
+}
+
+/**
+ * Selects the runs to return, given oldest first: those above their own limit, and then, until the rest fits, those
+ * above their reservation. Of these the youngest goes first, because it loses the least work.
+ */
+export function selectRunsOverMemory<T extends { memory: RunMemory }>(runs: readonly T[], memoryMbMax: number): T[] {
+  const selected = runs.filter(({ memory }) => memory.usedMb > memory.limitMb);
+  const others = runs.filter(({ memory }) => memory.usedMb <= memory.limitMb);
+  let usedMb = others.reduce((sum, { memory }) => sum + memory.usedMb, 0);
+  for (const run of others.reverse()) {
+    if (usedMb <= memoryMbMax || run.memory.usedMb <= run.memory.reservedMb) continue;
+    selected.push(run);
+    usedMb -= run.memory.usedMb;
+  }
+  return selected;
+}
+
 /** A volunteer's only routing rule: each job runs here, with the resources of its assignment. */
 export class AssignedResourceRules extends JobRoutingRules {
   override readonly isEmpty = false;

@@ -3,6 +3,7 @@
  * the owner's limits and the delivery to the sponsor. A run is known from its assignment until its outcome is
  * acknowledged, it is returned, or the sponsor recalls it.
  */
+
 import type { JobOutcome } from '../../protocol/account/entries.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { LendingRejection } from '../../protocol/calls/lending.js';
@@ -10,6 +11,7 @@ import {
   type VolunteerAssignment,
   type VolunteerJobKind,
   type VolunteerRunRef,
+  type VolunteerShortage,
   volunteerGaveUpCall,
   volunteerResultCall,
 } from '../../protocol/calls/volunteer.js';
@@ -27,15 +29,20 @@ import type { JobManager } from '../jobs/manager.js';
 import { readDiscoveredOutputList } from '../jobs/outputs/discovered-list.js';
 import type { TrackedJob } from '../jobs/queue/tracked.js';
 import { listLentJobInputFiles, sumFileSizes } from '../jobs/rules/loan.js';
+import { checkWorkDigest } from '../jobs/volunteers/work-digest.js';
 import type { RunFileNeeds, VolunteerFileCache } from './cache.js';
 import type { SponsorLink } from './link.js';
 import type { VolunteerCapacity } from './options.js';
+import type { RunProcesses, RunProcessFinder } from './processes.js';
 import {
   checkFreeResources,
   checkOwnerLimits,
   type GrantedResources,
   grantResources,
+  type RunMemory,
   type RunResources,
+  type ScarceResource,
+  selectRunsOverMemory,
 } from './resources.js';
 import type { VolunteerSupply } from './supply/supply.js';
 
@@ -47,6 +54,8 @@ export interface VolunteerRunsDeps {
   link: Pick<SponsorLink, 'call' | 'untilConnected' | 'fetchInput'>;
   blobs: Pick<BlobStore, 'read' | 'size'>;
   supplier: Pick<VolunteerSupply, 'check'>;
+  /** Undefined for an executor that starts no processes. */
+  findProcesses: RunProcessFinder | undefined;
   clock: Clock;
   /** Shows a sentence to the owner. */
   notify(text: string): void;
@@ -62,7 +71,7 @@ export interface VolunteerRunsOptions {
 export interface VolunteerRunSummary extends VolunteerRunRef {
   tool: string;
   cores: number;
-  state: 'fetching inputs' | 'running' | 'sending outputs';
+  state: 'fetching inputs' | 'running' | 'paused' | 'sending outputs';
   /** Unix milliseconds. */
   acceptedAt: number;
 }
@@ -71,8 +80,8 @@ interface Run extends VolunteerRunRef {
   account: string;
   tool: string;
   kind: VolunteerJobKind;
-  resources: GrantedResources;
-  limits: GrantedResources & RunResources;
+  resources: GrantedResources & RunResources;
+  memory: RunMemory;
   inputs: { blob: string; size: number }[];
   acceptedAt: number;
   isAccepting: boolean;
@@ -80,6 +89,8 @@ interface Run extends VolunteerRunRef {
   outputs?: Set<string>;
   /** Why the volunteer is returning the job. */
   returned?: string;
+  lacks?: ScarceResource;
+  isPaused?: boolean;
 }
 
 /** The sponsor answers `result` slowly, so these calls must leave streams for the reports. */
@@ -89,6 +100,8 @@ const NOTICES_MAX = 1000;
 export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
   /** Emits when a run has ended. */
   readonly ends = new Listeners();
+  /** Emits when a run has been accepted. */
+  readonly starts = new Listeners();
   private readonly runs = new Map<string, Run>();
   private readonly resultCalls = new Semaphore(RESULT_CALLS_MAX);
   private readonly shownNotices = new Set<string>();
@@ -122,13 +135,17 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     const resources = grantResources(assignment.resources, capacity);
     const kind = { tool, toolVersion, toolDigest, toolCode, references };
     const inputs = listLentJobInputFiles(records);
-    const occupying = others.filter((run) => this.isOccupying(run)).map((run) => run.resources);
+    const occupying = others
+      .filter((run) => this.isOccupying(run))
+      .map(({ resources: { cores }, memory }) => ({ cores, memoryMb: Math.max(memory.reservedMb, memory.usedMb) }));
     const rejection =
       checkOwnerLimits(assignment.resources, capacity) ??
       checkFreeResources(resources, occupying, capacity) ??
       this.deps.supplier.check(kind) ??
       this.checkSpace(inputs);
     if (rejection !== undefined) return rejection;
+    const limitMb = assignment.resources.memoryMb ?? capacity.memoryMb;
+    const { announcedMemoryMb = resources.memoryMb } = assignment;
     const acceptedAt = this.deps.clock.now();
     const run: Run = {
       job,
@@ -136,8 +153,8 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
       account,
       tool,
       kind,
-      resources,
-      limits: { ...resources, announcedMemoryMb: assignment.announcedMemoryMb },
+      resources: { ...resources, memoryMb: limitMb, announcedMemoryMb },
+      memory: { usedMb: 0, reservedMb: resources.memoryMb, limitMb },
       inputs,
       acceptedAt,
       isAccepting: true,
@@ -148,9 +165,12 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
       cache.use(inputs.map(({ blob }) => blob));
       if (cache.isOverfull) await cache.sweep();
       // The sponsor is the only peer, so there is no lease to check.
-      const refusal = await this.deps.lender().offer(sponsor, { ...assignment, lease: '' });
+      const refusal =
+        (await checkWorkDigest(this.deps.jobs().jobSide, assignment)) ??
+        (await this.deps.lender().offer(sponsor, { ...assignment, lease: '' }));
       if (refusal) return this.show(kind, refusal);
       this.deps.notify(`Started a job of ${tool}.`);
+      this.starts.tell();
       if (run.returned !== undefined) await this.giveBack(run, run.returned);
       return undefined;
     } finally {
@@ -172,16 +192,50 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     await Promise.all(this.list().map((run) => this.giveBack(run, reason)));
   }
 
-  /** Measures the folders of the running jobs, and returns the largest job if the runs need more space than there is. */
-  async enforceDiskLimit(): Promise<void> {
-    const runs = this.list();
-    for (const run of runs) {
-      const folder = this.deps.jobs().runFolder(run.job);
-      run.workBytes = folder === undefined ? 0 : await measureFolderBytes(folder);
+  /**
+   * Pauses or resumes the running tools, and returns whether that changed any. A pause must be repeated, for tools
+   * and processes that were just starting.
+   */
+  setPaused(isWanted: boolean): boolean {
+    let hasChanged = false;
+    for (const { run, processes } of this.listProcesses(({ isPaused = false }) => isWanted || isPaused)) {
+      const isPaused = processes?.setPaused(isWanted) ?? false;
+      if (isPaused === (run.isPaused ?? false)) continue;
+      run.isPaused = isPaused;
+      hasChanged = true;
+      if (this.isOccupying(run)) this.deps.notify(`${isPaused ? 'Paused' : 'Resumed'} a job of ${run.tool}.`);
     }
+    return hasChanged;
+  }
+
+  /** Keeps the runs' processes within the owner's cores, and returns jobs until the others fit into the memory. */
+  async enforceProcessLimits(): Promise<void> {
+    for (const { run, processes } of this.listProcesses((run) => this.isOccupying(run) && !run.isPaused)) {
+      await processes?.restrain();
+      run.memory.usedMb = (await processes?.measureMemoryMb(run.memory.reservedMb)) ?? 0;
+    }
+    const occupying = this.list().filter((run) => this.isOccupying(run));
+    for (const run of selectRunsOverMemory(occupying, this.options.capacity.memoryMb))
+      await this.giveBack(run, markShortage(run, 'memory'));
+  }
+
+  /** Measures the files of the running jobs, and returns the largest job if the runs need more space than there is. */
+  async enforceDiskLimit(): Promise<void> {
+    for (const { run, folder, processes } of this.listProcesses((run) => this.isOccupying(run) && !run.isPaused))
+      run.workBytes = ((await processes?.measureUnnamedFileBytes()) ?? 0) + (await measureFolderBytes(folder));
     if (this.deps.cache().roomBytes >= 0) return;
-    const [largest] = runs.filter((run) => this.isOccupying(run)).sort((a, b) => b.workBytes - a.workBytes);
-    if (largest) await this.giveBack(largest, 'the job needs more disk space than it allows');
+    const [largest] = this.list()
+      .filter((run) => this.isOccupying(run))
+      .sort((a, b) => b.workBytes - a.workBytes);
+    if (largest) await this.giveBack(largest, markShortage(largest, 'disk space'));
+  }
+
+  /** Records that a run has ended by itself for lack of a resource. The job manager returns it. */
+  recordShortage(job: string, resource: ScarceResource): void {
+    const run = this.runs.get(job);
+    if (run === undefined || run.returned !== undefined) return;
+    run.returned = markShortage(run, resource);
+    if (resource === 'memory') run.memory.usedMb = run.memory.limitMb;
   }
 
   /** Forgets all runs, after the job manager has stopped. */
@@ -190,7 +244,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
   }
 
   resourcesOf(job: string): (GrantedResources & RunResources) | undefined {
-    return this.runs.get(job)?.limits;
+    return this.runs.get(job)?.resources;
   }
 
   listKinds(): VolunteerJobKind[] {
@@ -201,7 +255,8 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     return this.list().map((run) => {
       const { job, attempt, tool, resources, acceptedAt, isAccepting } = run;
       const phase = this.itemOf(run)?.phase ?? (isAccepting ? 'waiting' : 'ending');
-      const state = phase === 'waiting' ? 'fetching inputs' : phase === 'ending' ? 'sending outputs' : 'running';
+      const active = run.isPaused ? 'paused' : 'running';
+      const state = phase === 'waiting' ? 'fetching inputs' : phase === 'ending' ? 'sending outputs' : active;
       return { job, attempt, tool, cores: Math.ceil(resources.cores), state, acceptedAt };
     });
   }
@@ -264,9 +319,30 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     const run = this.runs.get(job);
     // The call names no attempt, so a late repetition could end a newer run. The next report omits the run anyway.
     if (run === undefined) return;
+    // Without a cluster, the job manager sets this only for outputs that it has no space for.
+    if (this.itemOf(run)?.returnReason !== undefined) this.recordShortage(job, 'disk space');
     const reason = run.returned ?? given;
+    const shortage = this.measureShortage(run);
     this.deps.notify(`Returned a job of ${run.tool}: ${reason.replace(/\.$/, '')}.`);
-    await this.deps.link.call(volunteerGaveUpCall, { job, reason }, signal).catch(() => {});
+    await this.deps.link.call(volunteerGaveUpCall, { job, reason, shortage }, signal).catch(() => {});
+  }
+
+  /** Returns what the run had, or was seen to use if that is more. Its folder must have been removed. */
+  private measureShortage({ lacks, memory, workBytes, inputs }: Run): VolunteerShortage | undefined {
+    if (lacks === 'memory') return { memoryMb: Math.ceil(memory.usedMb) };
+    return lacks && { diskBytes: sumFileSizes(inputs) + Math.max(workBytes, this.deps.cache().roomBytes) };
+  }
+
+  /** Lists the selected runs that have started. */
+  private listProcesses(
+    isSelected: (run: Run) => boolean,
+  ): { run: Run; folder: string; processes: RunProcesses | undefined }[] {
+    const started = this.list().flatMap((run) => {
+      const folder = this.deps.jobs().runFolder(run.job);
+      return folder !== undefined && isSelected(run) ? [{ run, folder }] : [];
+    });
+    const found = this.deps.findProcesses?.(started.map(({ folder }) => folder));
+    return started.map((one) => ({ ...one, processes: found?.get(one.folder) }));
   }
 
   /** Lists the runs, after forgetting those that the job manager has dropped. */
@@ -315,4 +391,10 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     }
     return rejection;
   }
+}
+
+/** Returns the reason for returning the run. */
+function markShortage(run: Run, resource: ScarceResource): string {
+  run.lacks = resource;
+  return `the job needs more ${resource} than it allows`;
 }

@@ -17,7 +17,14 @@ export interface VolunteerStatus {
   reason: string | null;
   /** Null until the sponsor has responded. */
   standing: VolunteerStanding | null;
-  limits: VolunteerCapacity & VolunteerConditions & { diskBytes: number; enforcedBy: ResourceLimitBackend['by'] };
+  limits: VolunteerCapacity &
+    VolunteerConditions & {
+      diskBytes: number;
+      pauseMinutes?: number;
+      enforcedBy: ResourceLimitBackend['by'];
+      /** What this machine cannot enforce, as sentences. */
+      gaps?: string[];
+    };
   runs: VolunteerRunSummary[];
   /** The sponsor's count since the enrolment. */
   given: { jobs: number; coreSeconds: number };
@@ -49,7 +56,12 @@ export function formatVolunteerLimits(limits: Omit<VolunteerStatus['limits'], 'e
     ...(limits.hours === null ? [] : [`during ${limits.hours}`]),
     ...(limits.onlyWhenIdle ? ['only when idle'] : []),
     ...(limits.onlyOnMains ? ['not on battery'] : []),
+    ...(limits.pauseMinutes ? [`pauses of up to ${formatDuration(limits.pauseMinutes * 60_000)}`] : []),
   ].join(', ');
+}
+
+export function formatEnforcementGaps({ gaps = [] }: Pick<VolunteerStatus['limits'], 'gaps'>): string[] {
+  return gaps.map((gap) => `Note: ${gap}`);
 }
 
 export function formatVolunteerGiven({ jobs, coreSeconds }: VolunteerStatus['given']): string {
@@ -70,5 +82,6 @@ export function formatVolunteerStatus(status: VolunteerStatus, now: number): str
     `Given:  ${formatVolunteerGiven(given)}`,
     `Files:  ${formatBytes(cachedBytes)} stored, ${formatBytes(fetchedBytes)} fetched`,
     `Limits: ${formatVolunteerLimits(limits)}`,
+    ...formatEnforcementGaps(limits),
   ].map(sanitiseForDisplay);
 }

@@ -4,6 +4,7 @@
  *
  * A volunteer is `serving`, then `finishing` (it takes no new jobs), then `leaving` (it returns the remaining ones).
  */
+
 import {
   assignVolunteerJobCall,
   enrolVolunteerCall,
@@ -14,13 +15,15 @@ import {
   VOLUNTEER_REPORT_INTERVAL_MS,
   type VolunteerReport,
   type VolunteerReportResponse,
+  type VolunteerRunRef,
 } from '../../protocol/calls/volunteer.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { getErrorMessage, isDomainError, throwIfUnexpected } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
+import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
@@ -28,8 +31,9 @@ import type { NextPass } from '../../protocol/runtime/waiting/supervised-loop.js
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import { defineRpcHandler } from '../../protocol/wire/rpc.js';
 import type { JobManager } from '../jobs/manager.js';
+import { VOLUNTEER_FEATURES } from '../jobs/volunteers/compatibility.js';
 import type { VolunteerFileCache } from './cache.js';
-import { findUnmetCondition } from './conditions.js';
+import { decideRunHandling, findUnmetCondition, type Interruption } from './conditions.js';
 import { volunteerMachineErrors } from './errors.js';
 import type { VolunteerEnrolment } from './folder.js';
 import type { SponsorLink } from './link.js';
@@ -39,9 +43,8 @@ import type { VolunteerRuns } from './runs.js';
 import { formatVolunteerState, type VolunteerStatus } from './status.js';
 import type { VolunteerSupply } from './supply/supply.js';
 
-/** How long running jobs may continue after a pause has begun or a condition has ended. */
-export const VOLUNTEER_PAUSE_GRACE_MS = 30_000;
 const CHECK_INTERVAL_MS = 5000;
+const WATCH_INTERVAL_MS = 1000;
 const EXPIRY_INTERVAL_MS = 60_000;
 const RECONNECT = { firstMs: 250, mostMs: 5000 };
 /** The delay before repeating a step that waits for the job handler to start, or for a run to store its outputs. */
@@ -80,6 +83,8 @@ export interface VolunteerServiceOptions {
   /** The stored enrolment, or the one to ask for with `secret`. */
   enrolment: VolunteerEnrolment;
   secret: string | undefined;
+  /** What this machine cannot enforce, as sentences. */
+  gaps?: string[];
 }
 
 export class VolunteerService implements LifecycleService {
@@ -98,8 +103,7 @@ export class VolunteerService implements LifecycleService {
   private copiedSince: number | undefined;
   private readonly instance: string;
   private unmetCondition: string | undefined;
-  /** The monotonic time from which running jobs are returned. */
-  private returnAt: number | undefined;
+  private interruption: Interruption | undefined;
   /** The cache's `drops` when this connection last reported the files. */
   private reportedDrops: number | undefined;
   /** The `filesRevision` for which the files have been marked. It is stored once the last of them is gone. */
@@ -155,6 +159,11 @@ export class VolunteerService implements LifecycleService {
       pass: (signal) => this.keepInTouch(signal),
     });
     this.background.repeat("applying the owner's limits", { clock, wakeup: this.checks, pass: () => this.check() });
+    this.background.repeat("watching a volunteer's jobs", {
+      clock,
+      wakeOn: [(wake) => runs.starts.add(wake)],
+      pass: (signal) => this.watchRuns(signal),
+    });
     this.background.repeat("deleting a volunteer's files", { clock, wakeup: this.sweeps, pass: () => this.sweep() });
   }
 
@@ -170,7 +179,7 @@ export class VolunteerService implements LifecycleService {
       while (runs.summarise().some(isAwaited)) await runs.ends.next(limit);
     }).catch(() => {});
     if (this.response === undefined) return;
-    const report = { ...this.buildReport(), runs: [] };
+    const report = { ...this.buildReport(), runs: [], paused: [] };
     await runWithTimeout(clock, LAST_REPORT_MS, undefined, (limit) =>
       link.call(reportVolunteerCall, report, limit),
     ).catch(() => {});
@@ -192,15 +201,17 @@ export class VolunteerService implements LifecycleService {
   /** With `isUrgent`, running jobs are returned without a grace period. */
   setPaused(isPaused: boolean, isUrgent = false): void {
     this.update({ isPaused });
-    if (isPaused && isUrgent) this.returnAt = this.deps.clock.monotonic();
+    if (isPaused && isUrgent) this.interruption = { since: this.deps.clock.monotonic(), isUrgent };
+    else if (!isPaused && this.interruption) this.interruption.isUrgent = false;
+    this.updateRunHandling();
     this.applyChange();
   }
 
   describe(): VolunteerStatus {
     const { link, jobs } = this.deps;
     const { name, institution, url } = this.enrolment;
-    const { folder, capacity, owner } = this.options;
-    const { diskBytes, hours, onlyWhenIdle, onlyOnMains } = owner;
+    const { folder, capacity, owner, gaps = [] } = this.options;
+    const { diskBytes, hours, onlyWhenIdle, onlyOnMains, pauseMinutes } = owner;
     const runs = this.deps.runs.summarise();
     const state = this.describeState();
     return {
@@ -211,7 +222,7 @@ export class VolunteerService implements LifecycleService {
       ...state,
       ...(state.state === 'waiting' && runs.length > 0 && { state: 'working' }),
       standing: this.response?.standing ?? null,
-      limits: { ...capacity, diskBytes, hours, onlyWhenIdle, onlyOnMains, enforcedBy: jobs.bounds },
+      limits: { ...capacity, diskBytes, hours, onlyWhenIdle, onlyOnMains, pauseMinutes, enforcedBy: jobs.bounds, gaps },
       runs,
       given: this.response?.given ?? { jobs: 0, coreSeconds: 0 },
       cachedBytes: this.deps.storedBytes(),
@@ -220,12 +231,12 @@ export class VolunteerService implements LifecycleService {
   }
 
   private describeState(): Pick<VolunteerStatus, 'state' | 'reason'> {
-    const { response, outage, hindrance } = this;
+    const { response, outage, pause } = this;
     if (this.phase !== 'serving')
       return { state: 'stopping', reason: this.phase === 'finishing' ? 'running jobs finish first' : null };
     if (response === undefined || outage) return { state: 'connecting', reason: outage?.reason ?? null };
     if (response.standing === 'suspended') return { state: 'suspended', reason: response.reason ?? null };
-    const reason = hindrance ?? (response.isDraining ? 'the sponsor is shutting down' : response.reason);
+    const reason = pause ?? (response.isDraining ? 'the sponsor is shutting down' : response.reason);
     return { state: reason === undefined ? 'waiting' : 'paused', reason: reason ?? null };
   }
 
@@ -236,7 +247,10 @@ export class VolunteerService implements LifecycleService {
 
   /** Why the volunteer takes no new jobs. */
   private get pause(): string | undefined {
-    return this.phase === 'serving' ? this.hindrance : 'its owner is stopping it';
+    if (this.phase !== 'serving') return 'its owner is stopping it';
+    if (this.hindrance !== undefined || !this.deps.cache.isDiskFull) return this.hindrance;
+    const reserve = this.options.owner['storage.minFreeBytes'];
+    return `its disk is full${reserve > 0 ? ` (jobs leave ${formatBytes(reserve)} free)` : ''}`;
   }
 
   private applyChange(): void {
@@ -279,7 +293,7 @@ export class VolunteerService implements LifecycleService {
         this.leave(failure);
         return 'done';
       }
-      this.showState();
+      if (this.secret === undefined || !isRefusal(error)) this.showState();
       // A connection that no longer carries a report may look open for minutes.
       await link.disconnect();
       return getExponentialDelayMs(misses, RECONNECT) * (0.5 + random.float() / 2);
@@ -329,14 +343,18 @@ export class VolunteerService implements LifecycleService {
   private buildReport(): VolunteerReport {
     const { runs, cache, supplier } = this.deps;
     const { cores, memoryMb } = this.options.capacity;
+    const summaries = runs.summarise();
+    const toRef = ({ job, attempt }: VolunteerRunRef) => ({ job, attempt });
     return {
       release: packageVersion(),
+      features: [...VOLUNTEER_FEATURES],
       instance: this.instance,
       pause: this.pause,
       slots: cores,
       memoryMb,
       roomBytes: Math.max(0, cache.roomBytes),
-      runs: runs.summarise().map(({ job, attempt }) => ({ job, attempt })),
+      runs: summaries.map(toRef),
+      paused: summaries.filter(({ state }) => state === 'paused').map(toRef),
       files: this.reportedDrops === cache.drops ? undefined : cache.list(),
       toolsRevision: supplier.revision,
     };
@@ -372,13 +390,32 @@ export class VolunteerService implements LifecycleService {
     if (this.unmetCondition !== before) this.applyChange();
     const { hindrance, outage } = this;
     const now = clock.monotonic();
-    this.returnAt = hindrance === undefined ? undefined : (this.returnAt ?? now + VOLUNTEER_PAUSE_GRACE_MS);
-    if (hindrance !== undefined && now >= (this.returnAt ?? now)) await runs.returnAll(hindrance);
+    if (this.updateRunHandling() === 'return') await runs.returnAll(hindrance ?? '');
     await runs.enforceDiskLimit();
     if (cache.isOverfull) this.sweeps.wake();
     const isCutOff = outage !== undefined && now - outage.since > FINISH_UNREACHABLE_MS;
     if (this.phase === 'finishing' && (isCutOff || runs.summarise().length === 0)) this.leave();
     return CHECK_INTERVAL_MS;
+  }
+
+  /** Decides what happens to the running jobs, and pauses or resumes them. */
+  private updateRunHandling(): ReturnType<typeof decideRunHandling> {
+    const now = this.deps.clock.monotonic();
+    this.interruption = this.hindrance ? (this.interruption ?? { since: now, isUrgent: false }) : undefined;
+    // A volunteer that is stopping does not wait for the end of a pause.
+    const pauseMs = this.phase === 'serving' ? this.options.owner.pauseMinutes * 60_000 : 0;
+    const handling = decideRunHandling(this.interruption, pauseMs, now);
+    if (handling !== 'return' && this.deps.runs.setPaused(handling === 'pause')) this.reports.wake();
+    return handling;
+  }
+
+  private async watchRuns(signal: AbortSignal): Promise<NextPass> {
+    const { runs, clock } = this.deps;
+    if (runs.summarise().length === 0) return 'idle';
+    await sleep(clock, WATCH_INTERVAL_MS, signal);
+    this.updateRunHandling();
+    await runs.enforceProcessLimits();
+    return 'again';
   }
 
   private async sweep(): Promise<NextPass> {

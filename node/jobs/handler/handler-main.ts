@@ -1,4 +1,5 @@
 /** Entry point of a job handler process, forked by handler-pool.ts. Exits when its IPC channel closes. */
+import { constants, getPriority, setPriority } from 'node:os';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { createLogger, type LogLevel } from '../../../protocol/runtime/logging/logger.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
@@ -13,6 +14,8 @@ process.on('SIGINT', () => {});
 
 const log = createLogger({ name: 'job-handler', level: (process.env.GALAXY_HANDLER_LOG_LEVEL as LogLevel) ?? 'info' });
 const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);
+const niceness = Number(process.env.GALAXY_HANDLER_NICENESS);
+if (niceness > 0) setPriority(Math.min(constants.priority.PRIORITY_LOW, getPriority() + niceness));
 
 const channel = createIpcChannel(log);
 

@@ -8,6 +8,7 @@
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
+import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -52,6 +53,12 @@ export interface JobHandlerProcessPoolOptions {
   bounds?: ResourceLimitBackend['by'];
   /** Whether `start` finds out if runs can be isolated. */
   probesIsolation?: boolean;
+  /** A command that executes the handler, such as `taskset`. */
+  launcher?: readonly string[];
+  /** Added to the nice value of a handler, and so of all that it starts. */
+  niceness?: number;
+  /** Receives the handlers' log, instead of standard error. */
+  onLogLine?: (line: string) => void;
 }
 
 export const JOB_HANDLER_DEFAULTS = {
@@ -260,9 +267,12 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
     const { clock, log } = this.deps;
     this.restarts.delete(place);
     const entry = this.options.entry ?? fileURLToPath(new URL('./handler-main.js', import.meta.url));
+    const { launcher = [], niceness, onLogLine } = this.options;
+    const [execPath, ...execArgv] = [...launcher, process.execPath];
     const child = fork(entry, [], {
-      execArgv: [],
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      execPath,
+      execArgv,
+      stdio: ['ignore', 'ignore', onLogLine ? 'pipe' : 'inherit', 'ipc'],
       // Do not pass on the node's environment, which may contain secrets that tools must not see.
       env: {
         ...(process.env.PATH === undefined ? {} : { PATH: process.env.PATH }),
@@ -271,8 +281,10 @@ export class JobHandlerProcessPool implements JobExecutor, LifecycleService {
         ...pickOutgoingVariables(process.env),
         GALAXY_HANDLER_HEARTBEAT_MS: String(this.options.heartbeatMs),
         GALAXY_HANDLER_LOG_LEVEL: this.options.logLevel,
+        ...(niceness === undefined ? {} : { GALAXY_HANDLER_NICENESS: String(niceness) }),
       },
     });
+    if (onLogLine && child.stderr) createInterface(child.stderr).on('line', onLogLine);
     let ended: () => void = () => {};
     const handler: HandlerProcess = {
       place,

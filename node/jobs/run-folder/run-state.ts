@@ -26,6 +26,7 @@
  *
  * Written by the node:
  * - `taken`: the blobs in which outputs have been stored.
+ * - `paused`: a volunteer has stopped the tool's processes, so its walltime does not advance.
  *
  * The supervisor uses empty marker files. They can be created on a full disk, are never partly written, and are all
  * read by one listing, which is also the fastest way to see them on NFS. The markers are not fsynced, because a power
@@ -43,6 +44,7 @@ import { getLocalRunPath, readSharedRunLink } from './shared-run.js';
 const SUFFIX = '.run';
 export const STAGED_INPUTS_LINK = 'inputs';
 export const WANTED_RUN_FILE = 'wanted';
+export const PAUSED_RUN_FILE = 'paused';
 export const UNISOLATED_RUN_FILE = 'unisolated';
 
 /** Names the link to the staged inputs in the first, second … of a run's blob folders. */

@@ -195,6 +195,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   limits,
   cores: numberOrZero,
   memoryMb: numberOrZero,
+  isOnVolunteer: z.boolean().optional(),
   slots: z.number().optional(),
   batch: z
     .looseObject({

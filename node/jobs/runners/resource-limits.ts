@@ -153,12 +153,21 @@ done`;
 
 /** Creates the run's cgroups, if available, and returns the supervisor hooks that apply its limits. */
 export function applyResourceLimits(spec: JobRunSpec): ResourceLimitShellHooks {
+  const hooks = applyBackendLimits(spec);
+  // When a volunteer's machine runs out of memory, the kernel must kill jobs before the owner's programs.
+  const enter = `echo 1000 2>/dev/null >/proc/self/oom_score_adj\n${hooks.enter}`;
+  return spec.isOnVolunteer ? { ...hooks, enter } : hooks;
+}
+
+function applyBackendLimits(spec: JobRunSpec): ResourceLimitShellHooks {
   const { bounds, limits } = spec;
   const { processesMax = PROCESSES_MAX, memoryMbMax, coresMax, walltimeMs } = limits;
   if (bounds?.by === 'prlimit') {
     // Allow extra processes, because this limit counts all of the user's processes, including other jobs.
     const before = [bounds.program, `--nproc=${capAtHardLimit('processes', 8 * processesMax)}`];
-    if (memoryMbMax !== undefined) before.push(`--data=${capAtHardLimit('data size', memoryMbMax * 2 ** 20)}`);
+    // This limit counts untouched memory too, and a volunteer's tool may allocate all that its sponsor announces.
+    if (memoryMbMax !== undefined && !spec.isOnVolunteer)
+      before.push(`--data=${capAtHardLimit('data size', memoryMbMax * 2 ** 20)}`);
     if (coresMax !== undefined && walltimeMs !== null) {
       before.push(`--cpu=${capAtHardLimit('cpu time', Math.ceil((coresMax * walltimeMs) / 1000) + 1)}`);
     }

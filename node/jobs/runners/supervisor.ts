@@ -8,7 +8,7 @@
  */
 
 import { buildFileSizesScript } from '../run-folder/file-sizes.js';
-import { getJobRunStateFolder, WANTED_RUN_FILE } from '../run-folder/run-state.js';
+import { getJobRunStateFolder, PAUSED_RUN_FILE, WANTED_RUN_FILE } from '../run-folder/run-state.js';
 import { getJobRunFolderPaths, type JobRunSpec } from '../run-spec.js';
 import { quoteForShell } from './enclosed.js';
 import type { ResourceLimitShellHooks } from './resource-limits.js';
@@ -151,7 +151,9 @@ export function buildJobLimitCheckScript(spec: JobRunSpec, leave: 'continue' | '
   const { walltimeMs, killGraceMs, outputBytesMax } = spec.limits;
   const ticks = (ms: number) => Math.ceil(ms / getSupervisorTickMs(spec));
   const tooLarge = `find ${quoteForShell(getJobRunFolderPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;
-  return `    ${walltimeMs === null ? '' : `[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
+  const orphanCheck = spec.isOnVolunteer ? 'kill -0 "$PPID" 2>/dev/null || stop signal; ' : '';
+  const unlessPaused = spec.isOnVolunteer ? `[ -e ${PAUSED_RUN_FILE} ] || ` : '';
+  return `    ${orphanCheck}${walltimeMs === null ? '' : `${unlessPaused}[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
     ${outputBytesMax === undefined ? '' : `[ -z "$(${tooLarge})" ] || stop output`}
     [ -e stopped ] || ${leave}
     [ "$asked" -gt 0 ] || signal TERM
