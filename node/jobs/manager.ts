@@ -53,6 +53,7 @@ import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './
 import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_DB_NAMESPACES } from './namespaces.js';
 import { buildOutcomeWithoutRun } from './outputs/outcome.js';
+import { isJobAt, listKeptResults } from './queue/place.js';
 import { JobQueue } from './queue/queue.js';
 import type { JobPhase, TrackedJob } from './queue/tracked.js';
 import { StartupJobRecovery } from './recovery.js';
@@ -344,7 +345,8 @@ export class JobManager implements JobService, LifecycleService {
 
   async liveLog(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
     const item = this.keeper.get(job);
-    if (item?.note.volunteer) return this.keeper.dispatcher.delegated.supervisor?.readConsole(item, log, range);
+    if (item && isJobAt(item, 'volunteer'))
+      return this.keeper.dispatcher.delegated.supervisor?.readConsole(item, log, range);
     const folder = this.runFolder(job);
     return folder ? readJobLogRange(getJobRunFolderPaths(folder)[log], range) : this.lentConsole?.read(job, log, range);
   }
@@ -419,10 +421,8 @@ export class JobManager implements JobService, LifecycleService {
   ): Promise<void> {
     const { keeper, queue } = this;
     const { dispatcher } = keeper;
-    for (const { note } of keeper.of(account)) {
-      for (const run of [note.volunteer?.result, note.check?.theirs, note.check?.ours])
-        if (run) await onOutputs(await listOutcomeBlobs(this.deps.blobs, run.outcome));
-    }
+    for (const { outcome } of keeper.of(account).flatMap(({ note }) => listKeptResults(note)))
+      await onOutputs(await listOutcomeBlobs(this.deps.blobs, outcome));
     for (const item of keeper.of(account)) if (dispatcher.holds(item.job)) dispatcher.overtake(item);
     const waiting = keeper.of(account).filter(({ job }) => !dispatcher.holds(job));
     for (const item of waiting) {
@@ -501,7 +501,7 @@ export class JobManager implements JobService, LifecycleService {
     const epoch = 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
-    const place = item?.lender ?? (item?.note.elsewhereRun && 'another node');
+    const place = item?.lender ?? (item && isJobAt(item, 'node') ? 'another node' : undefined);
     const when = place === undefined ? 'before it started' : `while it was running at ${place}`;
     return buildOutcomeWithoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }

@@ -2,6 +2,7 @@
  * Recovers jobs at node startup. Each job with a queue record is tracked again, and reattached to its run if that is
  * still on disk. Everything else in the jobs folder is removed, and its processes are killed, before any job starts.
  */
+
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { isDomainError } from '../../protocol/runtime/errors.js';
@@ -9,6 +10,7 @@ import { createFoldersDurably } from '../../protocol/runtime/folders.js';
 import { backfillQueuedJobExecutor, type MovedAccountJobHandover } from './handover/job-handover.js';
 import type { JobOutcomeOutbox } from './handover/outbox.js';
 import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import { isJobAt } from './queue/place.js';
 import type { JobQueueRecord } from './queue/queue.js';
 import { getLentJobAccountView } from './rules/loan.js';
 import { killJobProcessesUnderFolder } from './run-folder/process-sweep.js';
@@ -56,7 +58,7 @@ export class StartupJobRecovery {
       const record = view.get('job', note.job);
       const item = this.deps.keeper.track(backfillQueuedJobExecutor(note, record), record);
       const run = runs.get(note.job);
-      if (note.volunteer !== undefined && record !== undefined) this.deps.keeper.follow(item, undefined, view, record);
+      if (isJobAt(item, 'volunteer') && record !== undefined) this.deps.keeper.follow(item, undefined, view, record);
       else if (run !== undefined && record !== undefined) this.deps.keeper.follow(item, run, view, record);
       else if (note.loan === undefined) this.deps.keeper.consider(item, view);
     }

@@ -15,7 +15,7 @@ import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
-import { describeVolunteerCheck, type JobPlace } from '../../jobs/rules/job-place.js';
+import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
@@ -137,7 +137,7 @@ export function serializeJobWaitInfo(
  * Returns a job's messages for the web client, with the job's place. Its page for a job polls only the job itself, and
  * shows every field of a message under the field's name.
  */
-export function addPlaceToJobMessages(facts: JobWithAccountAndLiveState, place: JobPlace): object[] {
+export function addPlaceToJobMessages(facts: JobWithAccountAndLiveState, place: JobPlaceDescription): object[] {
   const { outcome } = facts.record;
   const messages = jobMessages(outcome) ?? [];
   // The client presents all messages of a failed job as errors. The metrics give the place of every finished job.

@@ -2,6 +2,7 @@
  * Handles the end of a run or a failed start: records the outcome, retries, waits for disk space, or returns the job to
  * its home node. next.ts decides which. Every path releases the job from the dispatcher, unless the node stops first.
  */
+
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -17,6 +18,7 @@ import { readRunLogs } from '../handler/run-log.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import { createIdempotentBlobWriter, type OutputBlobWriter } from '../outputs/output-blob-writer.js';
 import type { RecentJobDurationStats } from '../queue/estimate.js';
+import { changeJobRecord, isJobAt } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import type { JobResubmission } from '../routing/routing.js';
@@ -208,7 +210,7 @@ export class JobRunCompletionHandler {
 
   /** Excludes a recorded attempt from the job's crash count. If the write fails, the next one includes the change. */
   async forgive(item: TrackedJob): Promise<void> {
-    item.note = { ...item.note, forgiven: item.note.forgiven + 1 };
+    changeJobRecord(item, { forgiven: item.note.forgiven + 1 });
     await this.deps.store.commit([this.deps.queue.record(item.note)]).catch((error: unknown) => {
       this.deps.logger.info(
         { job: item.job, reason: describeError(error) },
@@ -301,7 +303,7 @@ export class JobRunCompletionHandler {
         if (this.starter.isStopped) return;
       }
     }
-    const checked = item.note.check && this.deps.review ? await this.deps.review(item, outcome) : outcome;
+    const checked = isJobAt(item, 'check') && this.deps.review ? await this.deps.review(item, outcome) : outcome;
     if (checked === undefined) return this.retry(item, "running the job once more to check a volunteer's result");
     await this.record(item, checked);
   }
@@ -346,7 +348,7 @@ export class JobRunCompletionHandler {
     this.deps.logger.info({ job: item.job, attempt: item.attempt, reason }, 'resubmitting job');
     // Discard the run first, so that a crash reruns the job unchanged instead of counting the failure twice.
     await this.deps.runEnd.discard(item);
-    item.note = { ...item.note, resubmitted };
+    changeJobRecord(item, { resubmitted });
     await this.forgive(item);
     await this.retry(item, reason, delayMs);
   }

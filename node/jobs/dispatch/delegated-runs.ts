@@ -12,6 +12,15 @@ import { GroupedSet } from '../../../protocol/runtime/grouped-set.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { JobConsoleTextRange } from '../job.js';
+import {
+  buildJobStartEntry,
+  changeJobRecord,
+  HERE,
+  isJobAt,
+  type JobPlace,
+  type JobRecordChange,
+  withJobChange,
+} from '../queue/place.js';
 import type { JobQueue, JobQueueRecord, VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView } from '../rules/loan.js';
@@ -69,19 +78,23 @@ export class DelegatedRuns {
   async begin(item: TrackedJob, run: VolunteerRun): Promise<boolean> {
     const { queue, held, dispatcher, events } = this.deps;
     const { loan, forgiven, volunteerAttempts = 0 } = item.note;
-    if (!dispatcher.isTaking || held.has(item.job) || item.note.check !== undefined) return false;
+    if (!dispatcher.isTaking || held.has(item.job) || isJobAt(item, 'check')) return false;
     if (loan === undefined && (queue.heldBy(item.job) !== undefined || !queue.takeOut(item))) return false;
     this.hold(item, run);
     item.attempt = loan?.attempt ?? item.attempt + 1;
     events.moved(item, 'starting', `sending the job to the volunteer ${run.name}`);
     // The attempt is forgiven from the start, because losing a volunteer must never fail a job.
-    const note = { ...item.note, volunteer: run, forgiven: forgiven + 1, volunteerAttempts: volunteerAttempts + 1 };
+    const change: JobRecordChange = {
+      place: { at: 'volunteer', run },
+      forgiven: forgiven + 1,
+      volunteerAttempts: volunteerAttempts + 1,
+    };
     let isRecorded = false;
     try {
-      isRecorded = await this.recordStart(item, note);
+      isRecorded = await this.recordStart(item, withJobChange(item.note, change));
     } finally {
       // A write that reported an error may have been applied, so the attempt stays forgiven.
-      item.note = isRecorded ? note : { ...item.note, forgiven: note.forgiven };
+      changeJobRecord(item, isRecorded ? change : { forgiven: forgiven + 1 });
       if (!isRecorded) this.release(item, () => this.leave(item, decideNextDispatchStep(item, NOT_STARTED)));
     }
     if (!isRecorded) return false;
@@ -109,10 +122,10 @@ export class DelegatedRuns {
     const { queue, store, dispatcher } = this.deps;
     const run = item.note.volunteer;
     if (run === undefined || !this.open.has(item)) return;
-    const note = { ...item.note, volunteer: { ...run, result } };
-    await store.commit([queue.record(note)]);
+    const place: JobPlace = { at: 'volunteer', run: { ...run, result } };
+    await store.commit([queue.record(withJobChange(item.note, { place }))]);
     if (item.note.volunteer !== run) return;
-    item.note = note;
+    changeJobRecord(item, { place });
     queue.vacate(item);
     dispatcher.pump();
   }
@@ -134,7 +147,8 @@ export class DelegatedRuns {
     if (!this.open.delete(item)) return;
     const mayStay =
       change.check === undefined ? item.note.loan === undefined && this.isHome(item) : this.mayRerun(item);
-    item.note = { ...item.note, volunteer: undefined, ...change };
+    const { check, ...rest } = change;
+    changeJobRecord(item, { ...rest, place: check ? { at: 'check', check } : HERE });
     this.release(item, async () => {
       await this.deps.store.commit([this.deps.queue.record(item.note)]);
       await this.leave(item, { do: mayStay ? 'again' : 'give up', why });
@@ -183,9 +197,13 @@ export class DelegatedRuns {
       await store.commit([queue.record(note)]);
       return true;
     }
-    const payload = { id: item.job, attempt: item.attempt, executor: this.options.executor, startedAt: clock.now() };
+    const start = buildJobStartEntry(item.job, {
+      attempt: item.attempt,
+      executor: this.options.executor,
+      startedAt: clock.now(),
+    });
     const { entries } = await log.append(item.account, (view) =>
-      events.mayRun(item, view) ? { drafts: [{ type: 'job.started', payload }], also: [queue.record(note)] } : [],
+      events.mayRun(item, view) ? { drafts: [start], also: [queue.record(note)] } : [],
     );
     return entries.length > 0;
   }

@@ -32,6 +32,7 @@ import type { JobIsolation } from '../isolation/job-isolation.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import { RecentJobDurationStats } from '../queue/estimate.js';
 import { JobStartGate } from '../queue/intake.js';
+import { buildJobStartEntry } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import { JobSlotAllocator } from '../queue/slots.js';
 import { JOB_ABORT_REASONS, type JobAbortReason, type TrackedJob } from '../queue/tracked.js';
@@ -411,8 +412,7 @@ export class JobDispatcher {
   }
 
   private startEntry({ job }: TrackedJob, attempt: number): DraftLogEntry {
-    const payload = { id: job, attempt, executor: this.options.executor, startedAt: this.deps.clock.now() };
-    return { type: 'job.started', payload };
+    return buildJobStartEntry(job, { attempt, executor: this.options.executor, startedAt: this.deps.clock.now() });
   }
 
   private async recordStart(item: TrackedJob): Promise<JobStartedLogWriteResult> {

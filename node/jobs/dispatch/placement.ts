@@ -8,6 +8,7 @@ import type { MissingToolOrReferenceData } from '../../toolbox/capabilities.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import { DATA_MANAGER_NODE_PARAMETER } from '../data-managers/data-managers.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
+import { getRemoteExecutor } from '../queue/place.js';
 import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../queue/tracked.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
 import type { JobInputConversion } from '../submit/conversions.js';
@@ -75,13 +76,13 @@ export function decideJobScheduling(
   }
   // Only this node has an upload's files, so it runs the upload and reports the outcome to the current home node.
   if (item.note.fetch !== undefined) return { in: 'queue' };
-  const { elsewhere } = item.note;
+  const elsewhere = getRemoteExecutor(item.note);
   const lent = getLatestLentAttempt(job);
   if (lent !== undefined && lent.executor === elsewhere) {
     const { executor: peer, lender } = lent;
     return { in: 'elsewhere', peer, lender, reason: `running at ${lender}, which has lent a job slot` };
   }
-  if (typeof elsewhere === 'string')
+  if (elsewhere !== undefined)
     return { in: 'elsewhere', peer: elsewhere, reason: "still running at the account's former home node" };
   const holder = getUploadSourceNode(job);
   if (holder === context.peerId) {

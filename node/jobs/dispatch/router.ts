@@ -16,6 +16,7 @@ import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { JobDestination } from '../destination.js';
 import type { SpooledUploadItem } from '../job.js';
+import { isJobAt } from '../queue/place.js';
 import type { JobSlotKind } from '../queue/slots.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import {
@@ -117,7 +118,7 @@ export class JobRouter {
   /** Sets the kind and number of slots that the job needs. Must not be called while the job is in the queue. */
   place(item: TrackedJob, destination: JobDestination | undefined): void {
     const { lane, cost } = this.slotsFor(destination, item.note.loan !== undefined);
-    const claim = destination && item.note.check ? { ...destination.claim, ...CHECK_SHARE } : destination?.claim;
+    const claim = destination && isJobAt(item, 'check') ? { ...destination.claim, ...CHECK_SHARE } : destination?.claim;
     Object.assign(item, { destination, lane, cost, claim });
   }
 

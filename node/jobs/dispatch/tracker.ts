@@ -12,6 +12,7 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
 import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
+import { getJobPlace, isJobAt } from '../queue/place.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { JobWaitExplainer } from '../queue/queue-status.js';
 import type { RemoteJob } from '../queue/tracked.js';
@@ -160,15 +161,19 @@ export class JobTracker {
   /** Returns the jobs whose run or uploaded files are on another node. */
   jobsElsewhere(): RemoteJob[] {
     const known = [...this.remoteJobs].filter(([item]) => !item.isOffered);
-    return known.map(([{ account, job, note, lender }, peer]) => ({
-      account,
-      job,
-      peer,
-      boot: note.elsewhereBoot,
-      isUpload: note.elsewhere === undefined,
-      ...(lender === undefined ? {} : { isLent: true }),
-      ...note.elsewhereRun,
-    }));
+    return known.map(([{ account, job, note, lender }, peer]) => {
+      const place = getJobPlace(note);
+      if (place.at !== 'node') return { account, job, peer, boot: undefined, isUpload: true };
+      return {
+        account,
+        job,
+        peer,
+        boot: place.boot,
+        isUpload: false,
+        ...(lender !== undefined && { isLent: true }),
+        ...place.run,
+      };
+    });
   }
 
   /** Number of unfinished uploads. */
@@ -304,7 +309,7 @@ export class JobTracker {
       }
       item.tool = record.tool;
       router.place(item, route?.destination);
-      if (item.note.loan !== undefined && item.note.check === undefined) {
+      if (item.note.loan !== undefined && !isJobAt(item, 'check')) {
         this.startLoan(item);
         return;
       }

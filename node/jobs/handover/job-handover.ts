@@ -17,6 +17,7 @@ import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runti
 import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
 import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/discovered-list.js';
+import { changeJobRecord, getRemoteExecutor, HERE, isJobAt, type JobPlace, withJobChange } from '../queue/place.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { RemoteJob, TrackedJob } from '../queue/tracked.js';
 import { getFailureReason, isFailureAtLender, shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
@@ -72,14 +73,7 @@ export class MovedAccountJobHandover {
       if (ended.has(id)) continue;
       const forgiven = Math.min(keeper.countAttempts(view.get('job', id)), RETURNED_JOB_FORGIVEN_ATTEMPTS_MAX);
       const note: JobQueueRecord = { account, job: id, order: queue.nextOrder(), epoch, forgiven };
-      const executor = running?.get(id);
-      if (executor !== undefined) {
-        note.elsewhere = executor.peer;
-        if (executor.boot !== undefined) note.elsewhereBoot = executor.boot;
-        const startedAt = getLastJobAttempt(view.get('job', id)?.attempts ?? {})?.startedAt;
-        if (startedAt !== undefined) note.elsewhereRun = { startedAt, wasSilent: executor.isSilent ?? false };
-      }
-      notes.push(note);
+      notes.push(withJobChange(note, { place: findAdoptedPlace(view.get('job', id), running) }));
     }
     await store.commit(notes.map((note) => queue.record(note)));
     const after = await log.view(account);
@@ -109,9 +103,10 @@ export class MovedAccountJobHandover {
     const lost = Array.from(jobs, (job) => keeper.get(job)).filter(
       (item) => item !== undefined && item.account === account && item.phase === 'elsewhere',
     ) as TrackedJob[];
-    const restartable = lost.filter(({ note }) => note.elsewhere !== undefined);
+    const restartable = lost.filter((item) => isJobAt(item, 'node'));
     await store.commit(restartable.map(({ note }) => queue.record(clearRemoteExecutor(note))));
-    for (const item of restartable) item.note = clearRemoteExecutor(item.note);
+    // Another reclaim may have overtaken this one, and the job may have moved on since.
+    for (const item of restartable) if (isJobAt(item, 'node')) changeJobRecord(item, { place: HERE });
     for (const item of restartable) keeper.consider(item, view, cause);
     for (const item of lost) {
       if (restartable.includes(item) || item.phase !== 'elsewhere') continue;
@@ -133,7 +128,7 @@ export class MovedAccountJobHandover {
     await store.commit(leaving.map(({ job }) => queue.forget(job)));
     // Notify the new home node of jobs that the account log shows as started but that are no longer running.
     for (const { job, attempt, note } of leaving) {
-      if (attempt > 0 && note.elsewhere === undefined) {
+      if (attempt > 0 && getRemoteExecutor(note) === undefined) {
         this.deps.tellGaveUp(account, job, 'the job was waiting for a retry when the account moved to another node');
       }
     }
@@ -195,12 +190,12 @@ export class MovedAccountJobHandover {
     const item = keeper.get(id);
     const route = keeper.dispatcher.router.route(view, job, item?.note);
     if (item && route.is === 'placed' && route.destination.institution !== undefined)
-      return item.note.elsewhere !== peer || this.resubmit(view, item, outcome);
+      return getRemoteExecutor(item.note) !== peer || this.resubmit(view, item, outcome);
     if (!shouldRetryJobFailedOnLender(job, outcome, () => !keeper.needs.lackOf(view, job))) return false;
-    if (item?.note.elsewhere !== peer) return true;
+    if (item === undefined || getRemoteExecutor(item.note) !== peer) return true;
     logger.info({ job: id, peer, exitCode }, 'job failed in a lent slot, retrying');
     keeper.restedLenders.failed(job, peer);
-    item.note = { ...item.note, hasFailedAtLender: true };
+    changeJobRecord(item, { hasFailedAtLender: true });
     await this.reclaim(view.account, [id], `the job failed at ${item.lender} and is being retried`);
     return true;
   }
@@ -214,9 +209,9 @@ export class MovedAccountJobHandover {
     if (again === undefined) return false;
     logger.info({ job: item.job, attempt: item.attempt, reason: again.reason }, 'resubmitting job');
     // The record changes only with the write, so that a repeated delivery after an error does not count twice.
-    const note = { ...clearRemoteExecutor(item.note), resubmitted: again.resubmitted };
-    await store.commit([queue.record(note)]);
-    item.note = note;
+    const change = { place: HERE, resubmitted: again.resubmitted };
+    await store.commit([queue.record(withJobChange(item.note, change))]);
+    changeJobRecord(item, change);
     if (again.delayMs > 0) keeper.delay(item, again.delayMs);
     keeper.consider(item, view, again.reason);
     return true;
@@ -266,13 +261,16 @@ export class MovedAccountJobHandover {
   }
 }
 
-export function clearRemoteExecutor({
-  elsewhere: _,
-  elsewhereBoot: __,
-  elsewhereRun: ___,
-  ...note
-}: JobQueueRecord): JobQueueRecord {
-  return note;
+function findAdoptedPlace(job: JobRecord | undefined, running: RemoteNodesByJobId | undefined): JobPlace {
+  const executor = job && running?.get(job.id);
+  if (job === undefined || executor === undefined) return HERE;
+  const { peer, boot, isSilent: wasSilent = false } = executor;
+  const startedAt = getLastJobAttempt(job.attempts)?.startedAt;
+  return { at: 'node', peer, boot, run: startedAt === undefined ? undefined : { startedAt, wasSilent } };
+}
+
+export function clearRemoteExecutor(note: JobQueueRecord): JobQueueRecord {
+  return withJobChange(note, { place: HERE });
 }
 
 /** Upgrades an old queue record whose `elsewhere` is just `true`, using the job's last executor in the account log. */

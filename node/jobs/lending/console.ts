@@ -1,9 +1,11 @@
 /** Both ends of the call that shows a job's console output on its home node while the job runs in a lent slot. */
+
 import { LENT_JOB_CONSOLE_CHARS_MAX, type LentJobConsoleRequest } from '../../../protocol/calls/lending.js';
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import type { JobConsoleTextRange, JobService } from '../job.js';
+import { getRemoteExecutor } from '../queue/place.js';
 import type { JobManagerPartsForLending } from './job-side.js';
 
 /** A user's page waits for the lender, and asks again after a few seconds. */
@@ -52,8 +54,8 @@ export class OffloadedJobConsole {
   async read(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
     const { keeper, clock, logger } = this.deps.side;
     const item = keeper.get(job);
-    const lender = item?.note.elsewhere;
-    if (item?.lender === undefined || typeof lender !== 'string') return undefined;
+    const lender = getRemoteExecutor(item?.note);
+    if (item?.lender === undefined || lender === undefined) return undefined;
     const { account, attempt } = item;
     const wanted = Math.min(range.length, READ_CHARS_MAX);
     let text = '';

@@ -22,6 +22,7 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import type { JobDestination } from '../destination.js';
 import { checkInputReadiness } from '../dispatch/readiness.js';
+import { isJobAt } from '../queue/place.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { createTrackedJob, type TrackedJob, usesLocalSlot } from '../queue/tracked.js';
 import { isAttemptObsolete } from '../rules/fence.js';
@@ -215,7 +216,7 @@ export class JobSlotLender implements LifecycleService {
     const { acceptedAt, records } = note.loan;
     const fetchMs =
       LENT_JOB_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLentJobInputFiles(records)) / FETCH_BYTES_PER_MS;
-    if (side.clock.now() - acceptedAt > fetchMs && note.check === undefined)
+    if (side.clock.now() - acceptedAt > fetchMs && !isJobAt(item, 'check'))
       returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
     if (isClusterLoan(item)) this.cluster.returnIfWaiting(item);
     await this.askHome(item, signal);

@@ -16,7 +16,7 @@ import type {
 import type { AccountLogEntriesAppliedEvent } from '../../../protocol/log/account-log.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { JobQueueRecord } from '../queue/queue.js';
+import { buildJobStartEntry, changeJobRecord, HERE, isJobAt } from '../queue/place.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
@@ -131,7 +131,6 @@ export class OffloadedJobDispatcher {
    */
   private async recordStart(item: TrackedJob, to: { peer: string; name: string }): Promise<string | undefined> {
     const { log, queue, keeper, leases, clock } = this.deps.side;
-    const before = item.note;
     let lease: string | undefined;
     try {
       const { view } = await log.append(item.account, (view) => {
@@ -140,27 +139,24 @@ export class OffloadedJobDispatcher {
         if (!isOpen || !canOffloadJob(this.deps.side, item) || !keeper.dispatcher.isTaking) return [];
         const awaitsLender =
           keeper.needs.waiting.has(item) || (item.inputFetch === 'deferred' && item.phase === 'waiting');
-        if (item.note.check !== undefined || (!queue.remove(item.job) && !awaitsLender)) return [];
+        if (isJobAt(item, 'check') || (!queue.remove(item.job) && !awaitsLender)) return [];
         lease = leases.current(item.account)?.token;
         const startedAt = clock.now();
-        const note: JobQueueRecord = {
-          ...item.note,
-          elsewhere: to.peer,
-          elsewhereRun: { startedAt, wasSilent: false },
-        };
-        // Mark the in-memory job as remote before the log write completes, so that it is not queued again in the
-        // meantime.
-        Object.assign(item, { note, attempt: item.attempt + 1 });
+        // The place changes before the write completes, so that the job is not queued again in the meantime.
+        const note = changeJobRecord(item, {
+          place: { at: 'node', peer: to.peer, run: { startedAt, wasSilent: false } },
+        });
+        item.attempt += 1;
         this.count(item);
-        const payload = { id: item.job, attempt: item.attempt, executor: to.peer, startedAt, lender: to.name };
-        return { drafts: [{ type: 'job.started', payload }], also: [queue.record(note)] };
+        const start = { attempt: item.attempt, executor: to.peer, startedAt, lender: to.name };
+        return { drafts: [buildJobStartEntry(item.job, start)], also: [queue.record(note)] };
       });
       if (lease !== undefined) keeper.consider(item, view);
       return lease;
     } catch (error) {
       if (lease === undefined) throw error;
       // The entry may have been written despite the error, so the attempt number is not reused.
-      item.note = before;
+      changeJobRecord(item, { place: HERE });
       this.uncount(item.job);
       keeper.wake([item.job]);
       throw error;

@@ -14,6 +14,7 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { isJobAt } from '../queue/place.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
@@ -153,7 +154,7 @@ export class JobOffloader implements LifecycleService {
   private deferFetch(item: TrackedJob, files: JobSlotAvailabilityRequest['files']): boolean {
     const { keeper, clock } = this.deps.side;
     if (this.options.isOff || sumFileSizes(files) < FAR_INPUT_BYTES_MIN || item.note.hasFailedAtLender) return false;
-    if (item.note.check !== undefined || !canOffloadJob(this.deps.side, item)) return false;
+    if (isJobAt(item, 'check') || !canOffloadJob(this.deps.side, item)) return false;
     item.inputFetch = 'deferred';
     this.background.run('sending a job to its inputs', async (signal) => {
       const limit = startDeadline(clock, FAR_INPUT_DECISION_MS, signal);
@@ -221,7 +222,7 @@ export class JobOffloader implements LifecycleService {
     const { side, bytesPerSecond } = this.deps;
     const wait = this.estimates.waitOf(item);
     if (!canOffloadJob(this.deps.side, item) || wait === undefined || item.note.loan !== undefined) return false;
-    if (item.note.check !== undefined) return this.pin(item, "it checks a volunteer's result");
+    if (isJobAt(item, 'check')) return this.pin(item, "it checks a volunteer's result");
     if (wait.ms <= JOB_OFFLOAD_OVERHEAD_MS) {
       item.lending = ['The job stays on this node: it is expected to start sooner than it could on another node.'];
       return false;

@@ -41,7 +41,8 @@ export interface TrackedJob extends FairShareQueueEntry {
   returnReason?: string;
   /** Set once the home node of a borrowed job has said that volunteers may no longer run it. */
   isConsentWithdrawn?: boolean;
-  note: JobQueueRecord;
+  /** Changed only through place.ts. */
+  readonly note: JobQueueRecord;
   /** The tool id. Empty if the job is not in the account log. */
   tool: string;
   /** The destination that the routing rules chose when the job was queued. Undefined for uploads. */

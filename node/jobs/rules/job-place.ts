@@ -14,7 +14,7 @@ const VOLUNTEER_CHECKS = new Map([
   ],
 ]);
 
-export interface JobPlace {
+export interface JobPlaceDescription {
   /** One or two sentences. */
   text: string;
   /** Whether a lender or a volunteer has the job. */
@@ -31,7 +31,7 @@ export function describeJobPlace(
   job: JobRecord,
   local: InMemoryActiveJobState | undefined,
   here: string,
-): JobPlace | undefined {
+): JobPlaceDescription | undefined {
   const place = job.outcome === undefined ? describeCurrentRun(job, local, here) : describeFinishedRun(job);
   // Other nodes wrote the names.
   return place && { ...place, text: withoutControlCharacters(place.text) };
@@ -41,7 +41,7 @@ function describeCurrentRun(
   { cancelled }: JobRecord,
   local: InMemoryActiveJobState | undefined,
   here: string,
-): JobPlace | undefined {
+): JobPlaceDescription | undefined {
   if (cancelled || local?.state !== 'running') return undefined;
   const { reason } = local;
   if (/^running (at|on) /.test(reason)) return { text: `The job is ${reason}.`, isPooled: true };
@@ -51,7 +51,7 @@ function describeCurrentRun(
   return { text: `The job is running at ${here}.`, isPooled: false };
 }
 
-function describeFinishedRun({ outcome, attempts, copiedFrom }: JobRecord): JobPlace | undefined {
+function describeFinishedRun({ outcome, attempts, copiedFrom }: JobRecord): JobPlaceDescription | undefined {
   const { node, volunteer, volunteer_check: check } = outcome?.metrics ?? {};
   if (outcome === undefined || typeof node !== 'string') return undefined;
   const subject = copiedFrom === undefined ? 'The job' : 'The job reused the result of an earlier job, which';

@@ -12,6 +12,7 @@ import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
 import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import { changeJobRecord, type JobRecordChange, withJobChange } from '../queue/place.js';
 import type { VolunteerCheck, VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView } from '../rules/loan.js';
@@ -120,9 +121,12 @@ export class VolunteerChecks {
       return null;
     });
     if (verdict === undefined && side.keeper.dispatcher.delegated.mayRerun(item)) {
-      const note = { ...item.note, check: { ...check, ours: own }, forgiven: item.note.forgiven + 1 };
-      await side.store.commit([side.queue.record(note)]);
-      item.note = note;
+      const change: JobRecordChange = {
+        place: { at: 'check', check: { ...check, ours: own } },
+        forgiven: item.note.forgiven + 1,
+      };
+      await side.store.commit([side.queue.record(withJobChange(item.note, change))]);
+      changeJobRecord(item, change);
       return undefined;
     }
     if (verdict) await this.record(item, check, verdict);
