@@ -49,7 +49,7 @@ import type {
 } from './job.js';
 import { withJobRequestIds } from './job-log.js';
 import type { OffloadedJobConsole } from './lending/console.js';
-import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import { exposeJobTracker, type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './lending/job-side.js';
 import { createLinkedDatasetFileResolver, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_DB_NAMESPACES } from './namespaces.js';
 import { buildOutcomeWithoutRun } from './outputs/outcome.js';
@@ -175,14 +175,8 @@ export class JobManager implements JobService, LifecycleService {
     const conflicts = new JobResultConflictResolver({ ...deps, background: this.background });
     this.background.signal.addEventListener('abort', conflicts.listen());
     this.across = new MovedAccountJobHandover({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
-    this.jobSide = {
-      ...deps,
-      queue,
-      keeper,
-      across: this.across,
-      background: this.background,
-      self: options.peerId,
-    };
+    const parts = { ...deps, queue, across: this.across, background: this.background, self: options.peerId };
+    this.jobSide = { ...parts, ...exposeJobTracker({ ...parts, tracker: keeper }) };
   }
 
   /** Recovers the unfinished jobs from before the restart, and reattaches to runs that still exist. */
@@ -345,8 +339,7 @@ export class JobManager implements JobService, LifecycleService {
 
   async liveLog(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
     const item = this.keeper.get(job);
-    if (item && isJobAt(item, 'volunteer'))
-      return this.keeper.dispatcher.delegated.supervisor?.readConsole(item, log, range);
+    if (item && isJobAt(item, 'volunteer')) return this.keeper.dispatcher.delegated.readConsole(item, log, range);
     const folder = this.runFolder(job);
     return folder ? readJobLogRange(getJobRunFolderPaths(folder)[log], range) : this.lentConsole?.read(job, log, range);
   }

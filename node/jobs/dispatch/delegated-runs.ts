@@ -15,28 +15,55 @@ import type { JobConsoleTextRange } from '../job.js';
 import {
   buildJobStartEntry,
   changeJobRecord,
+  getJobPlace,
   HERE,
   isJobAt,
   type JobPlace,
   type JobRecordChange,
   withJobChange,
 } from '../queue/place.js';
-import type { JobQueue, JobQueueRecord, VolunteerRun } from '../queue/queue.js';
+import type { JobQueue, JobQueueRecord, VolunteerCheck, VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView } from '../rules/loan.js';
+import type { ComparedRun } from '../rules/result-comparison.js';
 import type { DispatchedJobCallbacks, JobRunCompletionHandler } from './after-run.js';
 import type { DispatchedJobs } from './held-jobs.js';
 import { decideNextDispatchStep, type JobDispatchStep } from './next.js';
 import type { FinishedJobFinalizer } from './run-end.js';
 
+/** A job's stay on a volunteer. Once it has ended, for whatever reason, its methods do nothing. */
+export interface VolunteerClaim {
+  readonly item: TrackedJob;
+  readonly run: VolunteerRun;
+  isOpen(): boolean;
+  /** Whether the job's inputs would allow another run. They may have been deleted since it started. */
+  hasInputs(view: AccountView): boolean;
+  /** Updates the reason that the job's owner sees. */
+  report(reason: string): void;
+  /** Durably stores the run's result, and frees the job's concurrency limits for the check that it may wait for. */
+  keepResult(result: ComparedRun): Promise<void>;
+  /** Finishes the job with the volunteer's outcome, once `before` has succeeded. */
+  finish(outcome: JobOutcome, before: () => Promise<void>): void;
+  /** Ends the stay without an outcome. The job waits again, on this node or at its home. */
+  release(why: string, change?: JobRecordChange): void;
+}
+
+/** A job whose run at this node has ended, and checks a volunteer. */
+export interface CheckClaim {
+  readonly item: TrackedJob;
+  readonly check: VolunteerCheck;
+  /** Durably prepares a further run. Returns false if this node cannot start one. */
+  repeat(check: VolunteerCheck): Promise<boolean>;
+}
+
 export interface DelegatedRunSupervisor {
   /** Gives a borrowed job whose inputs have arrived to a volunteer, or else returns it to its home node. */
   placeLoan(item: TrackedJob): void;
   /** Called when the dispatcher no longer wants the run. */
-  recall(item: TrackedJob, run: VolunteerRun): void;
+  recall(claim: VolunteerClaim): void;
   /** Returns the outcome to record for a run that checks a volunteer, or undefined if the job must run once more. */
-  review(item: TrackedJob, outcome: JobOutcome): Promise<JobOutcome | undefined>;
-  readConsole(item: TrackedJob, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined>;
+  review(claim: CheckClaim, outcome: JobOutcome): Promise<JobOutcome | undefined>;
+  readConsole(claim: VolunteerClaim, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined>;
 }
 
 export interface DelegatedRunsDeps {
@@ -53,12 +80,11 @@ export interface DelegatedRunsDeps {
   background: BackgroundTasks;
 }
 
-type NoteChange = Pick<JobQueueRecord, 'check' | 'hasFailedAtLender'>;
-
 export class DelegatedRuns {
   supervisor: DelegatedRunSupervisor | undefined;
   /** Jobs whose run is on a volunteer or whose result is held back. Whoever removes a job from here releases it. */
-  private readonly open = new GroupedSet<TrackedJob>();
+  private readonly claims = new Map<TrackedJob, VolunteerClaim>();
+  private readonly byVolunteer = new GroupedSet<VolunteerClaim>();
 
   constructor(
     private readonly deps: DelegatedRunsDeps,
@@ -66,20 +92,20 @@ export class DelegatedRuns {
   ) {}
 
   has(item: TrackedJob): boolean {
-    return this.open.has(item);
+    return this.claims.has(item);
   }
 
-  /** Lists the jobs of one volunteer, or of all. */
-  list(peer?: string): TrackedJob[] {
-    return [...(peer === undefined ? this.open.all() : this.open.of(peer))];
+  /** Lists the claims of one volunteer, or of all. */
+  list(peer?: string): VolunteerClaim[] {
+    return [...(peer === undefined ? this.byVolunteer.all() : this.byVolunteer.of(peer))];
   }
 
-  /** Takes a waiting job and durably records its start. Returns false if it cannot start now; it then waits again. */
-  async begin(item: TrackedJob, run: VolunteerRun): Promise<boolean> {
+  /** Takes a waiting job and durably records its start. Undefined if it cannot start now; it then waits again. */
+  async claim(item: TrackedJob, run: VolunteerRun): Promise<VolunteerClaim | undefined> {
     const { queue, held, dispatcher, events } = this.deps;
     const { loan, forgiven, volunteerAttempts = 0 } = item.note;
-    if (!dispatcher.isTaking || held.has(item.job) || isJobAt(item, 'check')) return false;
-    if (loan === undefined && (queue.heldBy(item.job) !== undefined || !queue.takeOut(item))) return false;
+    if (!dispatcher.isTaking || held.has(item.job) || isJobAt(item, 'check')) return undefined;
+    if (loan === undefined && (queue.heldBy(item.job) !== undefined || !queue.takeOut(item))) return undefined;
     this.hold(item, run);
     item.attempt = loan?.attempt ?? item.attempt + 1;
     events.moved(item, 'starting', `sending the job to the volunteer ${run.name}`);
@@ -97,43 +123,91 @@ export class DelegatedRuns {
       changeJobRecord(item, isRecorded ? change : { forgiven: forgiven + 1 });
       if (!isRecorded) this.release(item, () => this.leave(item, decideNextDispatchStep(item, NOT_STARTED)));
     }
-    if (!isRecorded) return false;
-    this.open.add(item, run.peer);
+    if (!isRecorded) return undefined;
+    this.open(item, run);
     if (item.unwanted !== undefined) this.abort(item);
-    return this.open.has(item);
+    return this.claims.get(item);
   }
 
   /** Reattaches to a run from before the node restarted. */
   follow(item: TrackedJob): void {
-    const run = item.note.volunteer as VolunteerRun;
+    const place = getJobPlace(item.note);
+    if (place.at !== 'volunteer') return;
+    const { run } = place;
     this.hold(item, run);
-    this.open.add(item, run.peer);
-    this.report(item, `running on the volunteer ${run.name}`);
+    this.open(item, run).report(`running on the volunteer ${run.name}`);
     if (run.result !== undefined) this.deps.queue.vacate(item);
   }
 
-  /** Updates the reason that the job's owner sees. */
-  report(item: TrackedJob, reason: string): void {
-    if (this.open.has(item)) this.deps.events.moved(item, 'running', reason);
+  /** Ends the run of a job that was cancelled, abandoned or finished by another node. */
+  abort(item: TrackedJob): void {
+    const claim = this.claims.get(item);
+    if (claim === undefined) return;
+    this.close(claim);
+    this.supervisor?.recall(claim);
+    const step = decideNextDispatchStep(item, { is: 'lost', reason: '', isHome: this.isHome(item) });
+    this.release(item, () => this.leave(item, step));
   }
 
-  /** Durably stores the run's result, and frees the job's concurrency limits for the check that it may wait for. */
-  async keepResult(item: TrackedJob, result: NonNullable<VolunteerRun['result']>): Promise<void> {
-    const { queue, store, dispatcher } = this.deps;
-    const run = item.note.volunteer;
-    if (run === undefined || !this.open.has(item)) return;
-    const place: JobPlace = { at: 'volunteer', run: { ...run, result } };
-    await store.commit([queue.record(withJobChange(item.note, { place }))]);
-    if (item.note.volunteer !== run) return;
-    changeJobRecord(item, { place });
-    queue.vacate(item);
-    dispatcher.pump();
+  async readConsole(item: TrackedJob, log: 'stdout' | 'stderr', range: JobConsoleTextRange) {
+    const claim = this.claims.get(item);
+    return claim && this.supervisor?.readConsole(claim, log, range);
   }
 
-  /** Finishes the job with a volunteer's outcome, once `before` has succeeded. */
-  finish(item: TrackedJob, outcome: JobOutcome, before: () => Promise<void>): void {
+  async review(item: TrackedJob, outcome: JobOutcome): Promise<JobOutcome | undefined> {
+    const place = getJobPlace(item.note);
+    if (this.supervisor === undefined || place.at !== 'check') return outcome;
+    const repeat = async (check: VolunteerCheck) => {
+      if (!this.mayRerun(item)) return false;
+      const change: JobRecordChange = { place: { at: 'check', check }, forgiven: item.note.forgiven + 1 };
+      await this.store(item, change);
+      changeJobRecord(item, change);
+      return true;
+    };
+    return this.supervisor.review({ item, check: place.check, repeat }, outcome);
+  }
+
+  private open(item: TrackedJob, run: VolunteerRun): VolunteerClaim {
+    const { events } = this.deps;
+    const claim: VolunteerClaim = {
+      item,
+      run,
+      isOpen: () => this.byVolunteer.has(claim),
+      hasInputs: (view) => events.mayRun(item, view),
+      report: (reason) => {
+        if (claim.isOpen()) events.moved(item, 'running', reason);
+      },
+      keepResult: (result) => this.keepResult(claim, result),
+      finish: (outcome, before) => {
+        if (this.close(claim)) this.finish(item, outcome, before);
+      },
+      release: (why, change) => {
+        if (this.close(claim)) this.requeue(item, why, { place: HERE, ...change });
+      },
+    };
+    this.claims.set(item, claim);
+    this.byVolunteer.add(claim, run.peer);
+    return claim;
+  }
+
+  private close(claim: VolunteerClaim): boolean {
+    return this.byVolunteer.delete(claim) && this.claims.delete(claim.item);
+  }
+
+  private async keepResult(claim: VolunteerClaim, result: ComparedRun): Promise<void> {
+    if (!claim.isOpen()) return;
+    const run = { ...claim.run, result };
+    const place: JobPlace = { at: 'volunteer', run };
+    await this.store(claim.item, { place });
+    if (!claim.isOpen()) return;
+    changeJobRecord(claim.item, { place });
+    Object.assign(claim, { run });
+    this.deps.queue.vacate(claim.item);
+    this.deps.dispatcher.pump();
+  }
+
+  private finish(item: TrackedJob, outcome: JobOutcome, before: () => Promise<void>): void {
     const { events, runEnd, afterRun } = this.deps;
-    if (!this.open.delete(item)) return;
     events.moved(item, 'ending', 'saving the outputs');
     this.release(item, async () => {
       await before();
@@ -142,40 +216,22 @@ export class DelegatedRuns {
     });
   }
 
-  /** Ends the run without an outcome. The job waits again, on this node or at its home. */
-  requeue(item: TrackedJob, why: string, change: NoteChange = {}): void {
-    if (!this.open.delete(item)) return;
-    const mayStay =
-      change.check === undefined ? item.note.loan === undefined && this.isHome(item) : this.mayRerun(item);
-    const { check, ...rest } = change;
-    changeJobRecord(item, { ...rest, place: check ? { at: 'check', check } : HERE });
+  private requeue(item: TrackedJob, why: string, change: JobRecordChange): void {
+    changeJobRecord(item, change);
+    const mayStay = isJobAt(item, 'check') ? this.mayRerun(item) : item.note.loan === undefined && this.isHome(item);
     this.release(item, async () => {
-      await this.deps.store.commit([this.deps.queue.record(item.note)]);
+      await this.store(item, {});
       await this.leave(item, { do: mayStay ? 'again' : 'give up', why });
     });
   }
 
-  /** Ends the run of a job that was cancelled, abandoned or finished by another node. */
-  abort(item: TrackedJob): void {
-    const run = item.note.volunteer;
-    if (!this.open.delete(item)) return;
-    if (run !== undefined) this.supervisor?.recall(item, run);
-    const step = decideNextDispatchStep(item, { is: 'lost', reason: '', isHome: this.isHome(item) });
-    this.release(item, () => this.leave(item, step));
+  private store({ note }: TrackedJob, change: JobRecordChange): Promise<void> {
+    return this.deps.store.commit([this.deps.queue.record(withJobChange(note, change))]);
   }
 
   /** Whether this node can start the job again. It cannot once the account has moved, or for a borrower in a drain. */
-  mayRerun(item: TrackedJob): boolean {
+  private mayRerun(item: TrackedJob): boolean {
     return item.note.loan === undefined ? this.isHome(item) : this.deps.dispatcher.isTaking;
-  }
-
-  /** Whether the job's inputs would allow another run. They may have been deleted since it started. */
-  hasInputs(item: TrackedJob, view: AccountView): boolean {
-    return this.deps.events.mayRun(item, view);
-  }
-
-  async review(item: TrackedJob, outcome: JobOutcome): Promise<JobOutcome | undefined> {
-    return this.supervisor === undefined ? outcome : this.supervisor.review(item, outcome);
   }
 
   private isHome({ account }: TrackedJob): boolean {

@@ -5,7 +5,7 @@
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { JobDestination } from '../destination.js';
 import type { TrackedJob } from '../queue/tracked.js';
-import type { JobManagerPartsForLending } from './job-side.js';
+import type { JobPoolSide } from './job-side.js';
 
 export interface ClusterLendingOptions {
   /** The cores that an institution may use at a time, unless it is in `budgets`. */
@@ -27,7 +27,7 @@ export class LentCluster {
 
   constructor(
     private readonly deps: {
-      side: JobManagerPartsForLending;
+      side: JobPoolSide;
       nameOf(peer: string): string;
       /** Returns the borrowed jobs, including those that are being accepted. */
       loans(): TrackedJob[];
@@ -61,25 +61,24 @@ export class LentCluster {
 
   /** Estimates a new job's wait in the cluster's queue: as long as the oldest job of the environment has waited. */
   waitMs(environment: JobDestination['environment']): number {
-    const { keeper, clock } = this.deps.side;
+    const { dispatcher, clock } = this.deps.side;
     if ((this.congested.get(environment) ?? 0) > clock.now()) return this.options.cluster?.waitMs ?? 0;
-    const alike = keeper.dispatcher.running().filter(({ destination }) => destination?.environment === environment);
+    const alike = dispatcher.running().filter(({ destination }) => destination?.environment === environment);
     return alike.reduce((most, item) => Math.max(most, this.waitedMs(item)), 0);
   }
 
   /** Returns a borrowed job to its home node if it has waited too long, or takes the place of an own job. */
   returnIfWaiting(item: TrackedJob): void {
-    const { keeper, queue, clock } = this.deps.side;
+    const { jobs, queue, clock } = this.deps.side;
     const [waitedMs, limitMs] = [this.waitedMs(item), this.options.cluster?.waitMs ?? 0];
     if (waitedMs < YIELD_AFTER_MS || item.unwanted !== undefined) return;
     if (waitedMs >= limitMs) {
       if (this.congested.size >= REMEMBERED_ENVIRONMENTS_MAX) this.congested.clear();
       this.congested.set(item.destination?.environment ?? '', clock.now() + limitMs);
-      item.returnReason = "the job waited too long in the queue of that node's cluster";
+      jobs.kill(item, "the job waited too long in the queue of that node's cluster");
     } else if (queue.peek(['batch']) !== undefined) {
-      item.returnReason = "that node's own users are waiting for its cluster";
-    } else return;
-    keeper.dispatcher.abandon(item);
+      jobs.kill(item, "that node's own users are waiting for its cluster");
+    }
   }
 
   private waitedMs({ lane, phase, takenAt = 0 }: TrackedJob): number {
@@ -88,8 +87,7 @@ export class LentCluster {
   }
 
   private whyFull(): string | undefined {
-    const { keeper, queue } = this.deps.side;
-    const { dispatcher } = keeper;
+    const { dispatcher, queue } = this.deps.side;
     if (!dispatcher.isTaking) return 'it is not starting jobs at the moment';
     if (queue.peek(['batch']) !== undefined) return 'its own users have jobs waiting for its cluster';
     const unstarted = this.deps.loans().filter((item) => isClusterLoan(item) && !dispatcher.holds(item.job));

@@ -6,7 +6,7 @@ import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import type { JobConsoleTextRange, JobService } from '../job.js';
 import { getRemoteExecutor } from '../queue/place.js';
-import type { JobManagerPartsForLending } from './job-side.js';
+import type { JobPoolSide } from './job-side.js';
 
 /** A user's page waits for the lender, and asks again after a few seconds. */
 export const LENT_JOB_CONSOLE_TIMEOUT_MS = 2000;
@@ -16,7 +16,7 @@ const READ_CHARS_MAX = 2 ** 20;
 const CALLS_PER_MINUTE_MAX = 1200;
 
 export interface LenderConsoleDeps {
-  side: Pick<JobManagerPartsForLending, 'keeper'>;
+  side: Pick<JobPoolSide, 'jobs'>;
   jobs: Required<Pick<JobService, 'liveLog'>>;
   /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
   homeOf(account: string): Promise<string | undefined>;
@@ -28,7 +28,7 @@ export async function readBorrowedJobConsole(
   peer: string,
   { account, job, attempt, log, position, length }: LentJobConsoleRequest,
 ): Promise<string | undefined> {
-  const item = side.keeper.get(job);
+  const item = side.jobs.get(job);
   const loan = item?.note.loan;
   if (item?.account !== account || loan?.attempt !== attempt) return undefined;
   if (loan.home !== peer && (await homeOf(account).catch(() => undefined)) !== peer) return undefined;
@@ -36,7 +36,7 @@ export async function readBorrowedJobConsole(
 }
 
 export interface OffloadedJobConsoleDeps {
-  side: Pick<JobManagerPartsForLending, 'keeper' | 'clock' | 'logger'>;
+  side: Pick<JobPoolSide, 'jobs' | 'clock' | 'logger'>;
   ask(lender: string, request: LentJobConsoleRequest, signal: AbortSignal): Promise<string | undefined>;
 }
 
@@ -52,8 +52,8 @@ export class OffloadedJobConsole {
    * Returns undefined if the job is not in a lent slot.
    */
   async read(job: string, log: 'stdout' | 'stderr', range: JobConsoleTextRange): Promise<string | undefined> {
-    const { keeper, clock, logger } = this.deps.side;
-    const item = keeper.get(job);
+    const { jobs, clock, logger } = this.deps.side;
+    const item = jobs.get(job);
     const lender = getRemoteExecutor(item?.note);
     if (item?.lender === undefined || lender === undefined) return undefined;
     const { account, attempt } = item;

@@ -6,7 +6,7 @@ import { type TrackedJob, usesLocalSlot } from '../queue/tracked.js';
 import { listJobInputDatasets } from '../rules/job-inputs.js';
 import { sumFileSizes } from '../rules/loan.js';
 import { estimateLocalWait, type LocalJobQueueWaitEstimate } from './choice.js';
-import type { JobManagerPartsForLending } from './job-side.js';
+import type { JobPoolSide } from './job-side.js';
 
 const TOOLS_MAX = 2000;
 /** The weight that a tool's earlier jobs keep when another has finished. */
@@ -16,12 +16,12 @@ export class OffloadEstimates {
   /** Weighted totals of each tool's recent jobs. */
   private readonly sizes = new LruCache<string, { inputBytes: number; outputBytes: number }>(TOOLS_MAX);
 
-  constructor(private readonly side: JobManagerPartsForLending) {}
+  constructor(private readonly side: JobPoolSide) {}
 
   /** Learns how large each tool's outputs are. Returns a function that ends this. */
   listen(): () => void {
-    const { keeper, log, background } = this.side;
-    return keeper.onChange(({ account, job, state }) => {
+    const { jobs, log, background } = this.side;
+    return jobs.events.onChange(({ account, job, state }) => {
       if (state === 'ok')
         background.run("measuring a job's outputs", async () => this.recordSizes(await log.view(account), job));
     });
@@ -36,22 +36,22 @@ export class OffloadEstimates {
 
   /** Estimates the job's local wait, or returns undefined if it is not waiting for a slot. */
   waitOf(item: TrackedJob): LocalJobQueueWaitEstimate | undefined {
-    const { keeper, queue } = this.side;
+    const { prospects, queue } = this.side;
     const ahead = queue.ahead(item.job);
     if (ahead === undefined || queue.heldBy(item.job) !== undefined) return undefined;
-    return this.estimateWait(keeper.prospects.of(item)?.waitMs, ahead.cost);
+    return this.estimateWait(prospects.of(item)?.waitMs, ahead.cost);
   }
 
   /** Estimates the wait of a job that is not queued yet. */
   waitOfNew({ cost = 1 }: TrackedJob): LocalJobQueueWaitEstimate {
-    const { keeper, queue } = this.side;
-    return this.estimateWait(keeper.prospects.waitMs({ jobs: queue.size, cost: queue.size }, cost), queue.size);
+    const { prospects, queue } = this.side;
+    return this.estimateWait(prospects.waitMs({ jobs: queue.size, cost: queue.size }, cost), queue.size);
   }
 
   private estimateWait(expectedMs: number | undefined, costAhead: number): LocalJobQueueWaitEstimate {
-    const { keeper, executor, clock } = this.side;
+    const { dispatcher, executor, clock } = this.side;
     const now = clock.now();
-    const localRuns = keeper.dispatcher.running().filter(usesLocalSlot);
+    const localRuns = dispatcher.running().filter(usesLocalSlot);
     const oldestRunMs = localRuns.reduce((most, { takenAt = now }) => Math.max(most, now - takenAt), 0);
     return estimateLocalWait(expectedMs, { costAhead, slots: executor.slots(), oldestRunMs });
   }

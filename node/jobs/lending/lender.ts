@@ -30,7 +30,7 @@ import { type AcceptedLentJob, createLentJobAccountView, listLentJobInputFiles, 
 import { UNKNOWN_OWNER_REASON, type VolunteerConsent } from '../rules/volunteer-consent.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { type ClusterLendingOptions, isClusterLoan, LentCluster } from './cluster.js';
-import { type JobManagerPartsForLending, returnJobToBorrower } from './job-side.js';
+import { type JobPoolSide, returnJobToBorrower } from './job-side.js';
 import {
   checkDestinationOffloadable,
   checkLentCommandReproducible,
@@ -42,7 +42,7 @@ import {
 import type { ToolAndReferenceNeeds } from './refusals.js';
 
 export interface JobSlotLenderDeps {
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   /** Asks the account's home node whether the attempt is obsolete. Rejects if that node does not respond. */
   renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean>;
   /** Like `renew`, but also asks whether this node's volunteers may still run the job. */
@@ -86,17 +86,17 @@ export class JobSlotLender implements LifecycleService {
   ) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
     this.wakeup = new WakeupSignal(deps.side.clock);
-    this.cluster = new LentCluster({ ...deps, loans: () => [...deps.side.keeper.loans, ...this.accepting] }, options);
+    this.cluster = new LentCluster({ ...deps, loans: () => [...deps.side.jobs.loans, ...this.accepting] }, options);
   }
 
   async start(): Promise<void> {
-    const { keeper, clock } = this.deps.side;
+    const { jobs, clock } = this.deps.side;
     this.background.repeat('renewing lent slots', {
       clock,
       wakeup: this.wakeup,
       pass: async (signal) => {
-        await Promise.all([...keeper.loans].map((item) => this.renew(item, signal)));
-        return keeper.loans.size === 0 ? 'idle' : LENT_JOB_RENEW_INTERVAL_MS;
+        await Promise.all([...jobs.loans].map((item) => this.renew(item, signal)));
+        return jobs.loans.size === 0 ? 'idle' : LENT_JOB_RENEW_INTERVAL_MS;
       },
     });
   }
@@ -126,12 +126,12 @@ export class JobSlotLender implements LifecycleService {
   async offer(peer: string, offer: JobOfferToLender): Promise<LendingRejection | undefined> {
     const { account, lease, attempt, records, toolDigest, isUnchecked, resources, isRemoteOnly } = offer;
     const { side, epochOf } = this.deps;
-    const { keeper, queue, store, blobs, clock, logger } = side;
+    const { jobs, queue, store, blobs, clock, logger } = side;
     const { id: job, tool, toolVersion, toolCode, references } = records.job;
     const epoch = epochOf(lease, account, peer);
-    const known = keeper.get(job);
+    const known = jobs.get(job);
     if (known?.account === account && known.note.loan?.attempt === attempt) return undefined;
-    if (known !== undefined || keeper.isHome(account) || [...this.accepting].some((item) => item.job === job)) {
+    if (known !== undefined || jobs.isHome(account) || [...this.accepting].some((item) => item.job === job)) {
       return refuse('job', 'it already has this job');
     }
     const files = listLentJobInputFiles(records);
@@ -165,11 +165,9 @@ export class JobSlotLender implements LifecycleService {
     } finally {
       this.accepting.delete(incoming);
     }
-    const view = createLentJobAccountView(account, records);
-    const item = Object.assign(keeper.track(note, undefined), { attempt, cost: incoming.cost });
-    if (keeper.dispatcher.isTaking) keeper.consider(item, view);
-    else returnJobToBorrower(side, item, 'that node is no longer starting jobs');
-    if (keeper.loans.size === 1) this.wakeup.wake();
+    const item = jobs.admit(incoming, createLentJobAccountView(account, records));
+    if (!side.dispatcher.isTaking) returnJobToBorrower(side, item, 'that node is no longer starting jobs');
+    if (jobs.loans.size === 1) this.wakeup.wake();
     logger.info({ job, peer, attempt }, 'accepted a job from another node');
     return undefined;
   }
@@ -178,7 +176,7 @@ export class JobSlotLender implements LifecycleService {
    * Drops a job recalled by the node that offered it. A recall from any other peer triggers a check with the home node.
    */
   async recall(peer: string, { account, job, attempt }: LentJobAttemptRef): Promise<void> {
-    const item = this.deps.side.keeper.get(job);
+    const item = this.deps.side.jobs.get(job);
     const loan = item?.note.loan;
     if (item?.account !== account || loan?.attempt !== attempt) return;
     if (loan.home === peer) await this.drop(item);
@@ -187,15 +185,15 @@ export class JobSlotLender implements LifecycleService {
 
   /** Tells a lender whether an attempt is obsolete, according to this node's copy of the account log. */
   async isOver({ account, job, attempt }: LentJobAttemptRef): Promise<boolean> {
-    const { keeper, log } = this.deps.side;
-    return keeper.isHome(account) && isAttemptObsolete((await log.view(account)).get('job', job), attempt);
+    const { jobs, log } = this.deps.side;
+    return jobs.isHome(account) && isAttemptObsolete((await log.view(account)).get('job', job), attempt);
   }
 
   /** Like `isOver`, but also tells the attempt's lender whether its volunteers may still run the job, if that is known. */
   async reviewConsent(peer: string, request: LentJobAttemptRef): Promise<LentJobRenewal> {
     const { side, volunteerRules } = this.deps;
     const isOver = await this.isOver(request);
-    if (isOver || volunteerRules === undefined || !side.keeper.isHome(request.account)) return { isOver };
+    if (isOver || volunteerRules === undefined || !side.jobs.isHome(request.account)) return { isOver };
     const view = await side.log.view(request.account);
     const job = view.get('job', request.job);
     if (job?.attempts[request.attempt]?.executor !== peer) return { isOver };
@@ -228,7 +226,7 @@ export class JobSlotLender implements LifecycleService {
     const { account, job, note } = item;
     if (note.loan === undefined) return undefined;
     const request = { account, job, attempt: note.loan.attempt };
-    const isHome = side.keeper.isHome(account);
+    const isHome = side.jobs.isHome(account);
     try {
       let renewal: LentJobRenewal | undefined;
       if (note.loan.isForVolunteer)
@@ -249,9 +247,9 @@ export class JobSlotLender implements LifecycleService {
   /** Kills the run without reporting an outcome. If the job is already finishing, the home node rejects its outcome. */
   private async drop(item: TrackedJob): Promise<void> {
     const { side } = this.deps;
-    const { keeper, store, queue } = side;
-    if (!keeper.loans.has(item) || item.phase === 'ending') return;
-    keeper.dispatcher.overtake(item);
+    const { jobs, store, queue } = side;
+    if (!jobs.loans.has(item) || item.phase === 'ending') return;
+    jobs.kill(item);
     returnJobToBorrower(side, item, 'the run is no longer needed');
     await store.commit([queue.forget(item.job)]);
   }
@@ -294,7 +292,7 @@ export class JobSlotLender implements LifecycleService {
   private checkJob(item: TrackedJob, loan: AcceptedLentJob): LendingRejection | undefined {
     const { records } = loan;
     const { side } = this.deps;
-    const { router } = side.keeper.dispatcher;
+    const { router } = side;
     const view = createLentJobAccountView(item.account, records);
     const [job] = view.openJobs();
     if (job === undefined) throw new Error('the offered records contain no job');
@@ -325,7 +323,7 @@ export class JobSlotLender implements LifecycleService {
     peer: string,
     query: JobSlotAvailabilityRequest,
   ): { refusal: LendingRejection } | { waitMs?: number } {
-    const { route, isCertain } = this.deps.side.keeper.dispatcher.router.predict(query);
+    const { route, isCertain } = this.deps.side.router.predict(query);
     const institution = this.deps.nameOf(peer);
     const checkAnywhere = (cores: number) =>
       this.cluster.whyBusy(institution, cores) === undefined ? undefined : this.checkCapacity(cores);
@@ -342,7 +340,7 @@ export class JobSlotLender implements LifecycleService {
   }
 
   private checkRoom(peer: string, destination: JobDestination | undefined): LendingRejection | undefined {
-    const { lane, cost } = this.deps.side.keeper.dispatcher.router.slotsFor(destination, true);
+    const { lane, cost } = this.deps.side.router.slotsFor(destination, true);
     if (lane !== 'batch') return this.checkCapacity(cost);
     const institution = this.deps.nameOf(peer);
     if (this.cluster.budgetOf(institution) === 0)
@@ -358,26 +356,26 @@ export class JobSlotLender implements LifecycleService {
     kind: ToolAndReferenceNeeds & Pick<JobSlotAvailabilityRequest, 'mayUseVolunteers'>,
     destination: JobDestination | undefined,
   ): boolean {
-    const { keeper, queue } = this.deps.side;
+    const { jobs, dispatcher, queue } = this.deps.side;
     if (!kind.mayUseVolunteers || checkDestinationOffloadable(destination) !== undefined) return false;
     if (this.deps.volunteerRules?.whyKept(kind.tool) !== undefined) return false;
-    if (!keeper.dispatcher.isTaking || queue.peek(['local']) !== undefined) return false;
-    const unplaced = [...keeper.loans, ...this.accepting].filter(
-      ({ job, note }) => note.loan?.isForVolunteer && !keeper.dispatcher.holds(job),
+    if (!dispatcher.isTaking || queue.peek(['local']) !== undefined) return false;
+    const unplaced = [...jobs.loans, ...this.accepting].filter(
+      ({ job, note }) => note.loan?.isForVolunteer && !dispatcher.holds(job),
     );
     return (this.deps.volunteerCores?.(kind).free ?? 0) - costOf(unplaced) >= Math.ceil(destination?.cores ?? 1);
   }
 
   private checkCapacity(cost: number): LendingRejection | undefined {
-    const { keeper, queue, executor } = this.deps.side;
-    if (!keeper.dispatcher.isTaking) return refuse('busy', 'it is not starting jobs at the moment');
+    const { jobs, dispatcher, queue, executor } = this.deps.side;
+    if (!dispatcher.isTaking) return refuse('busy', 'it is not starting jobs at the moment');
     if (queue.peek(['local', 'upload']) !== undefined) return refuse('busy', 'its own users have jobs waiting');
-    const loans = [...keeper.loans, ...this.accepting].filter(
+    const loans = [...jobs.loans, ...this.accepting].filter(
       (item) => !isClusterLoan(item) && !item.note.loan?.isForVolunteer,
     );
     if (costOf(loans) + cost > this.options.slots)
       return refuse('busy', 'it has reached its limit of lent slots (jobs.lendSlots)');
-    const own = keeper.dispatcher.running().filter((one) => usesLocalSlot(one) && !loans.includes(one));
+    const own = dispatcher.running().filter((one) => usesLocalSlot(one) && !loans.includes(one));
     const free = Math.min(executor.free(), executor.slots() - costOf(own) - costOf(loans));
     return free < cost ? refuse('busy', 'it has no free slot') : undefined;
   }

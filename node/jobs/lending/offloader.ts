@@ -14,32 +14,28 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { canOffloadJob } from '../dispatch/offloaded-runs.js';
 import { isJobAt } from '../queue/place.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
 import { chooseFastestLender, JOB_OFFLOAD_OVERHEAD_MS, type JobSlotLenderCandidate } from './choice.js';
 import { listInputMakers, OffloadEstimates } from './estimates.js';
-import type { JobManagerPartsForLending } from './job-side.js';
+import type { JobPoolSide } from './job-side.js';
 import {
   buildLentJobRecords,
   buildUncheckedLentJobRecords,
   checkDestinationOffloadable,
   getRequestedResources,
 } from './lendable.js';
-import {
-  canOffloadJob,
-  type JobSlotLenderClient,
-  OffloadedJobDispatcher,
-  type OffloadedJobDispatcherDeps,
-} from './lent-jobs.js';
+import { type JobSlotLenderClient, OffloadedJobDispatcher, type OffloadedJobDispatcherDeps } from './lent-jobs.js';
 import { JobLendingRejectionCache } from './refusals.js';
 import { RequiredOffloads, type RequiredOffloadsDeps } from './required-offloads.js';
 import { LenderSlotQueries, QUERIED_PEERS_MAX } from './slot-queries.js';
 
 /** Programs written against 0.2.0 omit `whyNotPlaced`. */
 export interface JobOffloaderDeps extends Pick<RequiredOffloadsDeps, 'whyNotPlaced' | 'nodesWith'> {
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   line: JobSlotLenderClient;
   peers: { list(): JobSlotLenderCandidate[]; onChange(listener: () => void): () => void };
   /** Returns the members that are known to have the file. They are queried first for a job that reads it. */
@@ -92,21 +88,15 @@ export class JobOffloader implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { keeper, log, clock } = this.deps.side;
-    for (const { job } of keeper.jobsElsewhere()) await this.lent.countAgain(keeper.get(job));
+    const { jobs, log, clock } = this.deps.side;
     const wake = () => {
       if (!this.isIdle) this.wakeup.wake();
     };
-    keeper.inputFetcher.onInputsMissing = (item, files) => this.deferFetch(item, files);
     this.releases.push(
-      () => {
-        keeper.inputFetcher.onInputsMissing = undefined;
-      },
+      await jobs.atLenders.watch(),
+      jobs.deferFetches((item, files) => this.deferFetch(item, files)),
       this.estimates.listen(),
-      keeper.onChange(({ job, state }) => {
-        if (state !== 'running') this.lent.uncount(job);
-        wake();
-      }),
+      jobs.events.onChange(wake),
       this.deps.peers.onChange(wake),
       log.onApplied((applied) => this.lent.recallCancelled(applied)),
     );
@@ -130,18 +120,17 @@ export class JobOffloader implements LifecycleService {
   }
 
   private get isIdle(): boolean {
-    const { queue, keeper } = this.deps.side;
-    return queue.size === 0 && keeper.needs.waiting.size === 0;
+    const { queue, needs } = this.deps.side;
+    return queue.size === 0 && needs.waiting.size === 0;
   }
 
   /** Runs one round of offloading, and returns whether any job was offered. */
   private async round(signal: AbortSignal): Promise<boolean> {
-    const { queue, keeper } = this.deps.side;
-    this.lent.uncountMoved();
+    const { queue, dispatcher } = this.deps.side;
     const staying = new Set<TrackedJob>();
     const fits = (item: TrackedJob) => !this.pinned.has(item) && !staying.has(item);
     let wasOffered = await this.required.offerAll(signal);
-    while (staying.size < STAYING_MAX && keeper.dispatcher.isTaking && !signal.aborted) {
+    while (staying.size < STAYING_MAX && dispatcher.isTaking && !signal.aborted) {
       const item = queue.last(['local'], fits, SCANNED_JOBS_MAX);
       if (item === undefined) break;
       if (await this.tryOffload(item, signal)) wasOffered = true;
@@ -152,7 +141,7 @@ export class JobOffloader implements LifecycleService {
 
   /** Starts to look for a lender that has the job's missing inputs. Returns false if they should be fetched now. */
   private deferFetch(item: TrackedJob, files: JobSlotAvailabilityRequest['files']): boolean {
-    const { keeper, clock } = this.deps.side;
+    const { jobs, clock } = this.deps.side;
     if (this.options.isOff || sumFileSizes(files) < FAR_INPUT_BYTES_MIN || item.note.hasFailedAtLender) return false;
     if (isJobAt(item, 'check') || !canOffloadJob(this.deps.side, item)) return false;
     item.inputFetch = 'deferred';
@@ -165,8 +154,7 @@ export class JobOffloader implements LifecycleService {
         if (!limit.signal.aborted) throw error;
       } finally {
         limit.cancel();
-        item.inputFetch = 'settled';
-        keeper.wake([item.job]);
+        jobs.resumeFetch(item);
       }
     });
     return true;
@@ -180,7 +168,7 @@ export class JobOffloader implements LifecycleService {
     signal: AbortSignal,
   ): Promise<void> {
     const { side, holdersOf, bytesPerSecond } = this.deps;
-    const { router } = side.keeper.dispatcher;
+    const { router } = side;
     const view = await side.log.view(item.account);
     const job = view.get('job', item.job);
     const route = job && router.route(view, job, item.note);
@@ -240,7 +228,7 @@ export class JobOffloader implements LifecycleService {
     const { open, closed } = this.queries.sortPeers(item.account, job, had, listInputMakers(view, job));
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
-      const built = await buildLentJobRecords(side, view, job, side.keeper.dispatcher.router.provision(item));
+      const built = await buildLentJobRecords(side, view, job, side.router.provision(item));
       if ('why' in built) return this.pin(item, built.why);
       records = built.records;
       this.packed.set(item, records);
@@ -261,12 +249,7 @@ export class JobOffloader implements LifecycleService {
     item.lending = reasons;
     if (to === undefined || records === undefined) return false;
     // Rebuild the records, because names and metadata may have changed since they were cached.
-    const fresh = await buildLentJobRecords(
-      side,
-      await side.log.view(item.account),
-      job,
-      side.keeper.dispatcher.router.provision(item),
-    );
+    const fresh = await buildLentJobRecords(side, await side.log.view(item.account), job, side.router.provision(item));
     this.packed.delete(item);
     return 'why' in fresh ? this.pin(item, fresh.why) : this.lent.send(item, to, fresh.records, signal);
   }

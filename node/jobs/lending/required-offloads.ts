@@ -9,13 +9,14 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { formatUnlendableJobMessage } from '../destination.js';
+import { canOffloadJob } from '../dispatch/offloaded-runs.js';
 import { isUnrunnableOnThisNodeError } from '../dispatch/prepared-run.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { listPastLenders } from '../rules/failed-runs.js';
 import { listLentJobInputFiles } from '../rules/loan.js';
 import { chooseLenderForUnrunnableJob } from './choice.js';
 import { buildLentJobRecords, buildUncheckedLentJobRecords, getRequestedResources } from './lendable.js';
-import { canOffloadJob, type OffloadedJobDispatcher } from './lent-jobs.js';
+import type { OffloadedJobDispatcher } from './lent-jobs.js';
 import { findLastingObstacle, listInstitutionNodes } from './named-institution.js';
 import { buildToolAndReferenceNeedsKey } from './refusals.js';
 import type { LenderSlotQueries, LenderSlotQueriesDeps } from './slot-queries.js';
@@ -50,15 +51,15 @@ export class RequiredOffloads {
    * same kind are not offered. If the cause may lie in that job alone, they take turns over the rounds.
    */
   async offerAll(signal: AbortSignal): Promise<boolean> {
-    const { keeper, queue, log, clock } = this.deps.side;
+    const { dispatcher, needs, queue, log, clock } = this.deps.side;
     const stuck = new Map<string, string[]>();
     const rejectedKinds = new Set<string>();
     let turnsLeft = TURNS_PER_ROUND_MAX;
     const slices = new EventLoopYielder('finding nodes with the tools and data that jobs need');
     let wasOffered = false;
-    for (const item of [...keeper.needs.waiting.keys(), ...queue.upcoming(['remote'])]) {
+    for (const item of [...needs.waiting.keys(), ...queue.upcoming(['remote'])]) {
       if (slices.isDue()) await slices.pause();
-      if (!keeper.dispatcher.isTaking || signal.aborted) break;
+      if (!dispatcher.isTaking || signal.aborted) break;
       if (!canOffloadJob(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
       const view = await log.view(item.account);
       const job = view.get('job', item.job);
@@ -93,12 +94,12 @@ export class RequiredOffloads {
     signal: AbortSignal,
   ): Promise<'offered' | 'no lender' | 'rejected' | 'stays'> {
     const { side, nodesWith } = this.deps;
-    const { router } = side.keeper.dispatcher;
+    const { router } = side;
     const route = router.route(view, job, item.note);
     const packed = route.is === 'placed' ? buildUncheckedLentJobRecords(side, view, job) : { why: route.reason };
     const destination = route.is === 'placed' ? route.destination : undefined;
     const institution = destination?.institution;
-    const isWaiting = () => side.keeper.needs.waiting.has(item) || (item.lane === 'remote' && side.queue.has(item.job));
+    const isWaiting = () => side.needs.waiting.has(item) || (item.lane === 'remote' && side.queue.has(item.job));
     const nodes = institution === undefined ? undefined : listInstitutionNodes(this.deps.peers.list(), institution);
     if (institution !== undefined && nodes !== undefined) {
       const whyNotPlaced = (peer: string) => this.deps.whyNotPlaced?.(item.account, peer);
@@ -147,18 +148,15 @@ export class RequiredOffloads {
     institution: string,
   ): Promise<string | undefined> {
     const { side } = this.deps;
-    const { needs, dispatcher } = side.keeper;
+    const { needs, router } = side;
     if (needs.waiting.has(item) || needs.lackOf(view, job) !== undefined) return undefined;
-    const built = await buildLentJobRecords(side, view, job, dispatcher.router.provision(item));
+    const built = await buildLentJobRecords(side, view, job, router.provision(item));
     if ('records' in built || isUnrunnableOnThisNodeError(built.error)) return undefined;
     return built.error === undefined ? formatUnlendableJobMessage(institution, built.why) : describeError(built.error);
   }
 
   private async fail(item: TrackedJob, message: string): Promise<'stays'> {
-    const { queue, keeper } = this.deps.side;
-    queue.remove(item.job);
-    keeper.needs.leave(item);
-    await keeper.dispatcher.endWithout(item, 'error', message);
+    await this.deps.side.jobs.end(item, 'error', message);
     return 'stays';
   }
 }

@@ -8,7 +8,7 @@ import type {
 } from '../../../protocol/calls/lending.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { checkLenderEligibility, type JobOffloadDecisionInput, type JobSlotLenderCandidate } from './choice.js';
-import type { JobManagerPartsForLending } from './job-side.js';
+import type { JobPoolSide } from './job-side.js';
 import { getLocalToolDigest, LENDER_TOOL_MISMATCH_MESSAGE } from './lendable.js';
 import type { JobSlotLenderClient, OffloadedJobDispatcher } from './lent-jobs.js';
 import type { JobLendingRejectionCache } from './refusals.js';
@@ -16,7 +16,7 @@ import type { JobLendingRejectionCache } from './refusals.js';
 export interface LenderSlotQueriesDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
   whyNotPlaced(account: string, peer: string): string | undefined;
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   line: Pick<JobSlotLenderClient, 'slot'>;
   peers: { list(): JobSlotLenderCandidate[] };
   bytesPerSecond(peer?: string): number | undefined;
@@ -67,7 +67,7 @@ export class LenderSlotQueries {
       const whyNot =
         checkLenderEligibility(peer, this.options.maySendTo, had.includes(peerId)) ??
         this.deps.whyNotPlaced?.(account, peerId) ??
-        this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
+        this.deps.side.cooldowns.whyNot(peerId, job.tool) ??
         this.deps.refusals.whyNot(peerId, job);
       if (whyNot === undefined) open.push(peer);
       else if (closed.length < LISTED_PEERS_MAX) closed.push({ peer: peerId, name, whyNot });

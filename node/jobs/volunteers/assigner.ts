@@ -12,12 +12,13 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import { canOffloadJob } from '../dispatch/offloaded-runs.js';
 import { chooseFastestLender } from '../lending/choice.js';
 import { listInputFiles, OffloadEstimates } from '../lending/estimates.js';
-import { type JobManagerPartsForLending, returnJobToBorrower } from '../lending/job-side.js';
+import { type JobPoolSide, returnJobToBorrower } from '../lending/job-side.js';
 import { checkDestinationOffloadable, checkToolOffloadable, getLocalToolDigest } from '../lending/lendable.js';
-import { canOffloadJob } from '../lending/lent-jobs.js';
 import { buildToolAndReferenceNeedsKey, type ToolAndReferenceNeeds } from '../lending/refusals.js';
+import { isJobAt } from '../queue/place.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
@@ -48,7 +49,7 @@ const ROUND_PAUSE_MS = 20;
 const POLL_BACKOFF = { firstMs: 250, mostMs: 10_000 };
 
 export interface VolunteerAssignerDeps {
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   registry: VolunteerRegistry;
   presence: VolunteerPresence;
   runs: Pick<VolunteerRuns, 'list' | 'changes' | 'accepted' | 'takeBack'>;
@@ -96,7 +97,7 @@ export class VolunteerAssigner implements LifecycleService {
       clock: side.clock,
       wakeup: this.wakeup,
       wakeOn: [
-        (wake) => side.keeper.enqueued.add(wake),
+        (wake) => side.jobs.events.enqueued.add(wake),
         (wake) => presence.changes.add(wake),
         (wake) => runs.changes.add(wake),
         (wake) => registry.changes.add(wake),
@@ -104,7 +105,7 @@ export class VolunteerAssigner implements LifecycleService {
       ],
       pass: async (signal) => {
         const hasWork = side.queue.size > 0 && presence.list().length > 0;
-        rounds = !hasWork || (side.keeper.dispatcher.isTaking && (await this.round())) ? 0 : rounds + 1;
+        rounds = !hasWork || (side.dispatcher.isTaking && (await this.round())) ? 0 : rounds + 1;
         if (!hasWork) return 'idle';
         // The wait on this node grows without any event when a run takes longer than expected.
         await sleep(side.clock, ROUND_PAUSE_MS * (rounds === 0 ? 1 : 5), signal);
@@ -133,7 +134,7 @@ export class VolunteerAssigner implements LifecycleService {
   /** Sends a borrowed job to a volunteer, or returns it to its home node. */
   placeLoan(item: TrackedJob): void {
     const onStay = () => {
-      if (this.deps.side.keeper.loans.has(item))
+      if (this.deps.side.jobs.loans.has(item))
         returnJobToBorrower(this.deps.side, item, 'no volunteer of that node can run it');
     };
     const view = getLentJobAccountView(item.note);
@@ -215,7 +216,7 @@ export class VolunteerAssigner implements LifecycleService {
     const { queue, log, clock } = this.deps.side;
     const now = clock.monotonic();
     const isOpen = (item: TrackedJob) =>
-      !this.sending.has(item) && item.note.check === undefined && (this.excludedUntil.get(item) ?? 0) <= now;
+      !this.sending.has(item) && isJobAt(item, 'here') && (this.excludedUntil.get(item) ?? 0) <= now;
     const items = new Set<TrackedJob>();
     let scanned = 0;
     for (const item of queue.upcoming(['local'])) {
@@ -285,7 +286,7 @@ export class VolunteerAssigner implements LifecycleService {
   }
 
   private whyNotKind({ volunteer: { peer, answers } }: Candidate, kind: ToolAndReferenceNeeds): string | undefined {
-    return this.deps.side.keeper.restedLenders.whyNot(peer, kind.tool) ?? answers.refusals.whyNot(peer, kind);
+    return this.deps.side.cooldowns.whyNot(peer, kind.tool) ?? answers.refusals.whyNot(peer, kind);
   }
 
   private lackingBytes({ volunteer }: Candidate, { files }: WaitingJob): number {
@@ -293,7 +294,7 @@ export class VolunteerAssigner implements LifecycleService {
   }
 
   private resourcesOf(item: TrackedJob): JobResources {
-    return toJobResources(this.deps.side.keeper.dispatcher.router.provision(item));
+    return toJobResources(this.deps.side.router.provision(item));
   }
 
   private exclude(item: TrackedJob, why: string): void {
@@ -314,7 +315,7 @@ export class VolunteerAssigner implements LifecycleService {
       } finally {
         this.sending.delete(item);
         this.waiting.delete(item);
-        if (!this.deps.side.keeper.dispatcher.holds(item.job)) onStay?.();
+        if (!this.deps.side.dispatcher.holds(item.job)) onStay?.();
         this.wakeup.wake();
       }
     });
@@ -326,10 +327,10 @@ export class VolunteerAssigner implements LifecycleService {
     signal: AbortSignal,
   ): Promise<void> {
     const { side, client, runs, presence, whyForbidden } = this.deps;
-    const { delegated, router } = side.keeper.dispatcher;
+    const { jobs, router } = side;
     const { peer, answers } = volunteer;
     const forbidden = await whyForbidden(item);
-    const view = getLentJobAccountView(item.note) ?? (await side.log.view(item.account));
+    const view = await side.jobs.viewOf(item);
     const job = view.get('job', item.job);
     if (job === undefined) return;
     const built =
@@ -364,11 +365,12 @@ export class VolunteerAssigner implements LifecycleService {
       files,
       ...facts,
     };
-    if (side.keeper.get(item.job) !== item || !(await delegated.begin(item, run))) return;
+    const claim = jobs.get(item.job) === item ? await jobs.atVolunteers.claim(item, run) : undefined;
+    if (claim === undefined) return;
     // Consent may have been withdrawn during the probe. From now on, the supervision of runs notices that.
     const withdrawn = await whyForbidden(item).catch((error: unknown) => describeError(error));
-    if (item.note.volunteer !== run || !delegated.has(item)) return;
-    if (withdrawn !== undefined) return runs.takeBack(item, withdrawn);
+    if (!claim.isOpen()) return;
+    if (withdrawn !== undefined) return runs.takeBack(claim, withdrawn);
     presence.addFiles(
       peer,
       files.map(({ blob }) => blob),
@@ -378,12 +380,11 @@ export class VolunteerAssigner implements LifecycleService {
     if (refusal === undefined) {
       answers.refusals.forget(peer);
       side.logger.info({ job: item.job, volunteer: name, attempt: item.attempt }, 'gave a job to a volunteer');
-      return runs.accepted(item, run);
+      return runs.accepted(claim);
     }
     answers.confirmed.delete(key);
     answers.refusals.remember(peer, job, refusal);
-    if (item.note.volunteer === run)
-      runs.takeBack(item, `the volunteer ${name} did not take the job: ${refusal.reason}`);
+    runs.takeBack(claim, `the volunteer ${name} did not take the job: ${refusal.reason}`);
   }
 }
 

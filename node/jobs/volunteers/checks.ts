@@ -11,11 +11,11 @@ import type { Random } from '../../../protocol/runtime/random.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
-import type { JobManagerPartsForLending } from '../lending/job-side.js';
-import { changeJobRecord, type JobRecordChange, withJobChange } from '../queue/place.js';
-import type { VolunteerCheck, VolunteerRun } from '../queue/queue.js';
+import type { CheckClaim, VolunteerClaim } from '../dispatch/delegated-runs.js';
+import type { JobPoolSide } from '../lending/job-side.js';
+import { getJobPlace } from '../queue/place.js';
+import type { VolunteerCheck } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
-import { getLentJobAccountView } from '../rules/loan.js';
 import { type ComparedRun, compareJobResults } from '../rules/result-comparison.js';
 import { type CheckVerdict, decideResultHandling, judgeDifference, updateToolRecord } from './check-policy.js';
 import type { VolunteerRegistry } from './registry.js';
@@ -25,7 +25,7 @@ import { buildUncheckedResultRow } from './warnings.js';
 const HOLD_MS_MAX = 24 * 3_600_000;
 
 export interface VolunteerChecksDeps {
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   registry: VolunteerRegistry;
   blobs: Pick<BlobStore, 'read'>;
   random: Random;
@@ -50,22 +50,25 @@ export class VolunteerChecks {
 
   /** Finds the checks from before a restart. Returns a function that ends the observation of jobs. */
   resume(): () => void {
-    const { keeper } = this.deps.side;
-    for (const item of keeper.all()) if (item.note.check !== undefined) this.begin(item, item.note.check);
+    const { jobs } = this.deps.side;
+    for (const item of jobs.all()) {
+      const place = getJobPlace(item.note);
+      if (place.at === 'check') this.begin(item, place.check);
+    }
     this.resumed.end();
-    return keeper.forgotten.add((item) => this.end(item));
+    return jobs.events.forgotten.add((item) => this.end(item));
   }
 
   /** Accepts a result, starts its check, or returns false if it must be held back. */
-  async settle(item: TrackedJob, run: VolunteerRun, result: ComparedRun): Promise<boolean> {
+  async settle(claim: VolunteerClaim, result: ComparedRun): Promise<boolean> {
     const { side, registry, random } = this.deps;
-    const { delegated } = side.keeper.dispatcher;
-    const view = getLentJobAccountView(item.note) ?? (await side.log.view(item.account));
+    const { item, run } = claim;
+    const view = await side.jobs.viewOf(item);
     const { peer, name, tool, resources, inputsDigest } = run;
     const volunteer = registry.get(peer);
-    if (!delegated.has(item) || item.note.volunteer !== run) return true;
+    if (!claim.isOpen()) return true;
     if (volunteer?.standing !== 'active') {
-      delegated.requeue(item, `the volunteer ${name} is no longer used`);
+      claim.release(`the volunteer ${name} is no longer used`);
       return true;
     }
     // A check that is paused or waits for something else must not hold up other results.
@@ -77,7 +80,7 @@ export class VolunteerChecks {
       volunteer,
       tool: state,
       isDoubtful: isEmpty && !this.compared.has(`${peer} ${tool}`),
-      hasInputs: delegated.hasInputs(item, view),
+      hasInputs: claim.hasInputs(view),
       running: {
         ofVolunteer: own.length > 0,
         ofTool: state === undefined && hasMatch(this.byTool.of(tool), isLive),
@@ -87,23 +90,22 @@ export class VolunteerChecks {
       draw: random.float(),
     });
     if (handling === 'hold' && side.clock.now() - result.outcome.endedAt < HOLD_MS_MAX) {
-      delegated.report(item, `ran on the volunteer ${name}; waiting until this node has checked an earlier result`);
+      claim.report(`ran on the volunteer ${name}; waiting until this node has checked an earlier result`);
       return false;
     }
-    if (handling === 'accept') this.accept(item, run, result);
+    if (handling === 'accept') this.accept(claim, result);
     else {
       const check = { peer, name, tool, resources, inputsDigest, theirs: result };
       this.begin(item, check);
-      delegated.requeue(item, `running the job again to check the volunteer ${name}`, { check });
+      claim.release(`running the job again to check the volunteer ${name}`, { place: { at: 'check', check } });
       await registry.update(peer, () => ({ isCheckOwed: true }));
     }
     return true;
   }
 
   /** Returns the outcome to record for this node's run of a checked job, or undefined if it must run once more. */
-  async review(item: TrackedJob, outcome: JobOutcome): Promise<JobOutcome | undefined> {
+  async review({ item, check, repeat }: CheckClaim, outcome: JobOutcome): Promise<JobOutcome | undefined> {
     const { side } = this.deps;
-    const check = item.note.check as VolunteerCheck;
     await raceWithAbortSignal(this.resumed.ended, side.background.signal);
     const own = { outcome, folders: this.deps.folders() };
     // After a crash, the first run may be found and finished a second time.
@@ -120,15 +122,7 @@ export class VolunteerChecks {
       side.logger.warn({ job: item.job, err }, "failed to compare a volunteer's result");
       return null;
     });
-    if (verdict === undefined && side.keeper.dispatcher.delegated.mayRerun(item)) {
-      const change: JobRecordChange = {
-        place: { at: 'check', check: { ...check, ours: own } },
-        forgiven: item.note.forgiven + 1,
-      };
-      await side.store.commit([side.queue.record(withJobChange(item.note, change))]);
-      changeJobRecord(item, change);
-      return undefined;
-    }
+    if (verdict === undefined && (await repeat({ ...check, ours: own }))) return undefined;
     if (verdict) await this.record(item, check, verdict);
     // A difference that is blamed on the tool says nothing about the machine.
     const isExcused = verdict?.is === 'failed' && this.deps.registry.get(check.peer)?.standing === 'active';
@@ -181,17 +175,14 @@ export class VolunteerChecks {
     this.end(item);
   }
 
-  private accept(item: TrackedJob, { peer }: VolunteerRun, { outcome, folders }: ComparedRun): void {
+  private accept({ item, run: { peer }, finish }: VolunteerClaim, { outcome, folders }: ComparedRun): void {
     const { side, registry } = this.deps;
     // The paths may contain the name of the machine's owner.
     const commandLine = folders.reduce((line, folder) => line.replaceAll(folder, '/volunteer'), outcome.commandLine);
     const row = buildUncheckedResultRow(peer, item, side.clock.now());
-    side.keeper.dispatcher.delegated.finish(
-      item,
-      shrinkOutcomeToFit({ ...outcome, commandLine: commandLine.slice(0, 16_384) }),
-      () =>
-        // A suspension may have overtaken this result.
-        registry.update(peer, ({ standing }) => (standing === 'suspended' ? { owesWarnings: true } : {}), [row]),
+    finish(shrinkOutcomeToFit({ ...outcome, commandLine: commandLine.slice(0, 16_384) }), () =>
+      // A suspension may have overtaken this result.
+      registry.update(peer, ({ standing }) => (standing === 'suspended' ? { owesWarnings: true } : {}), [row]),
     );
   }
 

@@ -13,10 +13,12 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import type { VolunteerClaim } from '../dispatch/delegated-runs.js';
+import type { JobPoolSide } from '../lending/job-side.js';
+import type { JobRecordChange } from '../queue/place.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
-import { getLentJobAccountView, sumFileSizes } from '../rules/loan.js';
+import { sumFileSizes } from '../rules/loan.js';
 import { UNKNOWN_OWNER_REASON } from '../rules/volunteer-consent.js';
 import { reportsMissingProgram } from './check-policy.js';
 import type { VolunteerChecks } from './checks.js';
@@ -41,7 +43,7 @@ const TRANSFER_FAILURES_MAX = 5;
 const RESULT_WAIT_MS = 5000;
 
 export interface VolunteerRunsDeps {
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   registry: VolunteerRegistry;
   presence: VolunteerPresence;
   checks: Pick<VolunteerChecks, 'settle'>;
@@ -74,7 +76,7 @@ export class VolunteerRuns implements LifecycleService {
   readonly changes = new Listeners();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
-  private readonly progress = new WeakMap<VolunteerRun, RunProgress>();
+  private readonly progress = new WeakMap<VolunteerClaim, RunProgress>();
   /** When the owners' rules are next applied to all runs, on the monotonic clock. */
   private rulesDueAt = 0;
   private areHeldDue = false;
@@ -87,7 +89,7 @@ export class VolunteerRuns implements LifecycleService {
   async start(): Promise<void> {
     const { side, registry } = this.deps;
     const since = side.clock.monotonic() + RECONNECT_MS;
-    for (const { run } of this.list()) this.progress.set(run, { since, isAccepted: true, misses: 0 });
+    for (const { claim } of this.list()) this.progress.set(claim, { since, isAccepted: true, misses: 0 });
     this.background.repeat('supervising volunteers', {
       clock: side.clock,
       wakeup: this.wakeup,
@@ -111,52 +113,52 @@ export class VolunteerRuns implements LifecycleService {
   }
 
   /** Lists the runs, including those whose results are being received or held back. */
-  list(peer?: string): { item: TrackedJob; run: VolunteerRun; hasEnded: boolean }[] {
-    return this.delegated.list(peer).flatMap((item) => {
-      const run = item.note.volunteer;
-      return run
-        ? { item, run, hasEnded: run.result !== undefined || this.progress.get(run)?.intake !== undefined }
-        : [];
+  list(peer?: string): { claim: VolunteerClaim; item: TrackedJob; run: VolunteerRun; hasEnded: boolean }[] {
+    return this.deps.side.jobs.atVolunteers.list(peer).map((claim) => {
+      const { item, run } = claim;
+      return { claim, item, run, hasEnded: run.result !== undefined || this.progress.get(claim)?.intake !== undefined };
     });
   }
 
   /** Called when the volunteer has accepted the job. */
-  accepted(item: TrackedJob, run: VolunteerRun): void {
-    if (!this.isCurrent(item, run)) return;
-    this.progressOf(run).isAccepted = true;
-    this.delegated.report(item, `running on the volunteer ${run.name}`);
+  accepted(claim: VolunteerClaim): void {
+    this.progressOf(claim).isAccepted = true;
+    claim.report(`running on the volunteer ${claim.run.name}`);
     this.wakeup.wake();
   }
 
   /** Compares a report with this node's records, and returns the reported runs that are no longer wanted. */
   reconcile(peer: string, reported: readonly VolunteerRunRef[]): VolunteerRunRef[] {
     const named = new Set(reported.map(({ job, attempt }) => `${job}-${attempt}`));
-    for (const { item, run } of this.list(peer)) {
+    const wanted = new Set<string>();
+    for (const { claim, item, run } of this.list(peer)) {
       if (run.result !== undefined) continue;
-      const progress = this.progressOf(run);
+      wanted.add(`${item.job}-${item.attempt}`);
+      const progress = this.progressOf(claim);
       // One report may have been written just before the volunteer accepted the job.
       progress.misses = named.has(`${item.job}-${item.attempt}`) || !progress.isAccepted ? 0 : progress.misses + 1;
       if (progress.misses > 1 && !progress.intake?.transfer)
-        this.takeBack(item, `the volunteer ${run.name} has lost the job`);
+        this.takeBack(claim, `the volunteer ${run.name} has lost the job`);
     }
-    return reported.filter(({ job, attempt }) => this.find(peer, job)?.item.attempt !== attempt);
+    return reported.filter(({ job, attempt }) => !wanted.has(`${job}-${attempt}`));
   }
 
   gaveUp(peer: string, job: string, reason: string): void {
-    const { item, run } = this.find(peer, job) ?? {};
-    if (item && run && !this.progressOf(run).intake)
-      this.takeBack(item, `the volunteer ${run.name} returned the job: ${reason}`);
+    const claim = this.find(peer, job);
+    if (claim && !this.progressOf(claim).intake)
+      this.takeBack(claim, `the volunteer ${claim.run.name} returned the job: ${reason}`);
   }
 
   /** Takes in a result. Returns whether the volunteer may forget it. */
   async receive(peer: string, outcome: JobOutcome, folders: string[]): Promise<boolean> {
-    const { item, run } = this.find(peer, outcome.id) ?? {};
-    if (item === undefined || run === undefined || item.attempt !== outcome.attempt) return true;
+    const claim = this.find(peer, outcome.id);
+    if (claim?.item.attempt !== outcome.attempt) return true;
+    const { run } = claim;
     if (outcome.state !== 'ok' || reportsMissingProgram(outcome.stderr)) {
-      this.fail(item, run, `the job failed on the volunteer ${run.name}, and runs again at a node`);
+      this.fail(claim, `the job failed on the volunteer ${run.name}, and runs again at a node`);
       return true;
     }
-    const progress = this.progressOf(run);
+    const progress = this.progressOf(claim);
     progress.intake ??= {
       received: new Map(run.files.map(({ blob, size }) => [blob, size])),
       failures: 0,
@@ -168,14 +170,14 @@ export class VolunteerRuns implements LifecycleService {
       intake.transfer = ended;
       this.changes.tell();
       this.background.run("receiving a volunteer's result", (signal) =>
-        this.transfer(item, run, { outcome, folders }, intake, signal).finally(() => {
+        this.transfer(claim, { outcome, folders }, intake, signal).finally(() => {
           intake.transfer = undefined;
           end();
         }),
       );
     }
     await waitAtMost(this.deps.side.clock, RESULT_WAIT_MS, intake.transfer ?? Promise.resolve());
-    return !this.isCurrent(item, run);
+    return !isAwaited(claim);
   }
 
   /** Whether the blob is an input of one of the volunteer's jobs. */
@@ -184,55 +186,54 @@ export class VolunteerRuns implements LifecycleService {
   }
 
   /** Tells the volunteer, without retrying, to drop a run. Otherwise the response to its next report does. */
-  recall({ job, attempt }: TrackedJob, run: VolunteerRun): void {
-    this.progress.get(run)?.intake?.abort.abort(new Error('the result is no longer wanted'));
+  recall(claim: VolunteerClaim): void {
+    const { job, attempt } = claim.item;
+    this.progress.get(claim)?.intake?.abort.abort(new Error('the result is no longer wanted'));
     this.changes.tell();
     this.background.run('recalling a job', (signal) =>
-      this.deps.client.recall(run.peer, { job, attempt }, signal).catch((err: unknown) => {
+      this.deps.client.recall(claim.run.peer, { job, attempt }, signal).catch((err: unknown) => {
         this.deps.side.logger.debug({ job, err }, 'failed to recall a job from a volunteer');
       }),
     );
   }
 
-  /** Requeues a job. With `hasFailed`, it is not sent to another machine again. */
-  takeBack(item: TrackedJob, why: string, hasFailed = false): void {
-    const run = item.note.volunteer;
-    if (run === undefined || !this.delegated.has(item)) return;
+  /** Requeues a job. */
+  takeBack(claim: VolunteerClaim, why: string, change?: JobRecordChange): void {
+    const { item, run } = claim;
+    if (!claim.isOpen()) return;
     this.deps.side.logger.info({ job: item.job, volunteer: run.name, reason: why }, 'took a job back from a volunteer');
-    this.delegated.requeue(item, why, hasFailed ? { hasFailedAtLender: true } : {});
-    this.recall(item, run);
+    claim.release(why, change);
+    this.recall(claim);
   }
 
-  private get delegated() {
-    return this.deps.side.keeper.dispatcher.delegated;
-  }
-
-  private fail(item: TrackedJob, run: VolunteerRun, why: string): void {
-    this.deps.side.keeper.restedLenders.failed({ id: item.job, tool: item.tool }, run.peer);
-    this.takeBack(item, why, true);
+  /** Requeues a job that is not sent to another machine again. */
+  private fail(claim: VolunteerClaim, why: string): void {
+    const { item, run } = claim;
+    this.deps.side.cooldowns.failed({ id: item.job, tool: item.tool }, run.peer);
+    this.takeBack(claim, why, { hasFailedAtLender: true });
   }
 
   private async transfer(
-    item: TrackedJob,
-    run: VolunteerRun,
+    claim: VolunteerClaim,
     reported: { outcome: JobOutcome; folders: string[] },
     intake: NonNullable<RunProgress['intake']>,
     stopped: AbortSignal,
   ): Promise<void> {
     const { side, registry, presence, checks, client, blobs, speeds } = this.deps;
+    const { item, run } = claim;
     const abort = () => intake.abort.abort(stopped.reason);
     stopped.addEventListener('abort', abort);
     try {
-      const view = getLentJobAccountView(item.note) ?? (await side.log.view(item.account));
+      const view = await side.jobs.viewOf(item);
       const job = view.get('job', item.job);
-      if (job === undefined) return this.takeBack(item, 'the job no longer exists');
+      if (job === undefined) return this.takeBack(claim, 'the job no longer exists');
       const outcome = buildVolunteerOutcome(reported.outcome, {
         job,
         run,
         node: this.deps.nodeName(),
         now: side.clock.now(),
       });
-      this.delegated.report(item, `receiving the outputs from the volunteer ${run.name}`);
+      claim.report(`receiving the outputs from the volunteer ${run.name}`);
       const { received } = intake;
       const [knownFiles, began] = [received.size, side.clock.monotonic()];
       const read = (blob: string, signal: AbortSignal) => client.readFile(run.peer, blob, signal);
@@ -246,13 +247,12 @@ export class VolunteerRuns implements LifecycleService {
       const bytes = [...received.values()].slice(knownFiles).reduce((sum, size) => sum + size, 0);
       speeds.record(run.peer, bytes, side.clock.monotonic() - began);
       presence.addFiles(run.peer, received.keys());
-      if (!this.isCurrent(item, run)) return;
+      if (!claim.isOpen()) return;
       const result = { outcome, folders: reported.folders };
-      if (!(await checks.settle(item, run, result))) {
-        await this.delegated.keepResult(item, result);
+      if (!(await checks.settle(claim, result))) {
+        await claim.keepResult(result);
         // The check may have ended while the result was being stored.
-        const held = item.note.volunteer;
-        if (held?.result === result) await checks.settle(item, held, result);
+        await checks.settle(claim, result);
       }
       this.changes.tell();
       const coreSeconds = (Math.ceil(run.resources.cores) * (outcome.endedAt - (outcome.startedAt ?? 0))) / 1000;
@@ -261,11 +261,10 @@ export class VolunteerRuns implements LifecycleService {
         coreSeconds: known.coreSeconds + coreSeconds,
       }));
     } catch (error) {
-      if (stopped.aborted || !this.isCurrent(item, run)) return;
+      if (stopped.aborted || !isAwaited(claim)) return;
       const why = `the result from the volunteer ${run.name} could not be used (${describeError(error)})`;
-      if (isDomainError(error, 'sponsor/bad-result') || isDomainError(error, 'jobs/bad-outcome'))
-        this.fail(item, run, why);
-      else if (++intake.failures >= TRANSFER_FAILURES_MAX) this.takeBack(item, why);
+      if (isDomainError(error, 'sponsor/bad-result') || isDomainError(error, 'jobs/bad-outcome')) this.fail(claim, why);
+      else if (++intake.failures >= TRANSFER_FAILURES_MAX) this.takeBack(claim, why);
     } finally {
       stopped.removeEventListener('abort', abort);
     }
@@ -278,26 +277,27 @@ export class VolunteerRuns implements LifecycleService {
     const areHeldDue = this.areHeldDue || areRulesDue;
     this.areHeldDue = false;
     const slices = new EventLoopYielder('supervising volunteers');
-    for (const { item, run } of this.list()) {
+    for (const { claim, item, run } of this.list()) {
       if (slices.isDue()) await slices.pause();
       const answer = areRulesDue && !run.result ? await whyForbidden(item) : undefined;
       // An owner's node that is briefly unreachable has not withdrawn its consent.
       const forbidden = answer === UNKNOWN_OWNER_REASON ? undefined : answer;
-      if (!this.isCurrent(item, run)) continue;
-      const why = forbidden ?? this.whyOver(run);
-      if (why !== undefined) this.takeBack(item, why);
-      else if (areHeldDue && run.result && (await checks.settle(item, run, run.result))) this.changes.tell();
+      if (!claim.isOpen()) continue;
+      const why = forbidden ?? this.whyOver(claim);
+      if (why !== undefined) this.takeBack(claim, why);
+      else if (areHeldDue && run.result && (await checks.settle(claim, run.result))) this.changes.tell();
       if (forbidden !== undefined) await registry.dropFiles();
     }
   }
 
   /** Returns why this node no longer waits for the run, if so. */
-  private whyOver(run: VolunteerRun): string | undefined {
+  private whyOver(claim: VolunteerClaim): string | undefined {
+    const { run } = claim;
     const { side, registry, presence } = this.deps;
     if (registry.get(run.peer)?.standing !== 'active') return `the volunteer ${run.name} is no longer used`;
     if (run.result !== undefined) return undefined;
     const ageMs = side.clock.now() - run.startedAt;
-    const silentMs = side.clock.monotonic() - (presence.get(run.peer)?.heardAt ?? this.progressOf(run).since);
+    const silentMs = side.clock.monotonic() - (presence.get(run.peer)?.heardAt ?? this.progressOf(claim).since);
     if (silentMs > Math.max(VOLUNTEER_SILENCE_MS, Math.min(ageMs - silentMs, SILENCE_MS_MAX)))
       return `the volunteer ${run.name} has stopped responding`;
     const transferMs = TRANSFER_MS_MIN + sumFileSizes(run.files) / TRANSFER_BYTES_PER_MS;
@@ -307,26 +307,22 @@ export class VolunteerRuns implements LifecycleService {
   }
 
   /** Finds a run whose result has not been stored yet. */
-  private find(peer: string, job: string): { item: TrackedJob; run: VolunteerRun } | undefined {
-    const item = this.deps.side.keeper.get(job);
-    const run = item?.note.volunteer;
-    // The record is set before the job is assigned, so a volunteer never knows of a run that this does not find.
-    return item && run?.peer === peer && run.result === undefined && this.delegated.has(item)
-      ? { item, run }
-      : undefined;
+  private find(peer: string, job: string): VolunteerClaim | undefined {
+    // The claim precedes the assignment, so a volunteer never knows of a run that this does not find.
+    return this.deps.side.jobs.atVolunteers.list(peer).find((claim) => claim.item.job === job && isAwaited(claim));
   }
 
-  private isCurrent(item: TrackedJob, run: VolunteerRun): boolean {
-    return this.delegated.has(item) && item.note.volunteer === run;
-  }
-
-  private progressOf(run: VolunteerRun): RunProgress {
-    const progress = this.progress.get(run) ?? {
+  private progressOf(claim: VolunteerClaim): RunProgress {
+    const progress = this.progress.get(claim) ?? {
       since: this.deps.side.clock.monotonic(),
       isAccepted: false,
       misses: 0,
     };
-    this.progress.set(run, progress);
+    this.progress.set(claim, progress);
     return progress;
   }
+}
+
+function isAwaited(claim: VolunteerClaim): boolean {
+  return claim.isOpen() && claim.run.result === undefined;
 }

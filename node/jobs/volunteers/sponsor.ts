@@ -12,7 +12,7 @@ import type { VolunteerReport, VolunteerReportResponse, VolunteerStanding } from
 import { type LifecycleService, ServiceLifecycleManager } from '../../../protocol/runtime/lifecycle.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
-import type { JobManagerPartsForLending } from '../lending/job-side.js';
+import type { JobPoolSide } from '../lending/job-side.js';
 import type { JobSlotLender } from '../lending/lender.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { VolunteerAssigner } from './assigner.js';
@@ -24,7 +24,7 @@ import { VolunteerRuns } from './runs.js';
 import { type ResultWarning, ResultWarnings } from './warnings.js';
 
 export interface VolunteerSponsorDeps {
-  side: JobManagerPartsForLending;
+  side: JobPoolSide;
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   blobs: Pick<BlobStore, 'put' | 'read' | 'room' | 'keep'>;
   client: VolunteerClient;
@@ -99,12 +99,12 @@ export class VolunteerSponsor implements LifecycleService {
     this.warnings = new ResultWarnings({ ...shared, send: deps.warn, clock, logger });
     this.parts = new ServiceLifecycleManager({ log: logger });
     // Set before the job manager starts, because a check from before a restart may end at once.
-    deps.side.keeper.dispatcher.delegated.supervisor = {
+    deps.side.jobs.atVolunteers.supervisor = {
       placeLoan: (item) => this.assigner.placeLoan(item),
-      recall: (item, run) => this.runs.recall(item, run),
-      review: (item, outcome) => this.checks.review(item, outcome),
-      readConsole: async ({ job, note }, log, range) =>
-        note.volunteer && deps.client.readConsole(note.volunteer.peer, job, log, range).catch(() => undefined),
+      recall: (claim) => this.runs.recall(claim),
+      review: (claim, outcome) => this.checks.review(claim, outcome),
+      readConsole: ({ item, run }, log, range) =>
+        deps.client.readConsole(run.peer, item.job, log, range).catch(() => undefined),
     };
   }
 
