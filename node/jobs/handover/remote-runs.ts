@@ -16,6 +16,7 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { RemoteJob } from '../queue/tracked.js';
+import { getSilentRunWaitMs } from '../rules/silent-runs.js';
 
 /** Job id → the node that runs the job, and its boot number if known. */
 export type RemoteNodesByJobId = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
@@ -37,13 +38,16 @@ export function classifyPeerLiveness(
 
 /**
  * Returns how long to wait before reclaiming a run from a node unreachable since `silentAt` (Unix milliseconds). The
- * wait equals the run's age at that time, so it costs no more than a rerun. The minimum `leastMs` does not apply to a
- * home node that failed unexpectedly, because most of its jobs are recent and their users are waiting.
+ * minimum `leastMs` does not apply to a home node that failed unexpectedly, because most of its jobs are recent and
+ * their users are waiting.
  */
 export function getReclaimGraceMs(job: RemoteJob, silentAt: number, leastMs: number, isExpected: boolean): number {
   if (job.isUpload) return leastMs * UPLOAD_JOB_RECLAIM_DELAY_FACTOR;
   const ranMs = Math.max(0, silentAt - (job.startedAt ?? silentAt));
-  return Math.max(job.wasSilent && !isExpected ? 0 : leastMs, Math.min(ranMs, REMOTE_JOB_RECLAIM_DELAY_MS_MAX));
+  return getSilentRunWaitMs(ranMs, {
+    leastMs: job.wasSilent && !isExpected ? 0 : leastMs,
+    mostMs: REMOTE_JOB_RECLAIM_DELAY_MS_MAX,
+  });
 }
 
 export interface RemoteJobMonitorDeps {

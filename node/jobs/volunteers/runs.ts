@@ -19,6 +19,7 @@ import type { JobRecordChange } from '../queue/place.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { sumFileSizes } from '../rules/loan.js';
+import { getSilentRunWaitMs } from '../rules/silent-runs.js';
 import { UNKNOWN_OWNER_REASON } from '../rules/volunteer-consent.js';
 import { reportsMissingProgram } from './check-policy.js';
 import type { VolunteerChecks } from './checks.js';
@@ -298,7 +299,7 @@ export class VolunteerRuns implements LifecycleService {
     if (run.result !== undefined) return undefined;
     const ageMs = side.clock.now() - run.startedAt;
     const silentMs = side.clock.monotonic() - (presence.get(run.peer)?.heardAt ?? this.progressOf(claim).since);
-    if (silentMs > Math.max(VOLUNTEER_SILENCE_MS, Math.min(ageMs - silentMs, SILENCE_MS_MAX)))
+    if (silentMs > getSilentRunWaitMs(ageMs - silentMs, { leastMs: VOLUNTEER_SILENCE_MS, mostMs: SILENCE_MS_MAX }))
       return `the volunteer ${run.name} has stopped responding`;
     const transferMs = TRANSFER_MS_MIN + sumFileSizes(run.files) / TRANSFER_BYTES_PER_MS;
     return ageMs > (run.resources.walltimeMs ?? RUN_MS_MAX) + transferMs
