@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { benchDispatch, probeDispatch } from '../bench-dispatch.js';
-import { benchPool, POOL_BENCH_PARTS, type PoolBenchOptions } from '../bench-pool.js';
+import { benchPool, POOL_BENCH_PARTS, POOL_BENCH_TARGETS, type PoolBenchOptions } from '../bench-pool.js';
 import {
   benchThousandUsers,
   THOUSAND_USERS_CASES,
@@ -38,12 +38,13 @@ export function addJobBenchmarks(program: Command): void {
     .description("Measure a workflow's speed-up with volunteers, and the rate through a relay. The relay needs root.")
     .option('--samples <count>', "number of the workflow's samples", parseCountUpTo(1000), 96)
     .option('--seconds <count>', 'how long each job sleeps', parseCount, 3)
+    .option('--wave-seconds <count>', 'how long each job of the wave sleeps', parseCount, 30)
     .addOption(new Option('--only <parts...>', 'run only these parts').choices(POOL_BENCH_PARTS))
     .addHelpText('after', '\nExample:\n  npm run bench -- pool --json')
     .action(async (options: CommonOptions & PoolBenchOptions) => {
       const machine = getBenchMachineInfo();
       const rows = await benchPool(options, { say, signal: interrupted.signal });
-      printReport({ bench: 'pool', machine, rows }, options);
+      printReport({ bench: 'pool', machine, rows, notes: [POOL_BENCH_TARGETS] }, options);
     });
 
   addBenchmark(program, 'thousand', { runs: 1 })

@@ -2,14 +2,12 @@
  * Times a workflow on a home with two slots, alone or with volunteers. Its tools sleep, so that the machine's cores do
  * not limit the result, and each writes a file as large as its input.
  */
+
 import { createHash } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import type { PoolInvitation } from '../../../node/commands/pool.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { sendControlCommand } from '../../../protocol/runtime/control.js';
-import { type SpawnedProgram, scratchFolder, spawnProgram } from '../../support/processes.js';
-import { eventually, signUpTestUser, startStandaloneTestNode } from '../../support/stand-alone.js';
+import { eventually } from '../../support/stand-alone.js';
+import { runWithSponsor, type Visitor } from './sponsor.js';
 
 export interface PooledWorkflowOptions {
   samples: number;
@@ -26,52 +24,27 @@ export interface PooledWorkflowResult {
   fetchedShare: number;
 }
 
-const ADDRESS = '127.0.1.94';
 const STEPS = 3;
 const SLOTS = 2;
 const SAMPLE_LINES = 8000;
 const POLL_MS = 200;
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ';
 
-type Visitor = Awaited<ReturnType<typeof signUpTestUser>>['visitor'];
-
 /** Rejects if a job fails or an output is wrong. */
 export async function timePooledWorkflow(
   options: PooledWorkflowOptions,
   signal: AbortSignal,
 ): Promise<PooledWorkflowResult> {
-  const scratch = scratchFolder('galaxy-bench-pool-');
-  const [folder, tools] = [join(scratch.path, 'home'), join(scratch.path, 'tools')];
-  const programs: SpawnedProgram[] = [];
-  try {
-    writeTools(tools, options.seconds);
-    const more = ['--set', `jobs.slots=${SLOTS}`, '--set', `tools.folders=${JSON.stringify([tools])}`];
-    const { program, url } = await startStandaloneTestNode({ folder, listen: ADDRESS, more });
-    programs.push(program);
-    const { visitor, history } = await signUpTestUser(url, 'anna');
+  const setup = {
+    slots: SLOTS,
+    tools: buildTools(options.seconds),
+    lingerMs: options.hasChurn ? options.seconds * 1000 : 0,
+  };
+  return runWithSponsor(setup, async ({ visitor, history, startVolunteers }) => {
     const samples = Array.from({ length: options.samples }, (_, at) => buildSample(at));
     const list = await uploadSamples(visitor, history, samples);
     const workflow = await visitor.importWorkflow(buildWorkflow());
-    const folders = Array.from({ length: options.volunteers }, (_, at) => join(scratch.path, `volunteer-${at}`));
-    for (const [at, data] of folders.entries()) {
-      const { invitation } = (await sendControlCommand(folder, 'pool-invite', {
-        machines: 1,
-        validMs: 600_000,
-      })) as PoolInvitation;
-      const flags = [
-        '--data',
-        data,
-        '--name',
-        `pc-${at}`,
-        '--cores',
-        String(SLOTS),
-        '--no-only-on-mains',
-        '--yes',
-        '--json',
-      ];
-      programs.push(spawnProgram('galaxy-node', ['volunteer', ...flags], { input: `${invitation}\n` }));
-    }
-    await Promise.all(programs.map(({ ready }) => ready));
+    const volunteers = await startVolunteers(options.volunteers);
 
     const began = systemClock.monotonic();
     const { id } = await visitor.runWorkflow(workflow.id, history, { samples: { src: 'hdca', id: list.id } });
@@ -79,7 +52,7 @@ export async function timePooledWorkflow(
     const deadline = began + 3 * ((jobs * options.seconds * 1000) / SLOTS) + 60_000;
     if (options.hasChurn) {
       await waitForJobs(visitor, id, { count: jobs / 4, deadline }, signal);
-      const [, first, second, frozen] = programs;
+      const [first, second, frozen] = volunteers.map(({ program }) => program);
       await Promise.all([first?.killGroup(), second?.killGroup()]);
       frozen?.child.kill('SIGSTOP');
     }
@@ -88,30 +61,23 @@ export async function timePooledWorkflow(
 
     await checkOutputs(visitor, id, samples);
     let fetchedBytes = 0;
-    for (const data of options.hasChurn ? [] : folders)
-      fetchedBytes += ((await sendControlCommand(data, 'status', {})) as { fetchedBytes: number }).fetchedBytes;
+    for (const { folder } of options.hasChurn ? [] : volunteers)
+      fetchedBytes += ((await sendControlCommand(folder, 'status', {})) as { fetchedBytes: number }).fetchedBytes;
     return { ms, fetchedShare: fetchedBytes / samples.reduce((sum, text) => sum + text.length, 0) };
-  } finally {
-    await Promise.all(programs.map((program) => program.killGroup()));
-    // The runs of killed volunteers end by themselves, and write to the folder until then.
-    if (options.hasChurn) await sleep(systemClock, options.seconds * 1000);
-    scratch.remove();
-  }
+  });
 }
 
-/** Writes one wrapper per step. Each replaces every letter with the next. */
-function writeTools(folder: string, seconds: number): void {
-  mkdirSync(folder);
-  for (let step = 1; step <= STEPS; step++) {
-    writeFileSync(
-      join(folder, `shift${step}.xml`),
-      `<tool id="shift${step}" name="Shift ${step}" version="1">
+/** Returns one wrapper per step. Each replaces every letter with the next. */
+function buildTools(seconds: number): string[] {
+  return Array.from(
+    { length: STEPS },
+    (_, at) =>
+      `<tool id="shift${at + 1}" name="Shift ${at + 1}" version="1">
   <command detect_errors="exit_code">sleep ${seconds}; tr A-Z B-ZA &lt; '$input' > '$output'</command>
   <inputs><param name="input" type="data" format="txt"/></inputs>
   <outputs><data name="output" format="txt"/></outputs>
 </tool>\n`,
-    );
-  }
+  );
 }
 
 function buildWorkflow(): object {
@@ -131,17 +97,22 @@ function buildSample(number: number): string {
   return Array.from({ length: SAMPLE_LINES }, (_, at) => `${line(at)}\n`).join('');
 }
 
-async function uploadSamples(visitor: Visitor, history: string, samples: readonly string[]): Promise<{ id: string }> {
+export async function uploadSamples(
+  visitor: Visitor,
+  history: string,
+  samples: readonly string[],
+  ext = 'txt',
+): Promise<{ id: string }> {
   const elements: { name: string; id: string }[] = [];
   for (const [at, text] of samples.entries())
-    elements.push({ name: `sample${at}`, id: (await visitor.paste(history, text, { ext: 'txt' })).id });
+    elements.push({ name: `sample${at}`, id: (await visitor.paste(history, text, { ext })).id });
   await eventually('the samples are uploaded', async () =>
-    (await visitor.contents(history)).every(({ state }) => state === 'ok'),
+    (await visitor.contents(history)).every(({ state = 'ok' }) => state === 'ok'),
   );
   return visitor.makeList(history, elements);
 }
 
-async function waitForJobs(
+export async function waitForJobs(
   visitor: Visitor,
   invocation: string,
   { count, deadline }: { count: number; deadline: number },
