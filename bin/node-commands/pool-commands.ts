@@ -1,7 +1,7 @@
 /** `galaxy-node pool …`: pools processors with other nodes, and manages this node's volunteers. */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { PoolChange, PoolInvitation, PoolStatus } from '../../node/commands/pool.js';
+import type { PoolChange, PoolInvitation, PoolStatus, PoolSuspectJobs } from '../../node/commands/pool.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getVolunteerState } from '../../node/status/volunteers.js';
 import { writeToConfig } from '../../protocol/runtime/config/config.js';
@@ -69,6 +69,11 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
     .description("Show whether job slots are pooled, and list this node's volunteers and open invitations.")
     .addHelpText('after', example('status --json'))
     .action((flags: CommonCliFlags) => run('status', flags, {}, formatStatus));
+
+  addCommonFlags(pool.command('suspect-jobs'))
+    .description('List the unchecked jobs of volunteers that later failed a check. Their results may be wrong.')
+    .addHelpText('after', example('suspect-jobs --json'))
+    .action((flags: CommonCliFlags) => run('suspect-jobs', flags, {}, formatSuspectJobs));
 
   addCommonFlags(pool.command('invite'))
     .description('Print an invitation with which workstations or cloud machines become volunteers of this node.')
@@ -145,8 +150,6 @@ function formatStatus(status: PoolStatus): string[] {
     one.group ?? '',
   ]);
   return [
-    ...formatLending(status),
-    '',
     ...(rows.length > 0
       ? formatColumns([['volunteer', 'state', 'running', 'jobs', 'core-hours', 'checks', 'group'], ...rows])
       : ['There are no volunteers. "galaxy-node pool invite" prints an invitation.']),
@@ -160,6 +163,22 @@ function formatStatus(status: PoolStatus): string[] {
       ({ id, machinesLeft, expiresAt }) =>
         `Invitation ${id} admits ${pluralise(machinesLeft, 'more machine')} until ${new Date(expiresAt).toISOString()}.`,
     ),
+    '',
+    ...formatLending(status),
+  ];
+}
+
+function formatSuspectJobs({ jobs }: PoolSuspectJobs): string[] {
+  if (jobs.length === 0) return ["No job of this node's volunteers is suspect."];
+  const rows = jobs.map(({ job, user, account, tool, volunteer, at, isOwnerWarned }) =>
+    [job, user ?? account, tool ?? '', volunteer, new Date(at).toISOString(), isOwnerWarned ? 'yes' : 'not yet'].map(
+      (cell) => sanitiseForDisplay(cell),
+    ),
+  );
+  return [
+    ...formatColumns([['job', 'user', 'tool', 'volunteer', 'finished', 'warned'], ...rows]),
+    '',
+    'Copies and later results are tagged too, but are listed only for their owners.',
   ];
 }
 

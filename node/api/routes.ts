@@ -34,6 +34,7 @@ import { interactiveEntryPointRoutes } from './jobs/entry-points.js';
 import { interactiveProxyRoutes } from './jobs/interactive-proxy.js';
 import { jobListRoutes } from './jobs/job-list.js';
 import { jobRoutes } from './jobs/jobs.js';
+import { suspectResultsPageRoutes } from './jobs/suspect-page.js';
 import { libraryRoutes } from './libraries/libraries.js';
 import { libraryContentsRoutes } from './libraries/library-contents.js';
 import { libraryDatasetRoutes } from './libraries/library-datasets.js';
@@ -100,6 +101,7 @@ export const API_ROUTE_MODULES: readonly ApiRouteModuleInstaller[] = [
   userRoutes,
   userApiKeyRoutes,
   apiKeysPageRoutes,
+  suspectResultsPageRoutes,
   toolCredentialRoutes,
   emailAndTermsRoutes,
   favoriteRoutes,

@@ -93,6 +93,8 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createPoolCommandHandlers({
       volunteers: domain.volunteers,
       signer: domain.volunteerKey,
+      store: core.store,
+      accountLog: core.log,
       lending: () => ({
         offload: options['jobs.offload'],
         lend: options['jobs.lend'],

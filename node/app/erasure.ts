@@ -121,6 +121,7 @@ async function eraseLocalState(
   await eraseHostKeys(getFileSourceDeps({ clock: core.runtime.clock, options: core.options }), account);
   await domain.landings.erase(account);
   await domain.volunteers.erase(account);
+  await domain.suspects.erase(account);
   const address = await readEmailFromLog(store, account);
   if (address) await domain.mail.erase(address);
   await domain.imports?.erase(account, address);

@@ -28,6 +28,7 @@ import { createLogCopyHandler } from '../peers/log-copy-call.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { DhtProviderPublisher } from '../peers/providing.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
+import { SuspectMarkExchange } from '../peers/suspect-marks.js';
 import { AccountHomeChangeHandler, createBlobPrefetcher } from './member-adoption.js';
 import { createToolAndDataBundleServices } from './member-bundles.js';
 import { createNodeDrainProcedure } from './member-drain.js';
@@ -189,6 +190,7 @@ function createRemoteServices(
     courseCalls,
     remoteJobs,
     movedRuns,
+    suspectMarks: new SuspectMarkExchange({ marks: domain.suspects.marks, host, peers, clock, logger }),
   };
 }
 
@@ -274,7 +276,10 @@ function listInStartOrder(
   };
   return [
     ['job calls', { start: () => services.jobCalls.serve([createLogCopyHandler(homes, record.coordinator)]) }],
-    ['account calls', { start: () => services.accountCalls.serve(core.homeCalls.handlers) }],
+    [
+      'account calls',
+      { start: () => services.accountCalls.serve([...core.homeCalls.handlers, services.suspectMarks.handler]) },
+    ],
     ['course calls', { start: () => services.courseCalls.serve() }],
     ['waiting', services.waiting],
     ['homes', homes],
@@ -294,6 +299,7 @@ function listInStartOrder(
     ['detours', detour.guide],
     ['remote jobs', services.remoteJobs],
     ['moved runs', services.movedRuns],
+    ['marks of suspect results', services.suspectMarks],
     ...services.lending,
     ...services.bundles.parts,
     ['holder monitor', services.holders],

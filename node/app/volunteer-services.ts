@@ -11,7 +11,7 @@ import { watchConsent } from '../accounts/volunteer-choice.js';
 import type { PeerSocketAcceptor } from '../api/http/upgrades.js';
 import type { JobManager } from '../jobs/manager.js';
 import { VolunteerSponsor } from '../jobs/volunteers/sponsor.js';
-import { buildResultWarningNotification } from '../jobs/volunteers/warnings.js';
+import { SuspectResults } from '../jobs/volunteers/suspects/suspects.js';
 import { VolunteerSupplier } from '../network/bundles/volunteer-supplier.js';
 import { VolunteerHost } from '../peers/volunteer-host.js';
 import type { NodeCore } from './core.js';
@@ -45,8 +45,20 @@ export async function createVolunteerServices(
     log: logger,
   });
   const rules = createVolunteerRules(core);
+  const suspects = lifecycle.add(
+    'suspect results',
+    new SuspectResults({
+      accountLog: log,
+      store,
+      notifications,
+      isHome: (account) => accounts.isHome(account),
+      onHomeChange: (listener) => core.leases.onChange(listener),
+      clock,
+      logger,
+    }),
+  );
   const warn = homeCalls.serve(homeNodeAccountCalls.warnOfResults, async (warning) => {
-    await notifications.send(warning.account, buildResultWarningNotification(await log.view(warning.account), warning));
+    await suspects.warn(warning);
     return {};
   });
   const volunteers = new VolunteerSponsor(
@@ -86,5 +98,6 @@ export async function createVolunteerServices(
     volunteerHost: host,
     volunteerKey: key,
     acceptVolunteer,
+    suspects,
   };
 }

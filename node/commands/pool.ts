@@ -1,12 +1,17 @@
 /** Handlers of `galaxy-node pool …`: lending between nodes, and this node's volunteers. */
+
 import { z } from 'zod';
+import type { AccountView } from '../../protocol/account/records.js';
 import { httpBaseUrlSchema } from '../../protocol/calls/shapes.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import type { KeyValueStore } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { issueVolunteerInvitation } from '../../protocol/trust/volunteer-invitation.js';
 import { sponsorErrors } from '../jobs/volunteers/errors.js';
 import { type InvitationRecord, VOLUNTEERS_MAX } from '../jobs/volunteers/registry.js';
 import type { VolunteerSponsor, VolunteerStatus } from '../jobs/volunteers/sponsor.js';
+import { listSuspectJobs, type SuspectJob } from '../jobs/volunteers/warnings.js';
 import { parseControlCommandArguments } from './users.js';
 
 const INVITATION_MS_MAX = 366 * 24 * 3_600_000;
@@ -17,6 +22,8 @@ export interface PoolCommandDeps {
   signer: Signer;
   lending(): { offload: boolean; lend: boolean; isMember: boolean };
   setOption(name: string, value: unknown): Promise<unknown>;
+  store: Pick<KeyValueStore, 'iterate'>;
+  accountLog: Pick<AccountLog, 'view'>;
   hasGroup(name: string): boolean;
   institution(): string;
   url(): string;
@@ -31,6 +38,8 @@ export type PoolStatus = ReturnType<PoolCommandDeps['lending']> & {
   unfitTools: string[];
 };
 export type PoolInvitation = Invitation & { invitation: string; url: string };
+/** `user` and `tool` are null if this node does not have the owner's log, as for a borrowed job. */
+export type PoolSuspectJobs = { jobs: (SuspectJob & { user: string | null; tool: string | null })[] };
 export type PoolChange = { name: string; kind: 'volunteer' | 'invitation' | 'tool' };
 
 const inviteArgs = z.object({
@@ -53,6 +62,17 @@ export function createPoolCommandHandlers(deps: PoolCommandDeps) {
   });
   return {
     'pool-status': status,
+    'pool-suspect-jobs': async (): Promise<PoolSuspectJobs> => {
+      const jobs: PoolSuspectJobs['jobs'] = [];
+      const suspects = await listSuspectJobs(deps.store, registry.list());
+      let view: AccountView | undefined;
+      for (const one of suspects.sort((a, b) => a.account.localeCompare(b.account))) {
+        if (view?.account !== one.account) view = await deps.accountLog.view(one.account, { inPassing: true });
+        const user = view.get('account', one.account)?.username ?? null;
+        jobs.push({ ...one, user, tool: view.get('job', one.job)?.tool ?? null });
+      }
+      return { jobs };
+    },
     'pool-switch': async (args: Record<string, unknown>): Promise<PoolStatus> => {
       const { isOn } = parseControlCommandArguments(switchArgs, args);
       for (const option of ['jobs.offload', 'jobs.lend']) await deps.setOption(option, isOn);

@@ -4,6 +4,7 @@
  */
 
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
+import { SUSPECT_TAG } from '../data/provenance/suspect-tag.js';
 import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 
 export interface WebClientPageOptions {
@@ -51,6 +52,8 @@ const ABSENT_PARTS = [
 const NO_INTERACTIVE_TOOLS = 'li:has(>#activity-interactivetools){display:none}';
 /** CSS that stops the history panel from following a row that new items push beyond those that lists.js renders. */
 const NO_SCROLL_ANCHOR = '.listing-layout{overflow-anchor:none}';
+/** The client derives a tag's colour from its text, and would show this warning in green. */
+const SUSPECT_TAG_STYLE = `.tag[data-option="${SUSPECT_TAG}"]{--color-primary:#ff9d80!important;--color-darker:#a32000!important;--color-dimmed:#f58a6a!important}`;
 /** CSS for pages in HTML, whose own styles the node removes. */
 const HTML_PAGE_STYLE = '.html-page :is(td,th){border:1px solid #dee2e6;padding:.3rem}.html-page img{max-width:100%}';
 /** CSS that hides the tools, the current history and the storage meter from a visitor, who has none of them. */
@@ -106,7 +109,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
 <link rel="index" href="/">
 <link rel="icon" href="/static/favicon.svg" type="image/svg+xml">
 <link rel="stylesheet" href="${asset('base.css')}">
-<style>${hasInteractiveTools ? '' : NO_INTERACTIVE_TOOLS}${hidden}${NO_SCROLL_ANCHOR}${HTML_PAGE_STYLE}${isReadOnly ? READ_ONLY_STYLE : ''}</style>
+<style>${hasInteractiveTools ? '' : NO_INTERACTIVE_TOOLS}${hidden}${NO_SCROLL_ANCHOR}${SUSPECT_TAG_STYLE}${HTML_PAGE_STYLE}${isReadOnly ? READ_ONLY_STYLE : ''}</style>
 </head>
 <body scroll="no" class="full-content">
 <main><div id="app"></div></main>

@@ -107,3 +107,22 @@ export const homeNodeAccountCalls = {
     response: z.object({}),
   }),
 };
+
+export const SUSPECT_MARKS_PER_CALL_MAX = 1000;
+
+/** Tells any member the marks by which it recognises copies of results that may be wrong. Since 0.5.0. */
+export const suspectMarksCall = defineCall({
+  protocol: 'account',
+  name: 'suspect-marks',
+  request: z.object({
+    marks: z
+      .array(
+        z
+          .string()
+          .max(45)
+          .regex(/^[a-z2-7]{12}\.[0-9a-f]{32}$/),
+      )
+      .max(SUSPECT_MARKS_PER_CALL_MAX),
+  }),
+  response: z.object({}),
+});

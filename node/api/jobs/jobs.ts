@@ -18,6 +18,7 @@ import {
 } from '../../data/datasets/same-inputs.js';
 import { mayPrintUrlSecret } from '../../data/provenance/job-references.js';
 import { buildRerunParams, chooseRerunHistory } from '../../data/provenance/job-views.js';
+import { isSuspectJob, SUSPECT_NOTICE } from '../../data/provenance/suspect-tag.js';
 import { ReaderView } from '../../data/sharing/reader-view.js';
 import { buildJobErrorReport } from '../../jobs/error-report.js';
 import { decodeTextRange } from '../../jobs/handler/run-log.js';
@@ -183,11 +184,15 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     // A reader from whom the reason is withheld would be told that the job runs on this node.
     const local = found.local?.reason === '' ? undefined : found.local;
     const place = describeJobPlace(found.record, local, deps.identity.name);
+    const warning = isSuspectJob(found.view, found.record) ? SUSPECT_NOTICE : undefined;
     const shown = {
       ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
       ...(place && { place: place.text }),
-      ...(place && full && isWebClient(request) && { job_messages: addPlaceToJobMessages(found, place) }),
+      ...(warning && { warning }),
+      ...((place || warning) &&
+        full &&
+        isWebClient(request) && { job_messages: addPlaceToJobMessages(found, place, warning) }),
     };
     const { account, admin } = request.caller;
     if (admin) {

@@ -6,6 +6,7 @@ import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
+import { addSuspectNotice } from '../../data/provenance/suspect-tag.js';
 import { correctBlurb } from '../../formats/datatypes/blurb.js';
 import { getColumnTitles } from '../../formats/datatypes/column-titles.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
@@ -103,7 +104,7 @@ export function serializeDatasetDetails(
           download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
         })),
       misc_blurb: escapeActiveMarkup(blurbOf(facts)),
-      misc_info: escapeActiveMarkup(facts.isLost ? LOST_INFO : facts.info),
+      misc_info: escapeActiveMarkup(facts.isLost ? LOST_INFO : addSuspectNotice(facts)),
       peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
       permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
       rerunnable: facts.job !== undefined && !isUploadJob(facts.job),

@@ -137,9 +137,14 @@ export function serializeJobWaitInfo(
  * Returns a job's messages for the web client, with the job's place. Its page for a job polls only the job itself, and
  * shows every field of a message under the field's name.
  */
-export function addPlaceToJobMessages(facts: JobWithAccountAndLiveState, place: JobPlaceDescription): object[] {
+export function addPlaceToJobMessages(
+  facts: JobWithAccountAndLiveState,
+  place: JobPlaceDescription | undefined,
+  warning?: string,
+): object[] {
   const { outcome } = facts.record;
-  const messages = jobMessages(outcome) ?? [];
+  const messages = [...(warning ? [{ Warning: warning }] : []), ...(jobMessages(outcome) ?? [])];
+  if (place === undefined) return messages;
   // The client presents all messages of a failed job as errors. The metrics give the place of every finished job.
   const isShown = outcome === undefined || (outcome.state === 'ok' && place.isPooled);
   return isShown ? [...messages, { Place: place.text }] : messages;

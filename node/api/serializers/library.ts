@@ -1,4 +1,5 @@
 /** Serialises data libraries for Galaxy's API. Folder ids have the prefix "F". */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
   type AccountView,
@@ -16,6 +17,7 @@ import {
   type LibraryFolderWithAccountView,
   type LibraryWithAccountView,
 } from '../../data/libraries/libraries.js';
+import { addSuspectNotice } from '../../data/provenance/suspect-tag.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { getContentBlurb, renderDatasetPeek } from './dataset.js';
 import { formatGalaxySize, formatGalaxyTime } from './time.js';
@@ -164,7 +166,7 @@ function common({ view, library, folder }: LibraryDataset, facts: ComputedDatase
     genome_build: facts.genomeBuild,
     message: escapeActiveMarkup(record.message ?? null),
     misc_blurb: escapeActiveMarkup(getContentBlurb(facts) ?? null),
-    misc_info: escapeActiveMarkup(facts.info),
+    misc_info: escapeActiveMarkup(addSuspectNotice(facts)),
     peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
     update_time: formatGalaxyTime(facts.updatedAt),
     uploaded_by: isAccountPurged(view) ? null : (view.get('account', view.account)?.username ?? null),

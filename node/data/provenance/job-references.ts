@@ -61,12 +61,16 @@ export function findDataReferencePaths(params: JsonObject, matches: (reference: 
  */
 export function getReusableJobParams(view: AccountView, job: JobRecord): JsonObject {
   const own = view.get('job', job.id);
-  const isImported = own?.outcome?.epoch === 0 && Object.keys({ ...own.attempts, ...own.outcome.outputs }).length === 0;
-  if (own && !isImported) return job.params;
+  if (own && !isImportedJob(own)) return job.params;
   const inputs = new Set(Object.values(job.inputs).flatMap((items) => items.map(({ id }) => id)));
   const loose = listMentionedIds(JSON.stringify(mapDataReferences(job.params, () => null)));
   const planted = new Set(loose.filter((id) => !inputs.has(id) && findHistoryItem(view, id)));
   return planted.size === 0 ? job.params : blankPlantedIds(job.params, (id) => planted.has(id));
+}
+
+/** Whether the job's record came from an archive or another account. */
+export function isImportedJob({ outcome, attempts }: JobRecord): boolean {
+  return outcome?.epoch === 0 && Object.keys({ ...attempts, ...outcome.outputs }).length === 0;
 }
 
 export function remapJobItemIds(job: JobRecord, rename: HistoryItemIdMapper, renameOutput = rename): JobRecord {

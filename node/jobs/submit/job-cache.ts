@@ -11,6 +11,7 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { findJobsByTool } from '../../data/datasets/job-queries.js';
 import { areAllJobOutputsUndeleted, computeInputsDigest, hasIdenticalInputs } from '../../data/datasets/same-inputs.js';
+import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobSubmission } from '../job.js';
@@ -36,6 +37,7 @@ export async function applyJobCache(
   const isReusable = (job: JobRecord) =>
     job.outcome?.state === 'ok' &&
     !job.outcome.found &&
+    !isSuspectJob(view, job) &&
     (digest === undefined || job.outcome.digests?.tool === digest) &&
     areAllJobOutputsUndeleted(view, job);
   const jobs = await findJobsByTool(view, [...new Set(submissions.map((one) => one.tool))], isReusable);

@@ -1,6 +1,6 @@
 /** Remembers whose results each volunteer made without a check, and tells those users if it turns out to be faulty. */
 
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { WARNED_JOBS_PER_CALL_MAX } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -12,6 +12,7 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import type { NewNotification } from '../../accounts/notifications/notifications.js';
+import { SUSPECT_RESULTS_PATH, SUSPECT_TAG } from '../../data/provenance/suspect-tag.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import type { VolunteerRecord, VolunteerRegistry } from './registry.js';
 
@@ -20,10 +21,19 @@ const DAY_MS = 24 * 3_600_000;
 const REMEMBERED_MS = 180 * DAY_MS;
 /** The delay before another attempt to reach a user's home node. */
 const RETRY_BACKOFF = { firstMs: 5000, mostMs: 600_000 };
+const LISTED_DATASETS_MAX = 20;
 
 interface UncheckedResult {
   account: string;
   at: number;
+}
+
+type JobResult = UncheckedResult & { job: string };
+
+export interface SuspectJob extends JobResult {
+  volunteer: string;
+  /** False while the owner's home node has not been reached. */
+  isOwnerWarned: boolean;
 }
 
 export interface ResultWarning {
@@ -57,14 +67,14 @@ export class ResultWarnings implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { registry, store, clock } = this.deps;
+    const { registry, clock } = this.deps;
     let misses = 0;
     this.background.repeat("warning of a faulty volunteer's results", {
       clock,
       wakeOn: [(wake) => registry.changes.add(({ owesWarnings }) => owesWarnings && wake())],
       pass: async () => {
         const oldest = clock.now() - REMEMBERED_MS;
-        await deleteRows(store, JOB_DB_NAMESPACES.unchecked, {}, (_key, row) => JSON.parse(row).at < oldest);
+        await this.forget(({ at }) => at < oldest);
         for (const volunteer of registry.list()) if (volunteer.owesWarnings) await this.warnOwners(volunteer);
         misses = registry.list().some(({ owesWarnings }) => owesWarnings) ? misses + 1 : 0;
         return misses > 0 ? getExponentialDelayMs(misses - 1, RETRY_BACKOFF) : DAY_MS;
@@ -77,33 +87,34 @@ export class ResultWarnings implements LifecycleService {
   }
 
   erase(account: string): Promise<void> {
-    return deleteRows(
-      this.deps.store,
-      JOB_DB_NAMESPACES.unchecked,
-      {},
-      (_key, row) => JSON.parse(row).account === account,
-    );
+    return this.forget((result) => result.account === account);
+  }
+
+  private async forget(matches: (result: UncheckedResult) => boolean): Promise<void> {
+    for (const ns of [JOB_DB_NAMESPACES.unchecked, JOB_DB_NAMESPACES.reported])
+      await deleteRows(this.deps.store, ns, {}, (_key, row) => matches(JSON.parse(row)));
   }
 
   private async warnOwners(volunteer: VolunteerRecord): Promise<void> {
     const { store, registry, send, logger } = this.deps;
     const { peer, name } = volunteer;
-    const owners = new Map<string, string[]>();
-    for await (const [key, bytes] of store.iterate(JOB_DB_NAMESPACES.unchecked, keyRangeForId(peer))) {
-      const { account = '' } = parseStoredJson<UncheckedResult>(bytes) ?? {};
-      owners
-        .set(account, owners.get(account) ?? [])
-        .get(account)
-        ?.push(key.slice(peer.length + 1));
-    }
+    const owners = new Map<string, JobResult[]>();
+    for await (const result of iterateResults(store, JOB_DB_NAMESPACES.unchecked, peer))
+      if (owners.get(result.account)?.push(result) === undefined) owners.set(result.account, [result]);
     let isComplete = true;
     for (const [account, all] of owners) {
       try {
         for (let first = 0; first < all.length; first += WARNED_JOBS_PER_CALL_MAX) {
-          const jobs = all.slice(first, first + WARNED_JOBS_PER_CALL_MAX);
-          await send({ account, volunteer: name, jobs });
+          const results = all.slice(first, first + WARNED_JOBS_PER_CALL_MAX);
+          await send({ account, volunteer: name, jobs: results.map(({ job }) => job) });
           await store.commit(
-            jobs.map((job) => ({ ns: JOB_DB_NAMESPACES.unchecked, key: `${peer}/${job}`, delete: true })),
+            results.flatMap((result): KeyValueWriteOp[] => {
+              const row = buildUncheckedResultRow(peer, result, result.at);
+              return [
+                { ns: row.ns, key: row.key, delete: true },
+                { ...row, ns: JOB_DB_NAMESPACES.reported },
+              ];
+            }),
           );
         }
       } catch (err) {
@@ -119,29 +130,85 @@ export class ResultWarnings implements LifecycleService {
   }
 }
 
+async function* iterateResults(
+  store: Pick<KeyValueStore, 'iterate'>,
+  ns: string,
+  peer: string,
+): AsyncIterable<JobResult> {
+  for await (const [key, bytes] of store.iterate(ns, keyRangeForId(peer))) {
+    const { account = '', at = 0 } = parseStoredJson<UncheckedResult>(bytes) ?? {};
+    yield { job: key.slice(peer.length + 1), account, at };
+  }
+}
+
+/** Lists the unchecked jobs of the volunteers that have turned out to be faulty, oldest first. */
+export async function listSuspectJobs(
+  store: Pick<KeyValueStore, 'iterate'>,
+  volunteers: readonly VolunteerRecord[],
+): Promise<SuspectJob[]> {
+  const { unchecked, reported } = JOB_DB_NAMESPACES;
+  const jobs = new Map<string, SuspectJob>();
+  for (const { peer, name: volunteer, owesWarnings } of volunteers) {
+    for (const ns of owesWarnings ? [unchecked, reported] : [reported])
+      for await (const result of iterateResults(store, ns, peer))
+        jobs.set(result.job, { ...result, volunteer, isOwnerWarned: ns === reported });
+  }
+  return [...jobs.values()].sort((a, b) => a.at - b.at);
+}
+
 /** Builds the notification for the owner of the jobs. Its id makes a repeated warning harmless. */
 export function buildResultWarningNotification(view: AccountView, { volunteer, jobs }: ResultWarning): NewNotification {
   const lines = jobs.map((id) => {
     const job = view.get('job', id);
-    const numbers = Object.values(job?.outputs ?? {}).flatMap((output) => {
-      const dataset = view.get('dataset', output);
-      return dataset === undefined ? [] : getHistoryItemNumber(dataset);
-    });
-    const history = view.get('history', job?.history ?? '')?.name;
-    const items = numbers.length > 0 ? `, item ${numbers.slice(0, 5).join(', ')}` : '';
-    return `- Job ${id}${history === undefined ? '' : ` in the history "${history.slice(0, 60)}"${items}`}`;
+    const outputs = Object.values(job?.outputs ?? {}).flatMap((output) => view.get('dataset', output) ?? []);
+    return `- Job ${id}${describePlace(view, job?.history, outputs)}`;
   });
-  const message = [
+  const cause =
     `The volunteer's computer "${volunteer}" gave a wrong result in a check, and is no longer used. ` +
-      `It had run ${pluralise(jobs.length, 'job')} of yours without a check. ` +
-      'Please run them again, and also the jobs that used their outputs.',
-    lines.join('\n'),
-  ].join('\n\n');
-  return {
-    id: deriveEntityId(view.account, 'volunteer warning', ...jobs),
-    source: 'galaxy',
-    variant: 'urgent',
-    category: 'message',
-    content: { subject: 'Some of your results may be wrong', message },
-  };
+    `It had run ${pluralise(jobs.length, 'job')} of yours without a check.`;
+  return buildNotification(
+    deriveEntityId(view.account, 'volunteer warning', ...jobs),
+    'Some of your results may be wrong',
+    cause,
+    lines,
+  );
+}
+
+/** Builds the notification for the owner of copies and later results. It names no machine and no other user. */
+export function buildDerivedWarningNotification(
+  view: AccountView,
+  datasets: readonly DatasetRecord[],
+): NewNotification {
+  const lines = datasets.slice(0, LISTED_DATASETS_MAX).map((dataset) => {
+    const what = dataset.copiedFrom === undefined && dataset.job !== undefined ? `Job ${dataset.job}` : 'A copy';
+    return `- ${what}${describePlace(view, dataset.history, [dataset])}`;
+  });
+  if (datasets.length > lines.length) lines.push(`- and ${datasets.length - lines.length} more`);
+  const cause = `You have ${pluralise(datasets.length, 'dataset')} copied or computed from the results of a volunteer's computer that later failed a check.`;
+  const id = deriveEntityId(
+    view.account,
+    'derived warning',
+    datasets
+      .map((one) => one.id)
+      .sort()
+      .join(),
+  );
+  return buildNotification(id, 'Some of your datasets come from results that may be wrong', cause, lines);
+}
+
+function describePlace(view: AccountView, history: string | undefined, datasets: readonly DatasetRecord[]): string {
+  // The message is Markdown, and an imported history was named by another user.
+  const name = view
+    .get('history', history ?? '')
+    ?.name.slice(0, 60)
+    .replace(/\s/g, ' ')
+    .replace(/[\\`*_[\]<]/g, '\\$&');
+  const items = datasets.length > 0 ? `, item ${datasets.slice(0, 5).map(getHistoryItemNumber).join(', ')}` : '';
+  return name === undefined ? '' : ` in the history "${name}"${items}`;
+}
+
+function buildNotification(id: string, subject: string, cause: string, lines: readonly string[]): NewNotification {
+  const advice = `The affected items have the tag ${SUSPECT_TAG}. [See the jobs and run them again](${SUSPECT_RESULTS_PATH}).`;
+  const message = [cause, advice, lines.join('\n')].join('\n\n');
+  return { id, source: 'galaxy', variant: 'urgent', category: 'message', content: { subject, message } };
 }

@@ -1,0 +1,86 @@
+/**
+ * The list of suspect datasets that all members share. A mark is a few characters of a file's hash, by which a node
+ * finds candidates in its index, and a digest of the dataset's id and file. Only a holder of the dataset's record or of
+ * a copy can recognise it, and another dataset with the same bytes has another mark.
+ */
+import { hash } from 'node:crypto';
+import { getPrimaryFile } from '../../../../protocol/account/content.js';
+import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../../protocol/account/records.js';
+import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
+import type { KeyValueStore } from '../../../../protocol/runtime/store/store.js';
+import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
+import { JOB_DB_NAMESPACES } from '../../namespaces.js';
+import { suspectErrors } from './errors.js';
+
+/** All blob ids begin with the same seven characters. The next five are 22 bits of the hash. */
+const HINT_CHARS = 12;
+/** A node with this many marks accepts no more from others. */
+const MARKS_MAX = 500_000;
+
+/** Returns the marks of the dataset and then of its originals, or none while it has no content. */
+export function listMarks(view: AccountView, dataset: DatasetRecord): string[] {
+  const blob = getPrimaryFile(getDatasetContent(view, dataset))?.id ?? '';
+  if (!/^[a-z2-7]{12}/.test(blob)) return [];
+  return [dataset.id, dataset.copiedFrom, dataset.firstOriginal].flatMap((id) =>
+    id === undefined ? [] : `${getHint(blob)}.${hash('sha256', `suspect ${id} ${blob}`).slice(0, 32)}`,
+  );
+}
+
+export function getHint(blobOrMark: string): string {
+  return blobOrMark.slice(0, HINT_CHARS);
+}
+
+export class SuspectMarks {
+  /** Only grows, so that a reader can remember its position until the process ends. */
+  readonly all: string[] = [];
+  readonly changes = new Listeners<void>();
+  private readonly marks = new Set<string>();
+  private readonly hints = new Set<string>();
+
+  constructor(private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'> }) {}
+
+  async start(): Promise<void> {
+    for await (const [mark] of this.deps.store.iterate(JOB_DB_NAMESPACES.suspectMarks)) this.remember(mark);
+  }
+
+  has(mark: string): boolean {
+    return this.marks.has(mark);
+  }
+
+  mayConcern(blob: string): boolean {
+    return this.hints.has(getHint(blob));
+  }
+
+  async add(marks: readonly string[]): Promise<void> {
+    const added = marks.filter((mark) => !this.has(mark));
+    if (added.length === 0) return;
+    await this.deps.store.commit(added.map((key) => ({ ns: JOB_DB_NAMESPACES.suspectMarks, key, value: '' })));
+    for (const mark of added) this.remember(mark);
+    this.changes.tell();
+  }
+
+  /**
+   * Stores another member's marks.
+   * @throws `suspects/too-many-marks`
+   */
+  async receive(marks: readonly string[]): Promise<void> {
+    if (this.all.length >= MARKS_MAX && !marks.every((mark) => this.has(mark)))
+      throw suspectErrors('too-many-marks', { limit: MARKS_MAX });
+    await this.add(marks);
+  }
+
+  /** Lists the datasets whose files have this hint. Purged ones count, because their results may remain. */
+  async *findCandidates(hint: string): AsyncIterable<{ account: string; id: string }> {
+    for await (const [key] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, { gte: hint, lt: `${hint}~` })) {
+      const [, account = '', kind, id = ''] = key.split('/');
+      if (kind === 'dataset') yield { account, id };
+    }
+  }
+
+  private remember(mark: string): void {
+    if (this.has(mark)) return;
+    this.marks.add(mark);
+    this.hints.add(getHint(mark));
+    this.all.push(mark);
+  }
+}
