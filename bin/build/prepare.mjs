@@ -34,5 +34,7 @@ run('bin/build/build.mjs');
 if (isNpmClone(root) || ['pack', 'publish'].includes(process.env.npm_command)) run('bin/build/libraries.mjs');
 // Skip the download: the web client is not part of the package, and npm deletes its clone.
 if (isNpmClone(root)) process.exit(0);
+// A volunteer uses none of the downloads.
+if (process.env.GALAXY_SKIP_DOWNLOADS) process.exit(0);
 // A failed download must not fail the installation: `start` retries, and the API works without the web client.
 spawnSync(process.execPath, ['dist/bin/build/fetch-client.js'], { cwd: root, stdio: 'inherit' });

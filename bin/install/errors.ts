@@ -32,6 +32,21 @@ export const systemServiceInstallErrors = defineErrors('service', {
     say: 'This machine has no galaxy-node service with a user of its own.',
     mend: 'Run `galaxy-node service install` first.',
   },
+  'root-volunteer': {
+    kind: 'forbidden',
+    say: "A volunteer's service must not run as root; nothing was changed.",
+    mend: 'Run the command as an ordinary user, without sudo.',
+  },
+  'no-user-manager': {
+    kind: 'unavailable',
+    say: "This user's systemd cannot be reached ({reason}); nothing was changed.",
+    mend: 'Log in as this user directly, not with su or sudo, or see docs/start/volunteer-service.md. Without systemd, run `galaxy-node volunteer`.',
+  },
+  'no-user-service': {
+    kind: 'not-found',
+    say: 'This user has no service for a volunteer in {folder}.',
+    mend: 'If the service was installed with --data, name the same folder.',
+  },
   running: {
     kind: 'conflict',
     say: 'The service {unit} is running, so its user cannot be modified; nothing was changed.',

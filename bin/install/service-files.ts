@@ -179,7 +179,8 @@ export function renderSystemdEnvironmentFile(kind: DataFolderKind): string {
 `;
 }
 
-function quoteUnitWord(text: string): string {
+/** @throws `service/bad-path` */
+export function quoteUnitWord(text: string): string {
   if (/["'\\%$\p{Cc}]/u.test(text)) throw systemServiceInstallErrors('bad-path', { path: text });
   return /\s/.test(text) ? `"${text}"` : text;
 }

@@ -94,7 +94,7 @@ export async function findHttpsReachabilityProblem(url: string): Promise<string 
   return problem;
 }
 
-async function poll(limitMs: number, isDone: () => Promise<boolean>): Promise<void> {
+export async function poll(limitMs: number, isDone: () => Promise<boolean>): Promise<void> {
   const end = systemClock.monotonic() + limitMs;
   while (!(await isDone()) && systemClock.monotonic() < end) await sleep(systemClock, POLL_MS);
 }

@@ -12,6 +12,7 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag, parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { printResult } from '../cli/options.js';
 import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
+import { addVolunteerServiceCommands } from './volunteer-service.js';
 import type { VolunteerStartFlags } from './volunteer-start.js';
 
 const STOP_POLL_MS = 100;
@@ -82,6 +83,7 @@ Example:
   ).option('--now', NOW);
   addControl('resume', 'Take jobs again after `pause`.');
   addControl('stop', 'Finish the running jobs, then stop the volunteer.', () => ['Stopped.']).option('--now', NOW);
+  addVolunteerServiceCommands(volunteer, getFolder);
 }
 
 function addFolderFlags(command: Command): Command {

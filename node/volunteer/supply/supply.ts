@@ -5,6 +5,7 @@
  * An installation is `running`, or after a failure `waiting` for its back-off, and then `due`. A due one starts again
  * only when the sponsor asks again, so nothing that is no longer wanted is retried.
  */
+
 import { join } from 'node:path';
 import {
   describeToolOrDataRequirement,
@@ -42,6 +43,7 @@ import {
 import { BundleSupply } from './bundles.js';
 import { createVolunteerEnvironments, type EnvironmentSupplyOptions } from './environments.js';
 import { pullVolunteerImage } from './images.js';
+import { describeMissingPrograms } from './missing-programs.js';
 import { ProgramSupply, type ProgramSupplyDeps } from './programs.js';
 import { SupplyShelf, type SupplyShelfDeps } from './shelf.js';
 
@@ -119,6 +121,7 @@ export class VolunteerSupply implements LifecycleService {
   async start(): Promise<void> {
     await this.installer.start();
     await this.shelf.start();
+    for (const line of describeMissingPrograms(this.options.conda)) this.deps.say(line);
   }
 
   async stop(): Promise<void> {
