@@ -393,6 +393,8 @@ const FOREGROUND_LOOPS = [
   'protocol/blobs/small-gets.ts',
   // A command waits in this loop, and gets its error.
   'protocol/blobs/storage-folders.ts',
+  // The reader of a file waits in this loop, and gets its error.
+  'protocol/blobs/whole-files.ts',
   'protocol/ops/backup/lock.ts',
   'protocol/ops/usage/collector.ts',
 ];
