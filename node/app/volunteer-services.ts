@@ -1,6 +1,7 @@
 /** Builds the services with which a node sponsors volunteers (jobs/volunteers/). Called by services.ts. */
 
 import { createHash } from 'node:crypto';
+import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import { refuseUpgrade } from '../../protocol/runtime/http/web-sockets.js';
@@ -68,8 +69,10 @@ export async function createVolunteerServices(
       groupsOf: (account) => accounts.membershipsOf(account).groups,
       warn: async (warning) => void (await warn(warning)),
       nodeName: () => membership.record?.name ?? options.name,
-      folders: () =>
-        [
+      isDraining: () => core.gate.refusal('accounts') !== undefined,
+      machine: () => ({
+        host: hostname(),
+        folders: [
           folder.path,
           packageRoot(),
           options['storage.sharedFolder'] ?? [],
@@ -78,6 +81,7 @@ export async function createVolunteerServices(
         ]
           .flat()
           .map((path) => resolve(path)),
+      }),
     },
     live.follow(() => ({
       storeId: core.info.storeId,

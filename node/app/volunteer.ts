@@ -3,6 +3,7 @@
  * membership. The services of node/volunteer/ connect them to the sponsor.
  */
 
+import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { type ControlCommandHandler, ControlSocketServer } from '../../protocol/runtime/control.js';
@@ -159,7 +160,7 @@ async function assemble(
   const folders = [folder.path, packageRoot(), ...toolFolders].filter((path) => path.length >= 4);
   const runs: VolunteerRuns = new VolunteerRuns(
     { jobs: () => jobs, lender: () => lender, cache: () => cache, link, blobs, supplier, findProcesses, clock, notify },
-    { sponsor, capacity, folders: folders.slice(0, RESULT_FOLDERS_MAX) },
+    { sponsor, capacity, host: hostname(), folders: folders.slice(0, RESULT_FOLDERS_MAX) },
   );
   const cache = lifecycle.add(
     'file cache',

@@ -222,11 +222,11 @@ function createHandlers(sponsor: VolunteerSponsor): RpcHandler[] {
     defineRpcHandler(enrolVolunteerCall, async ({ secret, name }, { peer }) => ({
       name: await sponsor.enrol(peer, secret, name),
     })),
-    defineRpcHandler(volunteerResultCall, async ({ outcome, folders }, { peer }) => ({
-      isDone: await sponsor.result(peer, outcome, folders),
+    defineRpcHandler(volunteerResultCall, async (result, { peer }) => ({
+      isDone: await sponsor.result(peer, result),
     })),
-    defineRpcHandler(volunteerGaveUpCall, async ({ job, reason }, { peer }) => {
-      sponsor.gaveUp(peer, job, withoutControlCharacters(reason));
+    defineRpcHandler(volunteerGaveUpCall, async ({ job, reason, shortage }, { peer }) => {
+      sponsor.gaveUp(peer, job, withoutControlCharacters(reason), shortage);
       return {};
     }),
   ];

@@ -8,6 +8,7 @@ import type { JobOutcome } from '../../protocol/account/entries.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { LendingRejection } from '../../protocol/calls/lending.js';
 import {
+  PROBE_ACCOUNT,
   type VolunteerAssignment,
   type VolunteerJobKind,
   type VolunteerRunRef,
@@ -64,8 +65,9 @@ export interface VolunteerRunsDeps {
 export interface VolunteerRunsOptions {
   sponsor: string;
   capacity: VolunteerCapacity;
-  /** This machine's folders that may appear in outputs. */
+  /** This machine's folders and name, which may appear in outputs. */
   folders: string[];
+  host: string;
 }
 
 export interface VolunteerRunSummary extends VolunteerRunRef {
@@ -169,7 +171,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
         (await checkWorkDigest(this.deps.jobs().jobSide, assignment)) ??
         (await this.deps.lender().offer(sponsor, { ...assignment, lease: '' }));
       if (refusal) return this.show(kind, refusal);
-      this.deps.notify(`Started a job of ${tool}.`);
+      if (account !== PROBE_ACCOUNT) this.deps.notify(`Started a job of ${tool}.`);
       this.starts.tell();
       if (run.returned !== undefined) await this.giveBack(run, run.returned);
       return undefined;
@@ -303,7 +305,7 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     const found = await readDiscoveredOutputList(blobs, outcome).catch(() => undefined);
     run.outputs = extractBlobIds(JSON.stringify([outcome, found]));
     cache().use(run.outputs);
-    const request = { outcome, folders: this.options.folders };
+    const request = { outcome, folders: this.options.folders, host: this.options.host };
     for (let isDone = false; !isDone; ) {
       if (!this.list().includes(run)) return;
       await link.untilConnected(signal);
@@ -311,7 +313,8 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
     }
     if (this.runs.get(run.job) === run) this.runs.delete(run.job);
     const time = formatDuration(outcome.endedAt - (outcome.startedAt ?? outcome.endedAt));
-    notify(`A job of ${run.tool} ${outcome.state === 'ok' ? 'finished' : 'failed'} after ${time}.`);
+    if (run.account !== PROBE_ACCOUNT)
+      notify(`A job of ${run.tool} ${outcome.state === 'ok' ? 'finished' : 'failed'} after ${time}.`);
     this.ends.tell();
   }
 

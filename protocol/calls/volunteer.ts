@@ -17,6 +17,9 @@ export const VOLUNTEER_SLOTS_MAX = 1024;
 /** Maximum number of files that a volunteer reports. It names those that it used last. */
 export const VOLUNTEER_REPORTED_FILES_MAX = 10_000;
 
+/** The account of the short jobs with which a sponsor tests a machine. It belongs to no user. */
+export const PROBE_ACCOUNT = '0'.repeat(16);
+
 export const volunteerNameSchema = z.string().regex(/^[\p{L}\p{N}][\p{L}\p{N} ._-]{0,63}$/u);
 
 const runRef = z.object({ job: entityId, attempt: z.number().int().positive() });
@@ -94,6 +97,8 @@ export const volunteerResultCall = defineCall({
     outcome: logEntrySchemas['job.outcome'],
     /** The volunteer's own folders, which a check ignores wherever they appear in an output. */
     folders: z.array(z.string().startsWith('/').min(4).max(1024)).max(16),
+    /** Its host's name, which a check ignores where the node's result has the node's. */
+    host: z.string().max(255).optional(),
   }),
   response: z.object({ isDone: z.boolean() }),
 });
@@ -133,6 +138,8 @@ const assignment = jobOfferSchema
   .extend({
     /** The memory that the tool is told of, as at the sponsor. Unlike `resources.memoryMb`, it is no limit. */
     announcedMemoryMb: z.number().nonnegative().optional(),
+    /** Sent to a volunteer of another release, which must build the same command and outputs. */
+    workDigest: z.string().max(64).optional(),
   });
 export type VolunteerAssignment = z.output<typeof assignment>;
 

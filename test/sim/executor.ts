@@ -2,6 +2,7 @@
  * Runs the jobs of a simulated node. Uploads use the real code (node/jobs/upload/fetch-run.ts), and tools.ts interprets
  * tools.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
 import {
@@ -12,6 +13,7 @@ import {
   type JobRunSpec,
 } from '../../node/jobs/run-spec.js';
 import { runUploadJob } from '../../node/jobs/upload/fetch-run.js';
+import { PROBE_TEXT } from '../../node/jobs/volunteers/probe-job.js';
 import { computeBlobId, encodeBlobManifest } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -21,6 +23,7 @@ import { parseSimToolId, runSimToolCommand } from './tools.js';
 const datatypes = createDatatypes();
 /** The shell's exit code for a program that does not start. */
 export const BROKEN_PROGRAM_EXIT_CODE = 127;
+const PROBE_MS = 50;
 
 type PartialRunResult = Pick<JobRunResult, 'state' | 'outputs'> & Partial<JobRunResult>;
 
@@ -70,7 +73,10 @@ export class SimExecutor implements JobExecutor {
     const { clock, chance } = this.deps;
     const key = `${spec.job}/${spec.attempt}`;
     const startedAt = clock.now();
-    const ms = this.options.runMs?.() ?? (spec.work.kind === 'fetch' ? chance.int(5, 200) : chance.wait(5000));
+    const isProbe = spec.work.kind === 'command' && isProbeCommand(spec.work.command.script);
+    const ms =
+      (isProbe ? PROBE_MS : this.options.runMs?.()) ??
+      (spec.work.kind === 'fetch' ? chance.int(5, 200) : chance.wait(5000));
     const ended = new Promise<'stopped' | undefined>((end) => {
       this.running.set(key, { end });
       clock.after(ms, () => end(undefined));
@@ -111,12 +117,17 @@ export class SimExecutor implements JobExecutor {
       return { exitCode: brokenExitCode, text: '', message: 'The program does not start.' };
     }
     try {
-      const text = runSimToolCommand(script, this.deps.chance);
+      const text = isProbeCommand(script) ? PROBE_TEXT : runSimToolCommand(script, this.deps.chance);
       return { exitCode: 0, text: distort?.(job, text) ?? text };
     } catch (error) {
       return { exitCode: 1, text: '', message: (error as Error).message };
     }
   }
+}
+
+/** The simulated `cat1` writes a digest, but a probe expects the real tool's copy. */
+function isProbeCommand(script: string): boolean {
+  return script.includes(computeTextBlobId(PROBE_TEXT).slice(-32));
 }
 
 /** Computes the blob id of a text that fits in one chunk. */

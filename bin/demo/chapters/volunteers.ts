@@ -36,7 +36,7 @@ export const volunteersDemoChapter: DemoChapter = {
   step: '13 volunteers',
   title: 'Volunteers speed up a workflow',
   telling: () =>
-    `Carl works at Freiburg, which runs one job at a time. His workflow takes ${SAMPLES.length} samples. Three computers then volunteer with one invitation: they are no members, and get only the jobs that they run. Freiburg repeats each one's first job to check the result. In a third run, one volunteer is switched off in the middle of a job. Carl must get every output, and see no failure.`,
+    `Carl works at Freiburg, which runs one job at a time. His workflow takes ${SAMPLES.length} samples. Three computers then volunteer with one invitation: they are no members, and get only the jobs that they run. Freiburg probes each one with a short job, and repeats some of their jobs to check the results. In a third run, one volunteer is switched off in the middle of a job. Carl must get every output, and see no failure.`,
   look: ({ network }) => [`${network.networkUrl}/operator/#/pooling  the volunteers in the operator dashboard`],
 
   async play(scene: DemoContext): Promise<void> {
@@ -62,12 +62,12 @@ export const volunteersDemoChapter: DemoChapter = {
       await eventually('9 cores are offered', WAIT_MS, async () => (await sponsor.status()).volunteers?.cores === 9);
     });
     if (scene.report.failed > 0) return;
-    await check("volunteers run a part of the workflow, and each one's first result passes its check", async () => {
+    await check('volunteers run a part of the workflow, and the results that are checked pass', async () => {
       const { seconds, places } = await carl.run();
       const helpers = new Set(places.flatMap(({ volunteer }) => volunteer ?? []));
       if (helpers.size === 0) throw new Error('no job ran on a volunteer');
-      const passed = new Set(places.flatMap(({ volunteer, verdict }) => (verdict === 'passed' ? [volunteer] : [])));
-      assertEqual(passed.size, helpers.size, 'the volunteers with a confirmed result');
+      const verdicts = new Set(places.flatMap(({ verdict = 'unchecked' }) => (verdict === 'unchecked' ? [] : verdict)));
+      assertEqual([...verdicts].join(), 'passed', 'the verdicts of the checks');
       const count = places.filter(({ volunteer }) => volunteer !== undefined).length;
       narrator.note(
         `Alone: ${aloneSeconds.toFixed(1)} s. With volunteers, which ran ${count} of ${SAMPLES.length} jobs: ${seconds.toFixed(1)} s, including the checks.`,

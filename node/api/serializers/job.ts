@@ -314,6 +314,7 @@ const METRIC_TITLES: Record<string, string> = {
   galaxy_memory_mb: 'Memory Allocated (MB)',
   node: 'Ran on Node',
   volunteer: 'Ran on Volunteer',
+  tool_varies: "Tool's Output Varies",
   volunteer_check: "Check of the Volunteer's Result",
   environment: 'Environment',
   runner: 'Batch System',
@@ -341,7 +342,7 @@ export function serializeJobMetrics(
   for (const [name, value] of Object.entries(outcome?.metrics ?? {})) {
     const isRepeated = metrics.some((one) => one.name === name);
     if ((distinct && isRepeated) || value === null || typeof value === 'object') continue;
-    const explained = name === 'volunteer_check' ? describeVolunteerCheck(value) : undefined;
+    const explained = name === 'volunteer_check' ? describeVolunteerCheck(outcome?.metrics) : undefined;
     add(name, METRIC_TITLES[name] ?? name, explained ?? String(value), value);
   }
   return metrics;

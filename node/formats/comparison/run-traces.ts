@@ -1,13 +1,14 @@
 /**
- * Decides whether a difference between two runs' files is only a trace of the runs: a path, a date, or a program's
- * version in a provenance header. Nothing is masked in advance. A difference is excused only if both files have the
- * same kind of trace at that place, each belonging to its own run. All functions are pure.
+ * Decides whether a difference between two runs' files is only a trace of the runs: a path, a date, the host's name, or
+ * a program's version in a provenance header. Nothing is masked in advance. A difference is excused only if both files
+ * have the same kind of trace at that place, each belonging to its own run. All functions are pure.
  */
 
 /** What a run may have written about itself into its files. */
 export interface RunTraces {
   /** Absolute folders of the run's machine. */
   folders: readonly string[];
+  host?: string | undefined;
   commandLine: string;
   /** The id with which the names of the run's folders start. */
   job: string;
@@ -70,6 +71,7 @@ export class RunTraceMatcher {
   /** Paths that stand for each other, longest first. */
   private readonly pathPairs: (readonly [string, string])[];
   private readonly folderName: RegExp;
+  private readonly hosts: (RegExp | undefined)[];
 
   constructor(private readonly runs: readonly [RunTraces, RunTraces]) {
     const [a, b] = runs;
@@ -78,6 +80,7 @@ export class RunTraceMatcher {
     this.pathPairs = [...pairCommandPaths(a.commandLine, b.commandLine), ...folderPairs].sort(
       (x, y) => y[0].length + y[1].length - x[0].length - x[1].length,
     );
+    this.hosts = runs.map(buildHostPattern);
     const jobs = runs.map(({ job }) => job.replace(/\W/g, '\\$&')).join('|');
     this.folderName = new RegExp(String.raw`(?:${jobs})-\d{1,6}(?:-[0-9a-f]{8})?`, 'g');
   }
@@ -88,6 +91,7 @@ export class RunTraceMatcher {
       this.matchPaths(context) ??
       matchPatterns(context, [this.folderName, PDF_ID]) ??
       matchPatterns(context, DATE_FORMATS, (found, side) => isDateOfRun(found, this.runs[side])) ??
+      this.matchHosts(context) ??
       this.matchProvenance(context)
     );
   }
@@ -122,6 +126,14 @@ export class RunTraceMatcher {
     };
     const [one, other] = [split(0), split(1)];
     return one.name === other.name ? [one.slash, other.slash] : undefined;
+  }
+
+  /** Matches each run's host name as a whole word, with or without its domain. */
+  private matchHosts({ texts, at }: DifferenceContext): Ends | undefined {
+    const [one, other] = this.hosts.map((pattern, side) => pattern && findMatchAt(pattern, texts[side as Side], at));
+    if (one === undefined || one.index !== other?.index) return undefined;
+    const ends = [one.index + one[0].length, other.index + other[0].length] as const;
+    return covers(ends, at) ? ends : undefined;
   }
 
   private matchProvenance(context: DifferenceContext): Ends | undefined {
@@ -165,6 +177,12 @@ function isDateOfRun({ groups: { year, month = '', day } = {} }: RegExpExecArray
   const monthIndex = /^\d/.test(month) ? Number(month) - 1 : MONTHS.indexOf(month.toLowerCase());
   const midnight = Date.UTC(Number(year), monthIndex, Number(day));
   return midnight + DAY_MS > run.startedAt - DATE_TOLERANCE_MS && midnight < run.endedAt + DATE_TOLERANCE_MS;
+}
+
+function buildHostPattern({ host = '' }: RunTraces): RegExp | undefined {
+  const [, name, domain = ''] = /^([\w-]+)((?:\.[\w-]+)*)$/.exec(host) ?? [];
+  if (name === undefined) return undefined;
+  return new RegExp(String.raw`(?<![A-Za-z\d])${name}(?:${domain.replaceAll('.', '\\.')})?(?![A-Za-z\d])`, 'g');
 }
 
 function toLatin1(text: string): string {

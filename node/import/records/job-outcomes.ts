@@ -23,7 +23,15 @@ const LEVEL_NAMES: Record<string, string> = { 1: 'log', 1.1: 'qc', 2: 'warning',
 /** The API derives these metrics from the outcome's times. */
 const TIME_METRICS = new Set(['start_epoch', 'end_epoch', 'runtime_seconds']);
 /** These names have a meaning in the outcomes that nodes write. */
-const RESERVED_METRICS = new Set(['node', 'runner', 'environment', 'external_id', 'volunteer', 'volunteer_check']);
+const RESERVED_METRICS = new Set([
+  'node',
+  'runner',
+  'environment',
+  'external_id',
+  'volunteer',
+  'volunteer_check',
+  'tool_varies',
+]);
 
 const WAITING = 'This job was not finished on the old Galaxy server. Its result will be imported later.';
 const ABANDONED = 'This job was not finished when the old Galaxy server was replaced. Run it again.';

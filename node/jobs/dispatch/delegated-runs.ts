@@ -6,6 +6,7 @@
 
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import type { VolunteerRunRef } from '../../../protocol/calls/volunteer.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { GroupedSet } from '../../../protocol/runtime/grouped-set.js';
@@ -32,7 +33,7 @@ import { decideNextDispatchStep, type JobDispatchStep } from './next.js';
 import type { FinishedJobFinalizer } from './run-end.js';
 
 /** A job's stay on a volunteer. Once it has ended, for whatever reason, its methods do nothing. */
-export interface VolunteerClaim {
+export interface VolunteerClaim extends VolunteerRunRef {
   readonly item: TrackedJob;
   readonly run: VolunteerRun;
   isOpen(): boolean;
@@ -114,6 +115,7 @@ export class DelegatedRuns {
       place: { at: 'volunteer', run },
       forgiven: forgiven + 1,
       volunteerAttempts: volunteerAttempts + 1,
+      volunteerNames: { ...item.note.volunteerNames, [item.attempt]: run.name },
     };
     let isRecorded = false;
     try {
@@ -170,6 +172,8 @@ export class DelegatedRuns {
   private open(item: TrackedJob, run: VolunteerRun): VolunteerClaim {
     const { events } = this.deps;
     const claim: VolunteerClaim = {
+      job: item.job,
+      attempt: item.attempt,
       item,
       run,
       isOpen: () => this.byVolunteer.has(claim),

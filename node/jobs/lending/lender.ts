@@ -20,6 +20,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
+import { hasToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobDestination } from '../destination.js';
 import { checkInputReadiness } from '../dispatch/readiness.js';
 import { isJobAt } from '../queue/place.js';
@@ -269,7 +270,7 @@ export class JobSlotLender implements LifecycleService {
     // A home node that sends no digests runs an earlier release, whose bundled tools differ despite equal versions.
     const isOtherRelease = toolDigest === undefined && query.toolCode === undefined && tool?.bundled;
     const own = getLocalToolDigest(side, query);
-    if (isOtherRelease || own === undefined || own !== (toolDigest ?? own))
+    if (isOtherRelease || own === undefined || !tool || !hasToolDigest(tool, toolDigest ?? own))
       return refuse('tool', LENDER_TOOL_MISMATCH_MESSAGE);
     try {
       if (tool !== undefined) side.programs?.refuse(tool);

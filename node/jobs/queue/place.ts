@@ -20,11 +20,11 @@ export type JobPlace =
 
 export const HERE: JobPlace = { at: 'here' };
 
-type PlaceKey = 'elsewhere' | 'elsewhereBoot' | 'elsewhereRun' | 'volunteer' | 'check';
+type PlaceKey = 'elsewhere' | 'elsewhereBoot' | 'elsewhereRun' | 'volunteer' | 'check' | 'earlyCheck';
 export type JobRecordChange = Partial<Omit<JobQueueRecord, PlaceKey>> & { place?: JobPlace };
 
 export function getJobPlace(record: JobQueueRecord | undefined): JobPlace {
-  const { elsewhere, elsewhereBoot, elsewhereRun, volunteer, check } = record ?? {};
+  const { elsewhere, elsewhereBoot, elsewhereRun, volunteer, earlyCheck, check = earlyCheck } = record ?? {};
   if (typeof elsewhere === 'string') return { at: 'node', peer: elsewhere, boot: elsewhereBoot, run: elsewhereRun };
   if (volunteer !== undefined) return { at: 'volunteer', run: volunteer };
   return check === undefined ? HERE : { at: 'check', check };
@@ -48,7 +48,7 @@ export function listKeptResults({ volunteer, check }: JobQueueRecord): ComparedR
 /** Returns the changed record, for example to store it before `changeJobRecord` makes it visible. */
 export function withJobChange(record: JobQueueRecord, { place, ...change }: JobRecordChange): JobQueueRecord {
   if (place === undefined) return { ...record, ...change };
-  const { elsewhere, elsewhereBoot, elsewhereRun, volunteer, check, ...placeless } = record;
+  const { elsewhere, elsewhereBoot, elsewhereRun, volunteer, check, earlyCheck, ...placeless } = record;
   return { ...placeless, ...change, ...toStoredKeys(place) };
 }
 
@@ -78,6 +78,7 @@ function toStoredKeys(place: JobPlace): Pick<JobQueueRecord, PlaceKey> {
     case 'volunteer':
       return { volunteer: place.run };
     case 'check':
-      return { check: place.check };
+      // Release 0.4.0 relies on `check` having the volunteer's result.
+      return place.check.theirs ? { check: place.check } : { earlyCheck: place.check };
   }
 }

@@ -8,6 +8,7 @@
 
 import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import type { JobResources } from '../../../protocol/calls/lending.js';
+import type { VolunteerShortage } from '../../../protocol/calls/volunteer.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { jobErrors } from '../errors.js';
@@ -49,6 +50,12 @@ export interface JobQueueRecord {
   volunteer?: VolunteerRun | undefined;
   /** Set while this node runs the job again to check a volunteer's result. */
   check?: VolunteerCheck | undefined;
+  /** The same, for a check that began before the volunteer had finished. */
+  earlyCheck?: VolunteerCheck | undefined;
+  /** The volunteer of each attempt that ran on one. */
+  volunteerNames?: Record<number, string>;
+  /** What was not enough for the job on volunteers. */
+  shortage?: VolunteerShortage;
   /** Number of times that a volunteer has been given the job. */
   volunteerAttempts?: number;
   /** Id of the request that created the job. Used only in this node's log output. */
@@ -77,7 +84,8 @@ export interface VolunteerRun {
 }
 
 export interface VolunteerCheck extends Pick<VolunteerRun, 'peer' | 'name' | 'tool' | 'resources' | 'inputsDigest'> {
-  theirs: ComparedRun;
+  /** Undefined while the volunteer is still running the job. */
+  theirs?: ComparedRun | undefined;
   /** This node's first run, if it differed from the volunteer's. */
   ours?: ComparedRun | undefined;
 }

@@ -1,4 +1,5 @@
 /** Describes for users where a job runs or ran, and whether a volunteer's result was checked. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
@@ -22,7 +23,9 @@ export interface JobPlaceDescription {
 }
 
 /** Returns undefined for a value that this release does not know. */
-export function describeVolunteerCheck(check: unknown): string | undefined {
+export function describeVolunteerCheck({ volunteer_check: check, tool_varies }: JsonObject = {}): string | undefined {
+  if (check === 'unchecked' && tool_varies)
+    return "The result could not be checked, because the tool's output varies from run to run.";
   return typeof check === 'string' ? VOLUNTEER_CHECKS.get(check) : undefined;
 }
 
@@ -61,7 +64,7 @@ function describeFinishedRun({ outcome, attempts, copiedFrom }: JobRecord): JobP
   }
   const machine = typeof volunteer === 'string' ? `the volunteer ${volunteer}` : 'a volunteer';
   const ran = `${subject} ran on ${machine}, a computer that works for ${node}.`;
-  return { text: `${ran} ${describeVolunteerCheck(check) ?? ''}`.trimEnd(), isPooled: true };
+  return { text: `${ran} ${describeVolunteerCheck(outcome.metrics) ?? ''}`.trimEnd(), isPooled: true };
 }
 
 /** Hides a volunteer's name in a job's state, for a reader other than the job's owner. */

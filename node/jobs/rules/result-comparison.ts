@@ -9,10 +9,15 @@ import type { RunTraces } from '../../formats/comparison/run-traces.js';
 import type { ComparedFile } from '../../formats/comparison/unpack.js';
 import { type DiscoveredOutputList, readDiscoveredOutputList } from './discovered-format.js';
 
-export interface ComparedRun {
-  outcome: JobOutcome;
+/** What a tool may write about its machine. */
+export interface RunMachine {
   /** The folders of the run's machine, such as its data folder and its package root. */
   folders: readonly string[];
+  host?: string | undefined;
+}
+
+export interface ComparedRun extends RunMachine {
+  outcome: JobOutcome;
 }
 
 /** Names of parts, such as `output "bam": content`. */
@@ -75,10 +80,10 @@ export async function compareJobResults(
   return result;
 }
 
-function getTraces({ outcome, folders }: ComparedRun): RunTraces {
+function getTraces({ outcome, folders, host }: ComparedRun): RunTraces {
   const { id, commandLine, startedAt, endedAt, metrics } = outcome;
   const resources = JSON.stringify([metrics?.galaxy_slots, metrics?.galaxy_memory_mb]);
-  return { folders, commandLine, job: id, startedAt: startedAt ?? endedAt, endedAt, resources };
+  return { folders, host, commandLine, job: id, startedAt: startedAt ?? endedAt, endedAt, resources };
 }
 
 function formatValue(part: Part): string | undefined {

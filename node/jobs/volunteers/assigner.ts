@@ -6,23 +6,22 @@
 import type { JobRecord } from '../../../protocol/account/records.js';
 import type { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
 import type { JobResources } from '../../../protocol/calls/lending.js';
-import type { VolunteerJobKind } from '../../../protocol/calls/volunteer.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { VolunteerClaim } from '../dispatch/delegated-runs.js';
 import { canOffloadJob } from '../dispatch/offloaded-runs.js';
 import { chooseFastestLender } from '../lending/choice.js';
 import { listInputFiles, OffloadEstimates } from '../lending/estimates.js';
 import { type JobPoolSide, returnJobToBorrower } from '../lending/job-side.js';
-import { checkDestinationOffloadable, checkToolOffloadable, getLocalToolDigest } from '../lending/lendable.js';
+import { checkDestinationOffloadable, checkToolOffloadable } from '../lending/lendable.js';
 import { buildToolAndReferenceNeedsKey, type ToolAndReferenceNeeds } from '../lending/refusals.js';
 import { isJobAt } from '../queue/place.js';
-import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
-import { getLentJobAccountView, listLentJobInputFiles, sumFileSizes } from '../rules/loan.js';
-import { buildVolunteerJobRecords, toJobResources } from './assignment.js';
+import { getLentJobAccountView, sumFileSizes } from '../rules/loan.js';
+import { buildOfferedJob, buildVolunteerOffer, toJobResources } from './assignment.js';
 import {
   checkVolunteerFits,
   checkVolunteerFree,
@@ -31,8 +30,10 @@ import {
   type VolunteerLoad,
 } from './matching.js';
 import type { PresentVolunteer, VolunteerClient, VolunteerPresence } from './presence.js';
+import type { VolunteerProbes } from './probes.js';
 import { getCheckedToolKey, type VolunteerRegistry } from './registry.js';
 import type { VolunteerRuns } from './runs.js';
+import { isBarred } from './verdicts.js';
 
 /** After this many attempts on volunteers, a job runs at a node. */
 const ATTEMPTS_PER_JOB_MAX = 5;
@@ -54,8 +55,9 @@ export interface VolunteerAssignerDeps {
   presence: VolunteerPresence;
   runs: Pick<VolunteerRuns, 'list' | 'changes' | 'accepted' | 'takeBack'>;
   client: Pick<VolunteerClient, 'probe' | 'assign'>;
+  probes: Pick<VolunteerProbes, 'isRunning' | 'ends'>;
   speeds: LinkSpeeds;
-  whyForbidden(item: TrackedJob): Promise<string | undefined>;
+  whyNotDeliver(item: TrackedJob): Promise<string | undefined>;
   groupsOf(account: string): string[];
 }
 
@@ -91,7 +93,7 @@ export class VolunteerAssigner implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { side, presence, runs, registry } = this.deps;
+    const { side, presence, runs, registry, probes } = this.deps;
     let rounds = 0;
     this.background.repeat('assigning jobs to volunteers', {
       clock: side.clock,
@@ -101,6 +103,7 @@ export class VolunteerAssigner implements LifecycleService {
         (wake) => presence.changes.add(wake),
         (wake) => runs.changes.add(wake),
         (wake) => registry.changes.add(wake),
+        (wake) => probes.ends.add(wake),
         () => this.estimates.listen(),
       ],
       pass: async (signal) => {
@@ -145,6 +148,12 @@ export class VolunteerAssigner implements LifecycleService {
     const [best] = fitting.sort((a, b) => this.lackingBytes(a, waiting) - this.lackingBytes(b, waiting));
     if (best === undefined || this.whyExcluded(item, job) !== undefined) onStay();
     else this.send(waiting, best, onStay);
+  }
+
+  /** Whether another volunteer is idle, and could start a job that is paused. */
+  hasIdleVolunteer({ item, run: { files, resources } }: VolunteerClaim, job: JobRecord): boolean {
+    if (this.whyExcluded(item, job) !== undefined) return false;
+    return this.listCandidates().some((one) => this.isFree(one) && !this.whyNot(one, { item, job, files, resources }));
   }
 
   /** Fills the free slots, and returns whether it has sent any job. */
@@ -252,21 +261,23 @@ export class VolunteerAssigner implements LifecycleService {
     for (const { item, run, hasEnded } of runs.list()) {
       const candidate = candidates.get(run.peer);
       if (candidate !== undefined && hasEnded) candidate.load.results += 1;
-      else if (!this.sending.has(item)) addLoad(candidate, run.resources);
+      else if (item === undefined || !this.sending.has(item)) addLoad(candidate, run.resources, item);
     }
-    for (const { peer, resources } of this.sending.values()) addLoad(candidates.get(peer), resources);
+    for (const [item, { peer, resources }] of this.sending) addLoad(candidates.get(peer), resources, item);
     return [...candidates.values()];
   }
 
   private isFree({ volunteer, load }: Candidate): boolean {
-    return checkVolunteerFree(volunteer.report, load) === undefined;
+    return !this.deps.probes.isRunning(volunteer.peer) && checkVolunteerFree(volunteer.report, load) === undefined;
   }
 
   /** Returns why no volunteer may take the job, as far as that is known without its records. */
   private whyExcluded(item: TrackedJob, job: JobRecord): string | undefined {
     const { side, registry } = this.deps;
-    const { hasFailedAtLender, volunteerAttempts = 0, resubmitted, loan } = item.note;
+    const { hasFailedAtLender, volunteerAttempts = 0, resubmitted, loan, shortage } = item.note;
     if (hasFailedAtLender || resubmitted) return 'it has failed before';
+    if (shortage?.memoryMb && shortage.memoryMb >= (this.resourcesOf(item).memoryMb ?? Number.POSITIVE_INFINITY))
+      return 'it has exceeded its memory limit';
     if (volunteerAttempts >= ATTEMPTS_PER_JOB_MAX) return 'volunteers have returned it too often';
     if (loan === undefined && !canOffloadJob(side, item)) return "this node is not the account's regular home";
     if (registry.tool(getCheckedToolKey(job)).state === 'unfit') return 'the tool gives other results on volunteers';
@@ -280,12 +291,17 @@ export class VolunteerAssigner implements LifecycleService {
     if (group !== undefined && (item.note.loan !== undefined || !this.deps.groupsOf(item.account).includes(group)))
       return `it runs only jobs of the group ${group}`;
     return (
-      checkVolunteerFits(volunteer.report, load, { resources, lackingBytes: this.lackingBytes(candidate, waiting) }) ??
-      this.whyNotKind(candidate, job)
+      checkVolunteerFits(volunteer.report, load, {
+        resources,
+        shortage: item.note.shortage,
+        lackingBytes: this.lackingBytes(candidate, waiting),
+      }) ?? this.whyNotKind(candidate, job)
     );
   }
 
   private whyNotKind({ volunteer: { peer, answers } }: Candidate, kind: ToolAndReferenceNeeds): string | undefined {
+    if (isBarred(this.deps.registry.tool(getCheckedToolKey(kind)), peer))
+      return "its results of this tool differ from this node's";
     return this.deps.side.cooldowns.whyNot(peer, kind.tool) ?? answers.refusals.whyNot(peer, kind);
   }
 
@@ -305,7 +321,7 @@ export class VolunteerAssigner implements LifecycleService {
   private send(waiting: WaitingJob, candidate: Candidate, onStay?: () => void): void {
     const { item, resources } = waiting;
     this.sending.set(item, { peer: candidate.volunteer.peer, resources });
-    addLoad(candidate, resources);
+    addLoad(candidate, resources, item);
     this.background.run('sending a job to a volunteer', async (signal) => {
       try {
         await this.deliver(waiting, candidate, signal);
@@ -321,27 +337,17 @@ export class VolunteerAssigner implements LifecycleService {
     });
   }
 
-  private async deliver(
-    { item, resources }: WaitingJob,
-    { volunteer, name }: Candidate,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { side, client, runs, presence, whyForbidden } = this.deps;
-    const { jobs, router } = side;
+  private async deliver({ item, job }: WaitingJob, { volunteer, name }: Candidate, signal: AbortSignal): Promise<void> {
+    const { side, client, runs, presence, whyNotDeliver } = this.deps;
+    const { jobs } = side;
     const { peer, answers } = volunteer;
-    const forbidden = await whyForbidden(item);
-    const view = await side.jobs.viewOf(item);
-    const job = view.get('job', item.job);
-    if (job === undefined) return;
-    const built =
-      forbidden === undefined
-        ? await buildVolunteerJobRecords(side, view, job, router.provision(item))
-        : { why: forbidden };
+    const forbidden = await whyNotDeliver(item);
+    const built = forbidden === undefined ? await buildOfferedJob(side, item) : { why: forbidden };
     if ('why' in built) return this.exclude(item, built.why);
-    const { tool, toolVersion, toolCode, references } = job;
-    const toolDigest = getLocalToolDigest(side, job);
-    const kind: VolunteerJobKind = { tool, toolVersion, toolDigest, toolCode, references, resources };
-    const key = `${toolDigest} ${buildToolAndReferenceNeedsKey(job)}`;
+    const offer = await buildVolunteerOffer(side, { ...volunteer, name }, built);
+    if ('refusal' in offer) return answers.refusals.remember(peer, job, offer.refusal);
+    const { kind, assignment, run } = offer;
+    const key = `${kind.toolDigest} ${buildToolAndReferenceNeedsKey(built.records.job)}`;
     const unanswered = (error: unknown) => {
       signal.throwIfAborted();
       return { of: 'node', reason: `it did not respond (${describeError(error)})` } as const;
@@ -354,29 +360,17 @@ export class VolunteerAssigner implements LifecycleService {
       return answers.refusals.remember(peer, job, lack);
     }
     answers.confirmed.add(key);
-    const { records, ...facts } = built;
-    const files = listLentJobInputFiles(records);
-    const run: VolunteerRun = {
-      peer,
-      name,
-      startedAt: side.clock.now(),
-      tool: getCheckedToolKey(job),
-      resources,
-      files,
-      ...facts,
-    };
     const claim = jobs.get(item.job) === item ? await jobs.atVolunteers.claim(item, run) : undefined;
     if (claim === undefined) return;
     // Consent may have been withdrawn during the probe. From now on, the supervision of runs notices that.
-    const withdrawn = await whyForbidden(item).catch((error: unknown) => describeError(error));
+    const withdrawn = await whyNotDeliver(item).catch((error: unknown) => describeError(error));
     if (!claim.isOpen()) return;
     if (withdrawn !== undefined) return runs.takeBack(claim, withdrawn);
     presence.addFiles(
       peer,
-      files.map(({ blob }) => blob),
+      run.files.map(({ blob }) => blob),
     );
-    const assignment = { account: item.account, attempt: item.attempt, records, toolDigest, resources };
-    const refusal = await client.assign(peer, assignment, signal).catch(unanswered);
+    const refusal = await client.assign(peer, { ...assignment, attempt: claim.attempt }, signal).catch(unanswered);
     if (refusal === undefined) {
       answers.refusals.forget(peer);
       side.logger.info({ job: item.job, volunteer: name, attempt: item.attempt }, 'gave a job to a volunteer');
@@ -388,10 +382,13 @@ export class VolunteerAssigner implements LifecycleService {
   }
 }
 
-function addLoad(candidate: Candidate | undefined, resources: JobResources): void {
+function addLoad(candidate: Candidate | undefined, resources: JobResources, item: TrackedJob | undefined): void {
   if (candidate === undefined) return;
   candidate.load.cores += Math.ceil(resources.cores);
-  candidate.load.memoryMb += getReservedMemoryMb(candidate.volunteer.report, resources);
+  candidate.load.memoryMb += getReservedMemoryMb(candidate.volunteer.report, {
+    resources,
+    shortage: item?.note.shortage,
+  });
 }
 
 /** Removes a job that has been placed, and gives its account the last turn. */

@@ -12,6 +12,11 @@ export const sponsorErrors = defineErrors('sponsor', {
     say: 'This machine is not a volunteer of this node.',
     mend: 'Start "galaxy-node volunteer" with a new invitation.',
   },
+  copied: {
+    kind: 'conflict',
+    say: 'Another machine is connected as the volunteer {name}, so one of the two runs from a copy of its folder.',
+    mend: 'Delete the copied folder, and enrol each machine with an invitation.',
+  },
   'not-found': {
     kind: 'not-found',
     say: 'This node has no volunteer or invitation "{name}".',

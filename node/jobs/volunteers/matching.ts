@@ -1,10 +1,13 @@
 /** Decides whether a volunteer fits a job, and which of several jobs it should take. Has no side effects. */
 
 import type { JobResources } from '../../../protocol/calls/lending.js';
-import type { VolunteerReport } from '../../../protocol/calls/volunteer.js';
+import type { VolunteerReport, VolunteerShortage } from '../../../protocol/calls/volunteer.js';
 
 /** A volunteer gets no further jobs while this many of its results per slot are held back. */
 const HELD_RESULTS_PER_SLOT_MAX = 8;
+
+/** A returned job needs this many times what it had, because a machine's free space changes by itself. */
+const SHORTAGE_FACTOR = 1.2;
 
 export interface VolunteerLoad {
   cores: number;
@@ -15,9 +18,15 @@ export interface VolunteerLoad {
 
 type Offer = Pick<VolunteerReport, 'slots' | 'memoryMb' | 'roomBytes' | 'pause'>;
 
-/** A volunteer gives a job without a memory limit its cores' share of the memory. */
-export function getReservedMemoryMb(offer: Offer, { cores, memoryMb }: JobResources): number {
-  return memoryMb ?? Math.floor((offer.memoryMb * Math.ceil(cores)) / offer.slots);
+export interface JobDemand {
+  resources: JobResources;
+  shortage?: VolunteerShortage | undefined;
+}
+
+/** A job without a memory limit is expected to use its cores' share of the memory, unless it has needed more. */
+export function getReservedMemoryMb(offer: Offer, { resources: { cores, memoryMb }, shortage }: JobDemand): number {
+  const share = Math.floor((offer.memoryMb * Math.ceil(cores)) / offer.slots);
+  return memoryMb ?? Math.max(share, SHORTAGE_FACTOR * (shortage?.memoryMb ?? 0));
 }
 
 /** Returns why a volunteer can take no job at all now, if so. */
@@ -31,11 +40,12 @@ export function checkVolunteerFree(offer: Offer, load: VolunteerLoad): string | 
 export function checkVolunteerFits(
   offer: Offer,
   load: VolunteerLoad,
-  job: { resources: JobResources; lackingBytes: number },
+  job: JobDemand & { lackingBytes: number },
 ): string | undefined {
   if (load.cores + Math.ceil(job.resources.cores) > offer.slots) return 'it has too few free cores';
-  if (load.memoryMb + getReservedMemoryMb(offer, job.resources) > offer.memoryMb)
-    return 'it has too little free memory';
+  if (load.memoryMb + getReservedMemoryMb(offer, job) > offer.memoryMb) return 'it has too little free memory';
+  if (SHORTAGE_FACTOR * (job.shortage?.diskBytes ?? 0) > offer.roomBytes)
+    return 'it has less disk space than the job has needed';
   return job.lackingBytes > offer.roomBytes ? 'it has no space for the inputs' : undefined;
 }
 

@@ -33,7 +33,7 @@ export interface VolunteerClient {
 
 export interface PresentVolunteer {
   peer: string;
-  report: Omit<VolunteerReport, 'files' | 'runs'>;
+  report: Omit<VolunteerReport, 'files' | 'runs' | 'paused'>;
   /** When it last reported, on the monotonic clock. */
   heardAt: number;
   isConnected: boolean;
@@ -61,7 +61,14 @@ export class VolunteerPresence {
     return [...this.present.values()].filter((one) => one.isConnected && now - one.heardAt < VOLUNTEER_SILENCE_MS);
   }
 
-  hear(peer: string, { files, runs: _, ...report }: VolunteerReport): void {
+  /** Whether another start of the program is reporting under the same key. */
+  isTaken(peer: string, { instance }: VolunteerReport): boolean {
+    const known = this.present.get(peer);
+    if (!known?.isConnected || known.report.instance === instance) return false;
+    return this.deps.clock.monotonic() - known.heardAt < VOLUNTEER_SILENCE_MS;
+  }
+
+  hear(peer: string, { files, runs: _, paused: __, ...report }: VolunteerReport): void {
     const known = this.present.get(peer);
     const isSame = known?.isConnected && known.report.toolsRevision === report.toolsRevision;
     const answers = isSame

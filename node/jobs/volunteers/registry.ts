@@ -7,14 +7,22 @@
 
 import type { VolunteerStanding } from '../../../protocol/calls/volunteer.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { hashInvitationSecret } from '../../../protocol/trust/invitation.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
-import type { CheckedToolRecord } from './check-policy.js';
 import { sponsorErrors } from './errors.js';
+import {
+  addFinding,
+  type CheckedToolRecord,
+  type CheckFinding,
+  countFaults,
+  isBarred,
+  STRIKES_MAX,
+} from './verdicts.js';
 
 export const VOLUNTEERS_MAX = 1000;
 const RESTORED = 'its sponsor was restored from a backup, and the administrator has not reinstated it yet';
@@ -37,12 +45,12 @@ export interface VolunteerRecord {
   standing: VolunteerStanding;
   /** Why it is suspended, as a clause. */
   reason?: string | undefined;
-  /** Whether a check has confirmed one of its results since it was enrolled or reinstated. */
+  /** Whether a check has confirmed one of its results since it was enrolled, reinstated or doubted. */
   hasPassed: boolean;
   /** Whether a check has begun that has not reached a verdict. */
   isCheckOwed: boolean;
-  /** Whether it has failed a check for which the tool was blamed, and passed none since. */
-  wasExcused?: boolean | undefined;
+  /** Whether it has passed a probe since it was enrolled or reinstated, and since its last difference. */
+  isProbed?: boolean | undefined;
   /** Whether the owners of its unchecked results are still to be told that it was faulty. */
   owesWarnings?: boolean | undefined;
   checks: number;
@@ -55,11 +63,16 @@ export interface VolunteerRegistryDeps {
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   clock: Pick<Clock, 'now'>;
   random: Random;
+  logger: Logger;
 }
 
 /** Identifies a tool's code for the record of its checks. */
 export function getCheckedToolKey(job: { tool: string; toolVersion: string; toolCode?: string | undefined }): string {
   return JSON.stringify([job.tool, job.toolVersion, job.toolCode]);
+}
+
+function getToolId(key: string): string {
+  return JSON.parse(key)[0];
 }
 
 export class VolunteerRegistry {
@@ -181,13 +194,57 @@ export class VolunteerRegistry {
   }
 
   /**
-   * Lets a suspended volunteer work again. Its next result is checked like its first.
+   * Lets a volunteer work again, with all tools. It is probed and checked like a new one.
    * @throws `sponsor/revoked`
    */
   async reinstate({ peer, name, standing }: VolunteerRecord): Promise<void> {
     if (standing === 'revoked') throw sponsorErrors('revoked', { name });
     const { storeId } = this.options;
-    await this.update(peer, () => ({ standing: 'active', reason: undefined, hasPassed: false, checks: 0, storeId }));
+    await this.forgetEvidence(peer);
+    await this.update(peer, () => ({
+      standing: 'active',
+      reason: undefined,
+      hasPassed: false,
+      isProbed: false,
+      storeId,
+    }));
+  }
+
+  /** Suspends a faulty machine. The owners of its unchecked results are then warned. */
+  async suspend(peer: string, reason: string): Promise<void> {
+    await this.update(peer, () => ({ standing: 'suspended', reason: reason.slice(0, 400), owesWarnings: true }));
+    this.deps.logger.warn({ volunteer: this.get(peer)?.name, reason }, 'suspended a volunteer');
+    await this.forgetEvidence(peer);
+  }
+
+  /** Records what a check has shown, and suspends the machines that this proves faulty. */
+  async addFinding({ peer, tool: key }: { peer: string; tool: string }, finding: CheckFinding): Promise<void> {
+    // A faulty machine says nothing about a tool.
+    await this.updateTool(key, async (known) =>
+      this.get(peer)?.standing === 'suspended' ? known : addFinding(known, peer, finding),
+    );
+    const [tool, id] = [this.tool(key), getToolId(key)];
+    if (finding.is === 'strike')
+      this.deps.logger.warn(
+        { volunteer: this.get(peer)?.name, tool: id, part: finding.part },
+        "a volunteer's result differs from two runs at this node",
+      );
+    // One machine's agreement can be the missing evidence against another.
+    for (const [suspect, { doubt }] of Object.entries(tool.machines ?? {})) {
+      if (countFaults(tool, suspect) === 0) continue;
+      const faults = [...this.tools.values()].reduce((sum, one) => sum + countFaults(one, suspect), 0);
+      const reason = `it differs from a node in ${faults} jobs of tools that other machines get right, last in ${id}, ${doubt?.part}`;
+      if (faults >= STRIKES_MAX) await this.suspend(suspect, reason);
+    }
+  }
+
+  /** Returns the ids of the tools that each machine no longer gets, by its PeerId. */
+  listBarredTools(): Map<string, string[]> {
+    const barred = new Map<string, string[]>();
+    for (const [key, tool] of this.tools)
+      for (const peer of Object.keys(tool.machines ?? {}))
+        if (isBarred(tool, peer)) barred.set(peer, [...(barred.get(peer) ?? []), getToolId(key)]);
+    return barred;
   }
 
   tool(key: string): CheckedToolRecord {
@@ -205,7 +262,7 @@ export class VolunteerRegistry {
 
   /** Lists the tools that stay at nodes because of failed checks, each with its key. */
   listUnfitTools(): { key: string; id: string }[] {
-    return [...this.tools].flatMap(([key, { state }]) => (state === 'unfit' ? { key, id: JSON.parse(key)[0] } : []));
+    return [...this.tools].flatMap(([key, { state }]) => (state === 'unfit' ? { key, id: getToolId(key) } : []));
   }
 
   /** Makes every volunteer delete the users' files that it keeps, at its next report. */
@@ -215,6 +272,16 @@ export class VolunteerRegistry {
     const next = Math.max(this.filesRevision + 1, this.deps.clock.now());
     await this.deps.store.commit([toRow('files/revision', next)]);
     this.filesRevision = next;
+  }
+
+  private async forgetEvidence(peer: string): Promise<void> {
+    for (const [key, tool] of this.tools) {
+      if (tool.machines?.[peer] === undefined) continue;
+      await this.updateTool(key, async (known) => {
+        const { [peer]: _, ...machines } = known.machines ?? {};
+        return { ...known, machines };
+      });
+    }
   }
 
   private whyClosed({ machinesLeft, expiresAt, storeId }: InvitationRecord): string | undefined {

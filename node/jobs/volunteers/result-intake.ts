@@ -37,7 +37,19 @@ const reject = (reason: string) => sponsorErrors('bad-result', { reason });
  */
 export function buildVolunteerOutcome(
   reported: JobOutcome,
-  { job, run, node, now }: { job: JobRecord; run: VolunteerRun; node: string | undefined; now: number },
+  {
+    job,
+    run,
+    node,
+    now,
+    pausedMs = 0,
+  }: {
+    job: Pick<JobRecord, 'id' | 'outputs'>;
+    run: VolunteerRun;
+    node: string | undefined;
+    now: number;
+    pausedMs?: number;
+  },
 ): JobOutcome {
   const names = Object.keys(job.outputs);
   if (
@@ -50,7 +62,7 @@ export function buildVolunteerOutcome(
   const { outputs, toolVersion, found, programs, message } = reported;
   // The volunteer's clock may be wrong, so only the run's length is taken from it.
   const claimedMs = reported.endedAt - (reported.startedAt ?? reported.endedAt);
-  const ranMs = Math.max(0, Math.min(claimedMs, now - run.startedAt));
+  const ranMs = Math.max(0, Math.min(claimedMs, now - run.startedAt) - pausedMs);
   const memoryMb = reported.metrics?.galaxy_memory_mb;
   return {
     ...{ id: job.id, epoch: 0, attempt, executor: run.peer, state: 'ok', startedAt: now - ranMs, endedAt: now },

@@ -3,9 +3,9 @@
  * is silent, has lost it, fails it or may no longer have it.
  */
 
-import type { JobOutcome } from '../../../protocol/account/entries.js';
+import type { JobRecord } from '../../../protocol/account/records.js';
 import type { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
-import type { VolunteerRunRef } from '../../../protocol/calls/volunteer.js';
+import type { VolunteerReport, VolunteerRunRef, VolunteerShortage } from '../../../protocol/calls/volunteer.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -18,27 +18,21 @@ import type { JobPoolSide } from '../lending/job-side.js';
 import type { JobRecordChange } from '../queue/place.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
-import { sumFileSizes } from '../rules/loan.js';
-import { getSilentRunWaitMs } from '../rules/silent-runs.js';
+import type { ComparedRun } from '../rules/result-comparison.js';
 import { UNKNOWN_OWNER_REASON } from '../rules/volunteer-consent.js';
 import { reportsMissingProgram } from './check-policy.js';
 import type { VolunteerChecks } from './checks.js';
-import { VOLUNTEER_SILENCE_MS, type VolunteerClient, type VolunteerPresence } from './presence.js';
+import type { VolunteerClient, VolunteerPresence } from './presence.js';
 import type { VolunteerRegistry } from './registry.js';
 import { assertRecordable, buildVolunteerOutcome, type ResultFileDeps, receiveResultFiles } from './result-intake.js';
+import { isPauseTooLong, type RunTimes, whyRunIsOverdue } from './run-deadlines.js';
+import type { VolunteerTrial, VolunteerTrials } from './trials.js';
 
 const PASS_MS = 1000;
 /** How often the owners' rules are applied again to running jobs, for example to notice new access roles. */
 const RULES_MS = 30_000;
-/** The longest wait for a silent volunteer. Below it, the wait equals the time that the job has run. */
-const SILENCE_MS_MAX = 3_600_000;
 /** The time that volunteers have to reconnect after this node has started. */
 const RECONNECT_MS = 60_000;
-/** The run time after which a job without a walltime is taken back. */
-const RUN_MS_MAX = 72 * 3_600_000;
-/** The time allowed for transfers, on top of the run: this base, and the inputs twice at a very slow rate. */
-const TRANSFER_MS_MIN = 300_000;
-const TRANSFER_BYTES_PER_MS = 125;
 const TRANSFER_FAILURES_MAX = 5;
 /** How long a `result` call waits for the files, within the call's deadline. */
 const RESULT_WAIT_MS = 5000;
@@ -47,7 +41,9 @@ export interface VolunteerRunsDeps {
   side: JobPoolSide;
   registry: VolunteerRegistry;
   presence: VolunteerPresence;
-  checks: Pick<VolunteerChecks, 'settle'>;
+  checks: Pick<VolunteerChecks, 'settle' | 'startBeside'>;
+  trials: Pick<VolunteerTrials, 'list' | 'accepted' | 'released'>;
+  hasIdleVolunteer(claim: VolunteerClaim, job: JobRecord): boolean;
   client: VolunteerClient;
   blobs: ResultFileDeps['blobs'];
   speeds: LinkSpeeds;
@@ -56,6 +52,8 @@ export interface VolunteerRunsDeps {
   nodeName(): string;
 }
 
+type SupervisedRun = VolunteerClaim | VolunteerTrial;
+
 /** What this node remembers of a run only in memory. */
 interface RunProgress {
   /** The monotonic time from which the volunteer's silence counts, unless it has reported since. */
@@ -63,9 +61,13 @@ interface RunProgress {
   /** Whether the volunteer has accepted the run, and the number of reports in a row that have not named it. */
   isAccepted: boolean;
   misses: number;
+  /** The length of the pauses that have ended, and the monotonic time at which the current one began. */
+  pausedMs: number;
+  pausedSince?: number | undefined;
   /** Set once the run has ended. Its slots are then free. */
   intake?: {
     received: Map<string, number>;
+    bytes: number;
     failures: number;
     abort: AbortController;
     transfer?: Promise<void> | undefined;
@@ -77,10 +79,9 @@ export class VolunteerRuns implements LifecycleService {
   readonly changes = new Listeners();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
-  private readonly progress = new WeakMap<VolunteerClaim, RunProgress>();
+  private readonly progress = new WeakMap<SupervisedRun, RunProgress>();
   /** When the owners' rules are next applied to all runs, on the monotonic clock. */
   private rulesDueAt = 0;
-  private areHeldDue = false;
 
   constructor(private readonly deps: VolunteerRunsDeps) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
@@ -88,13 +89,18 @@ export class VolunteerRuns implements LifecycleService {
   }
 
   async start(): Promise<void> {
-    const { side, registry } = this.deps;
+    const { side, registry, trials } = this.deps;
     const since = side.clock.monotonic() + RECONNECT_MS;
-    for (const { claim } of this.list()) this.progress.set(claim, { since, isAccepted: true, misses: 0 });
+    for (const { claim } of this.list()) this.progress.set(claim, { since, isAccepted: true, misses: 0, pausedMs: 0 });
     this.background.repeat('supervising volunteers', {
       clock: side.clock,
       wakeup: this.wakeup,
-      wakeOn: [(wake) => registry.changes.add(wake)],
+      wakeOn: [
+        (wake) => registry.changes.add(wake),
+        (wake) => side.jobs.events.forgotten.add(() => side.dispatcher.isWaitingForWork && wake()),
+        () => trials.accepted.add((trial) => this.accepted(trial)),
+        () => trials.released.add((trial) => trial.result ?? this.recall(trial)),
+      ],
       pass: async () => {
         await this.supervise();
         return this.list().length === 0 ? 'idle' : PASS_MS;
@@ -109,51 +115,54 @@ export class VolunteerRuns implements LifecycleService {
   /** Repeats the decisions on held results now. With `areRulesDue`, also applies the owners' rules to all runs. */
   look(areRulesDue = false): void {
     if (areRulesDue) this.rulesDueAt = 0;
-    this.areHeldDue = true;
     this.wakeup.wake();
   }
 
   /** Lists the runs, including those whose results are being received or held back. */
-  list(peer?: string): { claim: VolunteerClaim; item: TrackedJob; run: VolunteerRun; hasEnded: boolean }[] {
-    return this.deps.side.jobs.atVolunteers.list(peer).map((claim) => {
+  list(peer?: string): { claim: SupervisedRun; item: TrackedJob | undefined; run: VolunteerRun; hasEnded: boolean }[] {
+    return [...this.deps.side.jobs.atVolunteers.list(peer), ...this.deps.trials.list(peer)].map((claim) => {
       const { item, run } = claim;
       return { claim, item, run, hasEnded: run.result !== undefined || this.progress.get(claim)?.intake !== undefined };
     });
   }
 
   /** Called when the volunteer has accepted the job. */
-  accepted(claim: VolunteerClaim): void {
+  accepted(claim: SupervisedRun): void {
     this.progressOf(claim).isAccepted = true;
-    claim.report(`running on the volunteer ${claim.run.name}`);
+    report(claim, 'running on');
     this.wakeup.wake();
   }
 
   /** Compares a report with this node's records, and returns the reported runs that are no longer wanted. */
-  reconcile(peer: string, reported: readonly VolunteerRunRef[]): VolunteerRunRef[] {
-    const named = new Set(reported.map(({ job, attempt }) => `${job}-${attempt}`));
-    const wanted = new Set<string>();
-    for (const { claim, item, run } of this.list(peer)) {
+  reconcile(peer: string, { runs, paused = [] }: Pick<VolunteerReport, 'runs' | 'paused'>): VolunteerRunRef[] {
+    const toKey = ({ job, attempt }: VolunteerRunRef) => `${job}-${attempt}`;
+    const [named, stopped, wanted] = [new Set(runs.map(toKey)), new Set(paused.map(toKey)), new Set<string>()];
+    for (const { claim, run } of this.list(peer)) {
       if (run.result !== undefined) continue;
-      wanted.add(`${item.job}-${item.attempt}`);
+      wanted.add(toKey(claim));
       const progress = this.progressOf(claim);
+      this.setPaused(claim, stopped.has(toKey(claim)) && !progress.intake);
       // One report may have been written just before the volunteer accepted the job.
-      progress.misses = named.has(`${item.job}-${item.attempt}`) || !progress.isAccepted ? 0 : progress.misses + 1;
+      progress.misses = named.has(toKey(claim)) || !progress.isAccepted ? 0 : progress.misses + 1;
       if (progress.misses > 1 && !progress.intake?.transfer)
         this.takeBack(claim, `the volunteer ${run.name} has lost the job`);
     }
-    return reported.filter(({ job, attempt }) => !wanted.has(`${job}-${attempt}`));
+    return runs.filter((run) => !wanted.has(toKey(run)));
   }
 
-  gaveUp(peer: string, job: string, reason: string): void {
+  gaveUp(peer: string, job: string, reason: string, shortage: VolunteerShortage | undefined): void {
     const claim = this.find(peer, job);
-    if (claim && !this.progressOf(claim).intake)
-      this.takeBack(claim, `the volunteer ${claim.run.name} returned the job: ${reason}`);
+    if (claim === undefined || this.progressOf(claim).intake) return;
+    const change = shortage && { shortage: { ...claim.item?.note.shortage, ...shortage } };
+    this.takeBack(claim, `the volunteer ${claim.run.name} returned the job: ${reason}`, change);
   }
 
   /** Takes in a result. Returns whether the volunteer may forget it. */
-  async receive(peer: string, outcome: JobOutcome, folders: string[]): Promise<boolean> {
+  async receive(peer: string, reported: ComparedRun): Promise<boolean> {
+    const { outcome } = reported;
     const claim = this.find(peer, outcome.id);
-    if (claim?.item.attempt !== outcome.attempt) return true;
+    if (claim?.attempt !== outcome.attempt) return true;
+    this.setPaused(claim, false);
     const { run } = claim;
     if (outcome.state !== 'ok' || reportsMissingProgram(outcome.stderr)) {
       this.fail(claim, `the job failed on the volunteer ${run.name}, and runs again at a node`);
@@ -162,6 +171,7 @@ export class VolunteerRuns implements LifecycleService {
     const progress = this.progressOf(claim);
     progress.intake ??= {
       received: new Map(run.files.map(({ blob, size }) => [blob, size])),
+      bytes: 0,
       failures: 0,
       abort: new AbortController(),
     };
@@ -171,7 +181,7 @@ export class VolunteerRuns implements LifecycleService {
       intake.transfer = ended;
       this.changes.tell();
       this.background.run("receiving a volunteer's result", (signal) =>
-        this.transfer(claim, { outcome, folders }, intake, signal).finally(() => {
+        this.transfer(claim, reported, intake, signal).finally(() => {
           intake.transfer = undefined;
           end();
         }),
@@ -187,8 +197,8 @@ export class VolunteerRuns implements LifecycleService {
   }
 
   /** Tells the volunteer, without retrying, to drop a run. Otherwise the response to its next report does. */
-  recall(claim: VolunteerClaim): void {
-    const { job, attempt } = claim.item;
+  recall(claim: SupervisedRun): void {
+    const { job, attempt } = claim;
     this.progress.get(claim)?.intake?.abort.abort(new Error('the result is no longer wanted'));
     this.changes.tell();
     this.background.run('recalling a job', (signal) =>
@@ -198,64 +208,83 @@ export class VolunteerRuns implements LifecycleService {
     );
   }
 
-  /** Requeues a job. */
-  takeBack(claim: VolunteerClaim, why: string, change?: JobRecordChange): void {
-    const { item, run } = claim;
+  /** Requeues a job, or ends a trial. */
+  takeBack(claim: SupervisedRun, why: string, change?: JobRecordChange): void {
     if (!claim.isOpen()) return;
-    this.deps.side.logger.info({ job: item.job, volunteer: run.name, reason: why }, 'took a job back from a volunteer');
+    const details = { job: claim.job, volunteer: claim.run.name, reason: why };
+    this.deps.side.logger.info(
+      details,
+      isTrial(claim) ? 'gave up a trial run on a volunteer' : 'took a job back from a volunteer',
+    );
     claim.release(why, change);
-    this.recall(claim);
+    if (!isTrial(claim)) this.recall(claim);
   }
 
   /** Requeues a job that is not sent to another machine again. */
-  private fail(claim: VolunteerClaim, why: string): void {
-    const { item, run } = claim;
-    this.deps.side.cooldowns.failed({ id: item.job, tool: item.tool }, run.peer);
+  private fail(claim: SupervisedRun, why: string): void {
+    if (claim.item) this.deps.side.cooldowns.failed({ id: claim.job, tool: claim.item.tool }, claim.run.peer);
     this.takeBack(claim, why, { hasFailedAtLender: true });
   }
 
+  private setPaused(claim: SupervisedRun, isPaused: boolean): void {
+    const progress = this.progressOf(claim);
+    if (isPaused === (progress.pausedSince !== undefined)) return;
+    progress.pausedMs = this.measure(claim).pausedMs;
+    progress.pausedSince = isPaused ? this.deps.side.clock.monotonic() : undefined;
+    report(claim, isPaused ? 'paused by the owner of' : 'running on');
+  }
+
   private async transfer(
-    claim: VolunteerClaim,
-    reported: { outcome: JobOutcome; folders: string[] },
+    claim: SupervisedRun,
+    reported: ComparedRun,
     intake: NonNullable<RunProgress['intake']>,
     stopped: AbortSignal,
   ): Promise<void> {
     const { side, registry, presence, checks, client, blobs, speeds } = this.deps;
-    const { item, run } = claim;
+    const { run } = claim;
     const abort = () => intake.abort.abort(stopped.reason);
     stopped.addEventListener('abort', abort);
     try {
-      const view = await side.jobs.viewOf(item);
-      const job = view.get('job', item.job);
+      const view = isTrial(claim) ? undefined : await side.jobs.viewOf(claim.item);
+      const job = isTrial(claim) ? claim.record : view?.get('job', claim.job);
       if (job === undefined) return this.takeBack(claim, 'the job no longer exists');
       const outcome = buildVolunteerOutcome(reported.outcome, {
         job,
         run,
         node: this.deps.nodeName(),
         now: side.clock.now(),
+        pausedMs: Math.round(this.progressOf(claim).pausedMs),
       });
-      claim.report(`receiving the outputs from the volunteer ${run.name}`);
+      report(claim, 'receiving the outputs from');
       const { received } = intake;
-      const [knownFiles, began] = [received.size, side.clock.monotonic()];
-      const read = (blob: string, signal: AbortSignal) => client.readFile(run.peer, blob, signal);
+      const [knownBytes, began] = [intake.bytes, side.clock.monotonic()];
+      const read = async function* (blob: string, signal: AbortSignal) {
+        for await (const chunk of client.readFile(run.peer, blob, signal)) {
+          intake.bytes += chunk.length;
+          yield chunk;
+        }
+      };
       const list = await receiveResultFiles(
         { blobs, read },
         outcome,
         { received, outputBytesMax: run.resources.outputBytesMax },
         intake.abort.signal,
       );
-      assertRecordable(view, outcome, list, run);
-      const bytes = [...received.values()].slice(knownFiles).reduce((sum, size) => sum + size, 0);
-      speeds.record(run.peer, bytes, side.clock.monotonic() - began);
+      if (view) assertRecordable(view, outcome, list, run);
+      speeds.record(run.peer, intake.bytes - knownBytes, side.clock.monotonic() - began);
       presence.addFiles(run.peer, received.keys());
       if (!claim.isOpen()) return;
-      const result = { outcome, folders: reported.folders };
-      if (!(await checks.settle(claim, result))) {
+      const result = { ...reported, outcome };
+      if (isTrial(claim)) {
+        claim.result = result;
+        claim.release();
+      } else if (!(await checks.settle(claim, result))) {
         await claim.keepResult(result);
         // The check may have ended while the result was being stored.
         await checks.settle(claim, result);
       }
       this.changes.tell();
+      if (claim.item === undefined) return;
       const coreSeconds = (Math.ceil(run.resources.cores) * (outcome.endedAt - (outcome.startedAt ?? 0))) / 1000;
       await registry.update(run.peer, (known) => ({
         jobs: known.jobs + 1,
@@ -275,55 +304,92 @@ export class VolunteerRuns implements LifecycleService {
     const { side, registry, checks, whyForbidden } = this.deps;
     const areRulesDue = this.rulesDueAt <= side.clock.monotonic();
     if (areRulesDue) this.rulesDueAt = side.clock.monotonic() + RULES_MS;
-    const areHeldDue = this.areHeldDue || areRulesDue;
-    this.areHeldDue = false;
     const slices = new EventLoopYielder('supervising volunteers');
     for (const { claim, item, run } of this.list()) {
       if (slices.isDue()) await slices.pause();
-      const answer = areRulesDue && !run.result ? await whyForbidden(item) : undefined;
+      const answer = areRulesDue && item && !run.result ? await whyForbidden(item) : undefined;
       // An owner's node that is briefly unreachable has not withdrawn its consent.
       const forbidden = answer === UNKNOWN_OWNER_REASON ? undefined : answer;
       if (!claim.isOpen()) continue;
       const why = forbidden ?? this.whyOver(claim);
       if (why !== undefined) this.takeBack(claim, why);
-      else if (areHeldDue && run.result && (await checks.settle(claim, run.result))) this.changes.tell();
+      else if (!isTrial(claim) && run.result && (await checks.settle(claim, run.result))) this.changes.tell();
       if (forbidden !== undefined) await registry.dropFiles();
+    }
+    // One job in each pass, because the slot looks idle until that job has started.
+    for (const claim of side.jobs.atVolunteers.list()) {
+      if (slices.isDue()) await slices.pause();
+      if (await this.useIdleSlot(claim)) return;
     }
   }
 
+  /** Moves a job that has been paused for long, or starts a run's check beside it. Returns whether it did either. */
+  private async useIdleSlot(claim: VolunteerClaim): Promise<boolean> {
+    const { side, checks, hasIdleVolunteer } = this.deps;
+    const { dispatcher, executor } = side;
+    const progress = this.progressOf(claim);
+    const isIdleHere = dispatcher.isTaking && dispatcher.isWaitingForWork && executor.free() >= (claim.item.cost ?? 1);
+    const isStuck = isPauseTooLong(this.measure(claim));
+    if (!isIdleHere && !isStuck) return false;
+    const view = await side.jobs.viewOf(claim.item);
+    const job = view.get('job', claim.job);
+    if (job === undefined || !isAwaited(claim) || !progress.isAccepted || progress.intake) return false;
+    if (progress.pausedSince === undefined) return isIdleHere && checks.startBeside(claim, view);
+    if (!isStuck || !(isIdleHere || hasIdleVolunteer(claim, job))) return false;
+    this.takeBack(claim, `the volunteer ${claim.run.name} has paused the job, and another machine is idle`);
+    return true;
+  }
+
   /** Returns why this node no longer waits for the run, if so. */
-  private whyOver(claim: VolunteerClaim): string | undefined {
+  private whyOver(claim: SupervisedRun): string | undefined {
     const { run } = claim;
-    const { side, registry, presence } = this.deps;
-    if (registry.get(run.peer)?.standing !== 'active') return `the volunteer ${run.name} is no longer used`;
-    if (run.result !== undefined) return undefined;
-    const ageMs = side.clock.now() - run.startedAt;
-    const silentMs = side.clock.monotonic() - (presence.get(run.peer)?.heardAt ?? this.progressOf(claim).since);
-    if (silentMs > getSilentRunWaitMs(ageMs - silentMs, { leastMs: VOLUNTEER_SILENCE_MS, mostMs: SILENCE_MS_MAX }))
-      return `the volunteer ${run.name} has stopped responding`;
-    const transferMs = TRANSFER_MS_MIN + sumFileSizes(run.files) / TRANSFER_BYTES_PER_MS;
-    return ageMs > (run.resources.walltimeMs ?? RUN_MS_MAX) + transferMs
-      ? `the volunteer ${run.name} took too long`
-      : undefined;
+    if (this.deps.registry.get(run.peer)?.standing !== 'active') return `the volunteer ${run.name} is no longer used`;
+    const times = this.measure(claim);
+    // Results wait for a probe, and must not wait for the end of a pause.
+    if (claim.item === undefined && times.currentPauseMs > 0) return `the volunteer ${run.name} has paused its probe`;
+    return run.result === undefined ? whyRunIsOverdue(run, times) : undefined;
+  }
+
+  private measure(claim: SupervisedRun): RunTimes {
+    const { side, presence } = this.deps;
+    const now = side.clock.monotonic();
+    const { since, pausedMs, pausedSince = now, intake } = this.progressOf(claim);
+    return {
+      ageMs: side.clock.now() - claim.run.startedAt,
+      silentMs: now - (presence.get(claim.run.peer)?.heardAt ?? since),
+      pausedMs: pausedMs + (now - pausedSince),
+      currentPauseMs: now - pausedSince,
+      receivedBytes: intake?.bytes,
+    };
   }
 
   /** Finds a run whose result has not been stored yet. */
-  private find(peer: string, job: string): VolunteerClaim | undefined {
+  private find(peer: string, job: string): SupervisedRun | undefined {
     // The claim precedes the assignment, so a volunteer never knows of a run that this does not find.
-    return this.deps.side.jobs.atVolunteers.list(peer).find((claim) => claim.item.job === job && isAwaited(claim));
+    return this.list(peer).find(({ claim }) => claim.job === job && isAwaited(claim))?.claim;
   }
 
-  private progressOf(claim: VolunteerClaim): RunProgress {
+  private progressOf(claim: SupervisedRun): RunProgress {
     const progress = this.progress.get(claim) ?? {
       since: this.deps.side.clock.monotonic(),
       isAccepted: false,
       misses: 0,
+      pausedMs: 0,
     };
     this.progress.set(claim, progress);
     return progress;
   }
 }
 
-function isAwaited(claim: VolunteerClaim): boolean {
+function isAwaited(claim: SupervisedRun): boolean {
   return claim.isOpen() && claim.run.result === undefined;
+}
+
+function isTrial(claim: SupervisedRun): claim is VolunteerTrial {
+  return 'ended' in claim;
+}
+
+/** Tells the job's owner what happens. `doing` is followed by the volunteer's name. */
+function report(claim: SupervisedRun, doing: string): void {
+  if (!isTrial(claim)) claim.report(`${doing} the volunteer ${claim.run.name}`);
 }

@@ -4,23 +4,35 @@
  * enrolled, and a volunteer can read only the inputs of its current jobs.
  */
 
-import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { LinkSpeeds } from '../../../protocol/blobs/link-speeds.js';
-import type { VolunteerReport, VolunteerReportResponse, VolunteerStanding } from '../../../protocol/calls/volunteer.js';
-import { type LifecycleService, ServiceLifecycleManager } from '../../../protocol/runtime/lifecycle.js';
+import type {
+  VolunteerReport,
+  VolunteerReportResponse,
+  VolunteerShortage,
+  VolunteerStanding,
+} from '../../../protocol/calls/volunteer.js';
+import {
+  BackgroundTasks,
+  type LifecycleService,
+  ServiceLifecycleManager,
+} from '../../../protocol/runtime/lifecycle.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { JobPoolSide } from '../lending/job-side.js';
 import type { JobSlotLender } from '../lending/lender.js';
 import type { TrackedJob } from '../queue/tracked.js';
+import type { ComparedRun, RunMachine } from '../rules/result-comparison.js';
 import { VolunteerAssigner } from './assigner.js';
 import { VolunteerChecks } from './checks.js';
+import { checkVolunteerRelease } from './compatibility.js';
 import { sponsorErrors } from './errors.js';
 import { type VolunteerClient, VolunteerPresence } from './presence.js';
+import { VolunteerProbes } from './probes.js';
 import { type VolunteerRecord, VolunteerRegistry } from './registry.js';
 import { VolunteerRuns } from './runs.js';
+import { VolunteerTrials } from './trials.js';
 import { type ResultWarning, ResultWarnings } from './warnings.js';
 
 export interface VolunteerSponsorDeps {
@@ -38,8 +50,9 @@ export interface VolunteerSponsorDeps {
   groupsOf(account: string): string[];
   warn(warning: ResultWarning): Promise<void>;
   nodeName(): string;
-  /** This node's folders, which a check ignores wherever they appear in an output. */
-  folders(): string[];
+  /** Describes this node's machine, whose traces in an output a check ignores. */
+  machine(): RunMachine;
+  isDraining(): boolean;
   random: Random;
 }
 
@@ -57,6 +70,8 @@ export interface VolunteerStatus
   isConnected: boolean;
   cores: number;
   running: number;
+  /** The tools that it no longer gets, because its results differ and nobody knows whose fault that is. */
+  barredTools: string[];
 }
 
 const NO_CONSENT_FROM_HOME = 'its home node does not allow volunteers to run it';
@@ -67,6 +82,9 @@ export class VolunteerSponsor implements LifecycleService {
   /** Set once this node lends slots. */
   lender: Pick<JobSlotLender, 'confirmConsent'> | undefined;
   private readonly presence: VolunteerPresence;
+  private readonly background: BackgroundTasks;
+  private readonly trials: VolunteerTrials;
+  private readonly probes: VolunteerProbes;
   private readonly checks: VolunteerChecks;
   private readonly runs: VolunteerRuns;
   private readonly warnings: ResultWarnings;
@@ -79,23 +97,30 @@ export class VolunteerSponsor implements LifecycleService {
     private readonly options: VolunteerSponsorOptions,
   ) {
     const { clock, logger } = deps.side;
-    this.registry = new VolunteerRegistry({ ...deps, clock }, options);
+    this.registry = new VolunteerRegistry({ ...deps, clock, logger }, options);
     this.presence = new VolunteerPresence({ clock });
-    const whyForbidden = (item: TrackedJob) => this.whyForbidden(item);
+    this.background = new BackgroundTasks({ log: logger });
     const shared = {
       ...deps,
       registry: this.registry,
       presence: this.presence,
       speeds: new LinkSpeeds(clock),
-      whyForbidden,
+      background: this.background,
+      whyForbidden: (item: TrackedJob) => this.whyForbidden(item),
+      whyNotDeliver: (item: TrackedJob) => this.whyNotDeliver(item),
     };
-    this.checks = new VolunteerChecks({ ...shared, onChange: () => this.runs.look() }, options);
-    this.runs = new VolunteerRuns({ ...shared, checks: this.checks });
-    this.assigner = new VolunteerAssigner({
+    this.trials = new VolunteerTrials(shared);
+    this.probes = new VolunteerProbes({ ...shared, trials: this.trials });
+    const { trials, probes } = this;
+    this.checks = new VolunteerChecks({ ...shared, trials, probes, onChange: () => this.runs.look() }, options);
+    this.runs = new VolunteerRuns({
       ...shared,
-      whyForbidden: (item) => this.whyNotDeliver(item),
-      runs: this.runs,
+      trials,
+      checks: this.checks,
+      hasIdleVolunteer: (claim, job) => this.assigner.hasIdleVolunteer(claim, job),
     });
+    this.assigner = new VolunteerAssigner({ ...shared, probes, runs: this.runs });
+    probes.ends.add(() => this.runs.look());
     this.warnings = new ResultWarnings({ ...shared, send: deps.warn, clock, logger });
     this.parts = new ServiceLifecycleManager({ log: logger });
     // Set before the job manager starts, because a check from before a restart may end at once.
@@ -115,6 +140,8 @@ export class VolunteerSponsor implements LifecycleService {
 
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
+    await this.background.stop();
+    for (const trial of this.trials.list()) trial.release();
     await this.parts.stop();
   }
 
@@ -131,31 +158,33 @@ export class VolunteerSponsor implements LifecycleService {
     return name;
   }
 
-  /** @throws `sponsor/not-enrolled`, as do the other calls of a volunteer */
+  /** @throws `sponsor/copied`, and `sponsor/not-enrolled` as do the other calls of a volunteer */
   report(peer: string, report: VolunteerReport): VolunteerReportResponse {
-    const { standing, reason, jobs, coreSeconds } = this.requireEnrolled(peer);
+    const { name, standing, reason, jobs, coreSeconds } = this.requireEnrolled(peer);
+    if (this.presence.isTaken(peer, report)) throw sponsorErrors('copied', { name });
     const { release } = this.options;
-    const mismatch =
-      report.release === release ? undefined : `it runs release ${report.release}, and its sponsor runs ${release}`;
+    const mismatch = checkVolunteerRelease(report, release);
     if (standing !== 'revoked') this.presence.hear(peer, { ...report, pause: mismatch ?? report.pause });
+    if ((mismatch ?? report.pause) === undefined) this.probes.startIfDue(peer);
     return {
       standing,
       release,
+      ...(this.deps.isDraining() && { isDraining: true }),
       reason: standing === 'suspended' ? reason : mismatch,
-      obsolete: standing === 'active' ? this.runs.reconcile(peer, report.runs) : report.runs,
+      obsolete: standing === 'active' ? this.runs.reconcile(peer, report) : report.runs,
       filesRevision: this.registry.filesRevision,
       given: { jobs, coreSeconds },
     };
   }
 
   /** Returns whether the volunteer may forget the result. */
-  async result(peer: string, outcome: JobOutcome, folders: string[]): Promise<boolean> {
-    return this.requireEnrolled(peer).standing !== 'active' || this.runs.receive(peer, outcome, folders);
+  async result(peer: string, reported: ComparedRun): Promise<boolean> {
+    return this.requireEnrolled(peer).standing !== 'active' || this.runs.receive(peer, reported);
   }
 
-  gaveUp(peer: string, job: string, reason: string): void {
+  gaveUp(peer: string, job: string, reason: string, shortage?: VolunteerShortage): void {
     this.requireEnrolled(peer);
-    this.runs.gaveUp(peer, job, reason);
+    this.runs.gaveUp(peer, job, reason, shortage);
   }
 
   isActiveVolunteer(peer: string): boolean {
@@ -171,6 +200,7 @@ export class VolunteerSponsor implements LifecycleService {
   }
 
   async erase(account: string): Promise<void> {
+    for (const trial of this.trials.list()) if (trial.item?.account === account) trial.release();
     await this.warnings.erase(account);
     await this.registry.dropFiles();
   }
@@ -178,8 +208,9 @@ export class VolunteerSponsor implements LifecycleService {
   list(): VolunteerStatus[] {
     const present = new Map(this.presence.list().map(({ peer, report }) => [peer, report]));
     const running = new Map<string, number>();
-    for (const { run, hasEnded } of this.runs.list())
-      if (!hasEnded) running.set(run.peer, (running.get(run.peer) ?? 0) + 1);
+    const barred = this.registry.listBarredTools();
+    for (const { item, run, hasEnded } of this.runs.list())
+      if (item && !hasEnded) running.set(run.peer, (running.get(run.peer) ?? 0) + 1);
     return this.registry
       .list()
       .map(({ peer, name, group, enrolledAt, standing, reason, checks, jobs, coreSeconds }) => {
@@ -187,7 +218,7 @@ export class VolunteerSponsor implements LifecycleService {
         return {
           ...{ peer, name, group, enrolledAt, standing, reason: standing === 'suspended' ? reason : report?.pause },
           ...{ isConnected: report !== undefined, cores: report?.slots ?? 0, running: running.get(peer) ?? 0 },
-          ...{ checks, jobs, coreSeconds },
+          ...{ checks, jobs, coreSeconds, barredTools: barred.get(peer) ?? [] },
         };
       });
   }

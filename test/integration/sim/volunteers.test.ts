@@ -158,6 +158,39 @@ it('a volunteer that starts to lie is suspended, and the owner is warned soon af
     expect(wrong.filter(({ job }) => !warnings.includes(job))).toEqual([]);
   }));
 
+it("a machine that damages files fails its probe before it gets a user's job", () =>
+  runWithSponsor(async ({ scene, uppsala, submit, finish }) => {
+    const jobs = await submit(4);
+    const pc = await scene.volunteer(uppsala, { lies: true });
+    expect((await finish(jobs)).flatMap(({ volunteer }) => volunteer ?? [])).toEqual([]);
+    expect(pc.record).toMatchObject({ standing: 'suspended', jobs: 0, reason: expect.stringContaining('test file') });
+  }));
+
+it('three new volunteers cost one check, which runs beside its job', () =>
+  runWithSponsor(async ({ scene, world, uppsala, submit, finish }) => {
+    for (let left = 3; left > 0; left--) (await scene.volunteer(uppsala, { cores: 1 })).runMs = 60_000;
+    const began = world.time.now;
+    const jobs = await submit(4);
+    uppsala.runMs = 60_000;
+    expect((await finish(jobs)).flatMap(({ check }) => check ?? []).sort()).toEqual([
+      'passed',
+      'unchecked',
+      'unchecked',
+    ]);
+    expect(world.time.now - began).toBeLessThan(90_000);
+  }));
+
+it('a sponsor without a free slot holds back only the job that it checks', () =>
+  runWithSponsor(async ({ scene, uppsala, submit, finish }) => {
+    (await scene.volunteer(uppsala, { cores: 1 })).runMs = 1000;
+    uppsala.runMs = 90_000;
+    const jobs = await submit(12);
+    await scene.world.pass(60_000);
+    expect(jobs.flatMap(({ job }) => uppsala.parts.jobs.local(job)?.state ?? [])).toEqual(['running', 'queued']);
+    uppsala.runMs = 1000;
+    await finish(jobs);
+  }));
+
 it('a tool whose output varies, or that fails only on the volunteer, suspends nobody and fails no job', () =>
   runWithSponsor(async ({ scene, uppsala, submit, finish }) => {
     const pc = await scene.volunteer(uppsala, { failingTools: ['caller'] });
@@ -291,7 +324,9 @@ it('a restored sponsor uses its volunteers only after they are reinstated', () =
 it("a volunteer's run and its checks do not count as crashes when the account returns to the sponsor", () =>
   runWithSponsor(
     async ({ scene, world, uppsala, anna, submit, finish, isRight }) => {
-      (await scene.volunteer(uppsala, { lies: true })).runMs = 1000;
+      const pc = await scene.volunteer(uppsala);
+      await scene.until('pc1 has passed its probe', () => pc.record?.isProbed === true);
+      [pc.lies, pc.runMs] = [true, 1000];
       const jobs = await submit(2);
       await scene.until('a job has its third attempt', () =>
         [...uppsala.parts.jobs.watched.keeper.all()].some(({ attempt, phase }) => attempt === 3 && phase === 'running'),

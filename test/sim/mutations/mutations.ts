@@ -161,7 +161,7 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'uncompared-result',
     breaks: 'a constant liar is never believed',
-    edits: [['node/jobs/volunteers/checks.ts', 'withOwn.different.length === 0', 'true']],
+    edits: [['node/jobs/volunteers/probes.ts', 'blob === file.blob', 'true']],
   },
   {
     name: 'stale-members',

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { UNKNOWN_OWNER_REASON } from '../../../../../node/jobs/rules/volunteer-consent.js';
+import { getCheckedToolKey } from '../../../../../node/jobs/volunteers/registry.js';
 import { BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { LendingNodePair } from '../lending/pair.js';
 import { SponsorFixture } from './sponsor-fixture.js';
@@ -23,10 +24,17 @@ describe("another institution's job", () => {
   it("runs on the lender's volunteer, is checked there, and returns as the lender's outcome", async () => {
     const { pair, at } = await startBusyLender();
     const pc = await at.addVolunteer('pc');
+    // One more difference is needed to prove the machine faulty.
+    const machines = { other: { agreements: 2 }, pc: { agreements: 0, doubt: { part: 'content', strikes: 2 } } };
+    await at.sponsor.registry.updateTool(getCheckedToolKey({ tool: 'sh', toolVersion: '1' }), async () => ({
+      machines,
+    }));
     const { job, output } = await pair.waiting();
     await at.until(() => pc.runs.has(job));
     await at.finishThere(pc, job, 'wrong');
     await at.finishHere(job, 'right');
+    await at.until(() => pc.runs.has(job));
+    await at.finishThere(pc, job, 'wrong');
     await at.finishHere(job, 'right');
     const metrics = { node: 'Lyon', volunteer: 'pc', volunteer_check: 'failed' };
     expect(await pair.outcome(job)).toMatchObject({ state: 'ok', executor: 'node-b', attempt: 1, metrics });

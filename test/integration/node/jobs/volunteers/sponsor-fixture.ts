@@ -1,4 +1,5 @@
 /** Test fixture: a sponsor with a real job manager and a manual clock, whose volunteers the test plays. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
@@ -9,7 +10,11 @@ import { VolunteerSponsor } from '../../../../../node/jobs/volunteers/sponsor.js
 import type { ResultWarning } from '../../../../../node/jobs/volunteers/warnings.js';
 import type { DatasetContent, JobOutcome } from '../../../../../protocol/account/entries.js';
 import type { BlobRef } from '../../../../../protocol/blobs/blob.js';
-import { assignVolunteerJobCall, type VolunteerAssignment } from '../../../../../protocol/calls/volunteer.js';
+import {
+  assignVolunteerJobCall,
+  type VolunteerAssignment,
+  type VolunteerReport,
+} from '../../../../../protocol/calls/volunteer.js';
 import { systemRandom } from '../../../../../protocol/runtime/random.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import {
@@ -29,6 +34,8 @@ export interface PlayedVolunteer {
   slots: number;
   isSilent: boolean;
   runs: Map<string, VolunteerAssignment>;
+  /** Overrides parts of its reports. */
+  says?: Partial<VolunteerReport>;
 }
 
 export class SponsorFixture {
@@ -106,7 +113,8 @@ export class SponsorFixture {
         groupsOf: () => this.groups,
         warn: async (warning) => void this.warnings.push(warning),
         nodeName: () => 'Uppsala',
-        folders: () => [node.folder],
+        machine: () => ({ folders: [node.folder], host: 'galaxy.example.org' }),
+        isDraining: () => false,
         random: { bytes: systemRandom.bytes, float: () => this.draw },
       },
       this.options,
@@ -134,7 +142,8 @@ export class SponsorFixture {
   async addProvenVolunteer(peer: string, slots = 1): Promise<PlayedVolunteer> {
     const volunteer = await this.addVolunteer(peer, { slots });
     await this.sponsor.registry.update(peer, () => ({ hasPassed: true, checks: 1 }));
-    await this.sponsor.registry.updateTool(getCheckedToolKey({ tool: 'sh', toolVersion: '1' }), async () => ({
+    await this.sponsor.registry.updateTool(getCheckedToolKey({ tool: 'sh', toolVersion: '1' }), async (known) => ({
+      ...known,
       state: 'passed',
     }));
     return volunteer;
@@ -150,7 +159,7 @@ export class SponsorFixture {
     }
   }
 
-  report({ peer, slots, runs }: PlayedVolunteer) {
+  report({ peer, slots, runs, says }: PlayedVolunteer) {
     const named = [...runs].map(([job, { attempt }]) => ({ job, attempt }));
     return this.sponsor.report(peer, {
       release: '1',
@@ -159,6 +168,7 @@ export class SponsorFixture {
       roomBytes: 1e9,
       runs: named,
       toolsRevision: 0,
+      ...says,
     });
   }
 
@@ -202,10 +212,15 @@ export class SponsorFixture {
     });
     let isDone = false;
     const sent = (async () => {
-      while (!isDone) isDone = await this.sponsor.result(volunteer.peer, outcome, ['/home/ada/work']);
+      while (!isDone)
+        isDone = await this.sponsor.result(volunteer.peer, {
+          outcome,
+          folders: ['/home/ada/work'],
+          host: volunteer.peer,
+        });
     })();
     await Promise.all([sent, this.until(() => isDone)]);
-    volunteer.runs.delete(job);
+    if (volunteer.runs.get(job)?.attempt === attempt) volunteer.runs.delete(job);
   }
 
   /** Gives this node another slot for the job's next run, and finishes that run with `text` as its output. */
@@ -221,6 +236,20 @@ export class SponsorFixture {
     fake.slotCount = 1;
     const endedAt = this.clock.now();
     fake.finish(job, { startedAt: endedAt - 5000, endedAt, outputs: [{ name, file, state: 'ok', ...DETAILS }] });
+  }
+
+  /** Plays a checked job, in which each side writes its texts in turn. Returns the job and its verdict. */
+  async playCheck(volunteer: PlayedVolunteer, there: string[], here: string[]) {
+    this.draw = 0;
+    const submitted = await this.assigned(volunteer);
+    const { job } = submitted;
+    for (const [round, text] of here.entries()) {
+      await this.until(() => volunteer.runs.has(job));
+      await this.finishThere(volunteer, job, there[round] ?? '');
+      await this.finishHere(job, text);
+    }
+    this.draw = 0.5;
+    return { ...submitted, verdict: (await this.outcome(job)).metrics?.volunteer_check };
   }
 
   async outcome(job: string) {

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { describeVolunteerCheck } from '../../../../../node/jobs/rules/job-place.js';
 import type { DatasetContent, JobOutcome } from '../../../../../protocol/account/entries.js';
 import { ANNA_ACCOUNT_ID, buildShellSubmission } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { SponsorFixture, toContent } from './sponsor-fixture.js';
@@ -130,6 +131,43 @@ describe('a job on a volunteer', () => {
     await at.until(() => pc.runs.get(job)?.attempt === 2);
   });
 
+  it.each([
+    [{ diskBytes: 1e9 }, { roomBytes: 2e9 }, 'less disk space than the job has needed'],
+    [{ memoryMb: 8000 }, { memoryMb: 16_000 }, 'too little free memory'],
+  ])('goes to a larger machine if %j was not enough', async (shortage, says, explanation) => {
+    const at = await SponsorFixture.create();
+    const small = await at.addProvenVolunteer('small');
+    const { job } = await at.assigned(small);
+    at.sponsor.gaveUp('small', job, 'it is too small', shortage);
+    await waitForExplanation(at, job, explanation);
+    const large = Object.assign(await at.addProvenVolunteer('large'), { says });
+    await at.until(() => large.runs.get(job)?.attempt === 2);
+  });
+
+  it('stays paused there beyond its time limit, until another machine is idle', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job } = await at.assigned(pc);
+    pc.says = { pause: 'its owner is using it', paused: [{ job, attempt: 1 }] };
+    at.report(pc);
+    const later = at.clock.now() + 96 * 3_600_000;
+    await at.until(() => at.clock.now() > later, 3_600_000);
+    expect([at.recalled, at.node.jobs.local(job)?.reason]).toEqual([[], 'paused by the owner of the volunteer pc']);
+    const laptop = await at.addProvenVolunteer('laptop');
+    await at.until(() => laptop.runs.has(job) && !pc.runs.has(job));
+  });
+
+  it("is not lost to the reports of a copy of the volunteer's folder", async () => {
+    const at = await SponsorFixture.create();
+    const pc = Object.assign(await at.addProvenVolunteer('pc'), { says: { instance: 'original' } });
+    await at.assigned(pc);
+    const copy = { ...pc, runs: new Map(), says: { instance: 'copy' } };
+    for (let left = 3; left > 0; left--) expect(() => at.report(copy)).toThrow('copy of its folder');
+    expect(at.report(pc).obsolete).toEqual([]);
+    at.sponsor.disconnected('pc');
+    expect(at.report(copy).standing).toBe('active');
+  });
+
   it('survives a crash of its sponsor', async () => {
     const at = await SponsorFixture.create();
     const pc = await at.addProvenVolunteer('pc');
@@ -203,7 +241,7 @@ describe("a volunteer's result", () => {
     expect((await at.node.view()).get('job', job)?.outcome).toBeUndefined();
   });
 
-  it("is checked if it is the machine's first, and later results wait for that", async () => {
+  it('is checked if it is the first of a machine without a probe, and later results wait for that', async () => {
     const at = await SponsorFixture.create();
     const pc = await at.addVolunteer('pc', { slots: 2 });
     const [first, second] = [await at.assigned(pc), await at.assigned(pc)];
@@ -216,24 +254,64 @@ describe("a volunteer's result", () => {
     expect(await at.outcome(second.job)).toMatchObject({ attempt: 1, metrics: { volunteer_check: 'unchecked' } });
   });
 
-  it('suspends its machine if two runs at the node agree on another, and its unchecked owners are told', async () => {
+  it('costs its machine the tool after three differences, and suspends it once another gets that tool right', async () => {
     const at = await SponsorFixture.create();
-    const pc = await at.addProvenVolunteer('pc', 3);
-    const [earlier, wrong, held] = [await at.assigned(pc), await at.assigned(pc), await at.assigned(pc)];
+    const pc = await at.addProvenVolunteer('pc');
+    const earlier = await at.assigned(pc);
     await at.finishThere(pc, earlier.job, 'one');
+    for (let left = 3; left > 0; left--) {
+      const { output, verdict } = await at.playCheck(pc, ['ACGA', 'ACGA'], ['ACGT', 'ACGT']);
+      expect([verdict, String(await at.node.bytes(output))]).toEqual(['inconclusive', 'ACGT']);
+    }
+    await at.until(() => at.sponsor.registry.get('pc')?.checks === 4);
+    expect([at.sponsor.list(), at.warnings]).toMatchObject([[{ standing: 'active', barredTools: ['sh'] }], []]);
+    const laptop = await at.addProvenVolunteer('laptop');
+    await at.playCheck(laptop, ['ACGT'], ['ACGT']);
+    expect(at.report(pc).standing).toBe('active');
+    await at.playCheck(laptop, ['ACGT'], ['ACGT']);
+    expect(at.report(pc)).toMatchObject({ standing: 'suspended', reason: expect.stringContaining('last in sh') });
+    await at.until(() => at.warnings.length > 0);
+    expect(at.warnings).toMatchObject([{ account: ANNA_ACCOUNT_ID, volunteer: 'pc', jobs: [earlier.job] }]);
+  });
+
+  it('is held back and then checked while a difference is unexplained, also after a crash', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc', 2);
+    const [wrong, held] = [await at.assigned(pc), await at.assigned(pc)];
     at.draw = 0;
     await at.finishThere(pc, wrong.job, 'ACGA');
     at.draw = 0.5;
     await at.finishHere(wrong.job, 'ACGT');
     await waitUntilQueued(at, wrong.job);
+    await at.crashAndRestart();
     await at.finishThere(pc, held.job, 'three');
+    expect(at.node.jobs.local(held.job)?.reason).toContain('waiting until this node has checked');
     await at.finishHere(wrong.job, 'ACGT');
-    expect((await at.outcome(wrong.job)).metrics?.volunteer_check).toBe('failed');
-    expect(String(await at.node.bytes(wrong.output))).toBe('ACGT');
-    expect(at.report(pc)).toMatchObject({ standing: 'suspended', reason: expect.stringContaining(wrong.job) });
     await waitUntilQueued(at, held.job);
-    await at.until(() => at.warnings.length > 0);
-    expect(at.warnings).toEqual([{ account: ANNA_ACCOUNT_ID, volunteer: 'pc', jobs: [earlier.job] }]);
+  });
+
+  it("does not count against its machine if the volunteer's repetition agrees with the node", async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    for (let left = 3; left > 0; left--) await at.playCheck(pc, ['b', 'a'], ['a', 'a']);
+    await at.until(() => at.sponsor.registry.get('pc')?.checks === 4);
+    expect(at.sponsor.list()).toMatchObject([{ standing: 'active', barredTools: [] }]);
+  });
+
+  it("may have its host's name, but only where the node's result has the node's", async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    expect((await at.playCheck(pc, ['on pc (pc)'], ['on galaxy (galaxy.example.org)'])).verdict).toBe('passed');
+    expect((await at.playCheck(pc, ['on pc', 'on pc'], ['on chr1', 'on chr1'])).verdict).toBe('inconclusive');
+  });
+
+  it('says that it could not be checked if its tool varies', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    await at.playCheck(pc, ['1', '2'], ['3', '4']);
+    const { job } = await at.assigned(pc);
+    await at.finishThere(pc, job, '5');
+    expect(describeVolunteerCheck((await at.outcome(job)).metrics)).toContain('could not be checked');
   });
 
   it('does not suspend its machine if an input was renamed before the check', async () => {

@@ -1,0 +1,63 @@
+import { describe, expect, it } from 'vitest';
+import {
+  addFinding,
+  type CheckedToolRecord,
+  type CheckFinding,
+  countFaults,
+  isBarred,
+  listStableDifferences,
+} from '../../../../../node/jobs/volunteers/verdicts.js';
+
+describe('a difference', () => {
+  const compared = (same: string[], different: string[]) => ({ same, different });
+  const judge = (theirs: [string[], string[]], own: [string[], string[]]) =>
+    listStableDifferences({
+      withFirst: compared(...theirs),
+      withSecond: compared(...theirs),
+      betweenOwn: compared(...own),
+    });
+
+  it("counts if the node's runs agree", () => {
+    expect(judge([[], ['presence']], [['table'], []])).toEqual(['presence']);
+  });
+
+  it('is not hidden by another output that varies', () => {
+    expect(judge([[], ['log', 'table']], [['table'], ['log']])).toEqual(['table']);
+  });
+
+  it('is no fault where the tool varies, also in the names of its files', () => {
+    expect(judge([['table'], ['log']], [['table'], ['log']])).toEqual([]);
+    expect(judge([[], ['x1', 'x2']], [[], ['x2', 'x3']])).toEqual([]);
+  });
+});
+
+describe('machine a', () => {
+  const FINDINGS: Record<string, CheckFinding> = {
+    '+': { is: 'explained', isConfirmed: true, varyingParts: [] },
+    '-': { is: 'strike', part: 'table' },
+    '?': { is: 'doubt', part: 'table' },
+    '~': { is: 'explained', isConfirmed: false, varyingParts: ['table'] },
+  };
+  /** Each word is a machine and a finding. */
+  const replay = (checks: string) =>
+    checks
+      .split(' ')
+      .reduce<CheckedToolRecord>(
+        (tool, [peer = '', sign = '']) => addFinding(tool, peer, FINDINGS[sign] as CheckFinding),
+        {},
+      );
+
+  it.each([
+    ['is at fault if another gets the tool right', 'b+ b+ a- a- a-', 3, true, 'passed'],
+    ['is at fault if that shows later', 'a- a- a- b+ c+', 3, true, 'passed'],
+    ['only loses the tool if it is its own witness', 'a+ a+ a- a- a-', 0, true, 'passed'],
+    ['is not blamed for differences that do not recur', 'b+ b+ a? a? a?', 0, false, 'passed'],
+    ['makes up for a difference with an agreement', 'b+ b+ a- a- a+ a-', 2, false, 'passed'],
+    ['is not blamed if as many others differ as agree', 'b+ b+ c- a- a- a-', 0, true, 'passed'],
+    ['gets the tool back when that turns out to vary', 'a- a- a- b~', 0, false, 'varies'],
+    ['keeps the tool at nodes if a second one differs too', 'a- a- a- b- b- b-', 0, true, 'unfit'],
+  ])('%s', (_case, checks, ...expected) => {
+    const tool = replay(checks);
+    expect([countFaults(tool, 'a'), isBarred(tool, 'a'), tool.state]).toEqual(expected);
+  });
+});
