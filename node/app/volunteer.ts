@@ -31,7 +31,7 @@ import { SponsorLink } from '../volunteer/link.js';
 import { LinuxMachine, type VolunteerMachine } from '../volunteer/machine.js';
 import { OwnerNotices } from '../volunteer/notices.js';
 import { getVolunteerCapacity, toNodeOptions, type VolunteerOptions } from '../volunteer/options.js';
-import { createRunProcessFinder, type RunProcessFinder } from '../volunteer/processes.js';
+import { createRunProcessFinder } from '../volunteer/processes.js';
 import { AssignedResourceRules } from '../volunteer/resources.js';
 import { VolunteerRuns } from '../volunteer/runs.js';
 import { VolunteerSandbox } from '../volunteer/sandbox.js';
@@ -52,8 +52,6 @@ export interface VolunteerSetup {
 
 export interface VolunteerSystemInterfaces extends NodeSystemInterfaces {
   machine?: VolunteerMachine;
-  /** Finds the processes of the runs of `createExecutor`. */
-  findProcesses?: RunProcessFinder;
   /** Replaces the control socket. */
   createControl?: (core: NodeCore, commands: Record<string, ControlCommandHandler>) => LifecycleService;
 }
@@ -127,7 +125,7 @@ async function assemble(
     ? await probeEnforcement(options, { ...capacity, folder: folder.path }, random)
     : { cores: undefined, gaps: [] };
   const exec = createCommandExecutor({ PATH: getJobSearchPath() });
-  const findProcesses = hasProcesses ? createRunProcessFinder(exec, cores) : system.findProcesses;
+  const findProcesses = hasProcesses ? createRunProcessFinder(exec, cores) : undefined;
 
   const host = await core.runtime.createHost(
     { key, gate: { admits: (peer) => peer === sponsor }, log, clock },

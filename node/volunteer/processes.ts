@@ -1,13 +1,16 @@
 /** Measures, restrains, pauses and resumes the processes of a volunteer's runs, with the rights of an ordinary user. */
+
 import { rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import {
   getJobRunStateFilePath,
   PAUSED_RUN_FILE,
   readJobRunMarkerFiles,
+  readPersistedJobRunState,
   writeJobRunMarkerFile,
 } from '../jobs/run-folder/run-state.js';
 import type { ExecCommand } from '../jobs/runners/local.js';
+import { hasCgroupMemoryKill } from '../jobs/runners/resource-limits.js';
 import {
   listRunProcesses,
   measureMemoryBytes,
@@ -24,6 +27,8 @@ export interface RunProcesses {
   /** A result up to `reservedMb` may be too high. */
   measureMemoryMb(reservedMb: number): Promise<number>;
   measureUnnamedFileBytes(): Promise<number>;
+  /** Whether the kernel has killed one of them. The others may run on, or wait for it for ever. */
+  hasMemoryKill(): boolean;
   /** Restores the priority and cores of processes that have left those which they inherited. */
   restrain(): Promise<void>;
   /** Stops or continues the tool and its walltime. Returns whether it is paused; only a running tool can be. */
@@ -38,6 +43,10 @@ export function createRunProcessFinder(exec: ExecCommand, cores: readonly number
     measureMemoryMb: async (reservedMb) => (await measureMemoryBytes(folder, pids, reservedMb * 2 ** 20)) / 2 ** 20,
     measureUnnamedFileBytes: () => measureUnnamedFileBytes(folder, pids),
     setPaused: (isPaused) => setPaused(folder, pids, isPaused),
+    hasMemoryKill() {
+      const spec = readPersistedJobRunState(folder)?.spec;
+      return spec !== undefined && hasCgroupMemoryKill(spec);
+    },
     async restrain() {
       // Linux may share the processor between sessions first, and each sandbox is one. It allows ten changes a second.
       const favoured = pids.findLast((pid) => / nice 0$/m.test(readProcessFile(pid, 'autogroup')));

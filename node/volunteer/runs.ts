@@ -214,7 +214,10 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
   async enforceProcessLimits(): Promise<void> {
     for (const { run, processes } of this.listProcesses((run) => this.isOccupying(run) && !run.isPaused)) {
       await processes?.restrain();
-      run.memory.usedMb = (await processes?.measureMemoryMb(run.memory.reservedMb)) ?? 0;
+      const { memory } = run;
+      const usedMb = (await processes?.measureMemoryMb(memory.reservedMb)) ?? 0;
+      // The run may have ended for lack of memory during the measurement.
+      if (run.lacks === undefined) memory.usedMb = processes?.hasMemoryKill() ? memory.limitMb + 1 : usedMb;
     }
     const occupying = this.list().filter((run) => this.isOccupying(run));
     for (const run of selectRunsOverMemory(occupying, this.options.capacity.memoryMb))

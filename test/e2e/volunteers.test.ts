@@ -1,11 +1,14 @@
 /** Tests `galaxy-node volunteer` against a standalone sponsor, with real processes and the real sandbox. */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { PoolStatus } from '../../node/commands/pool.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
+import { readProcessFile } from '../../node/volunteer/process-usage.js';
 import type { VolunteerStatus } from '../../node/volunteer/status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import {
@@ -259,10 +262,35 @@ test('it starts again with the same limits, and a second Ctrl+C returns its jobs
   await cancel(job);
 });
 
+test('with --pause-for, a pause stops the processes of a job, which then finishes its first attempt', async () => {
+  await startVolunteer(['--pause-for', '1h']);
+  const job = await submit(': >begun; until [ -e go ]; do sleep 0.1; done; nice >"$out"');
+  const working = join(FOLDER, 'jobs', `${job}-1`, 'working');
+  await eventually('the job has begun', () => existsSync(join(working, 'begun')));
+  expect((await control('pause')).runs).toMatchObject([{ state: 'paused' }]);
+  await eventually('it is stopped', () => listJobProcesses().some((pid) => /\) T /.test(readProcessFile(pid, 'stat'))));
+  writeFileSync(join(working, 'go'), '');
+  await control('resume');
+  expect(Number(await readOutput(job))).toBe(Math.min(19, getPriority() + 10));
+  await volunteer.stop('SIGTERM');
+});
+
+for (const bounds of ['prlimit', 'cgroup v2'])
+  test(`a lone job may use all of the owner's memory, and is returned beyond it (${bounds})`, async () => {
+    await startVolunteer(['--memory', '200M', '--set', `jobs.bounds=${bounds}`]);
+    const hold = (seconds: number) => `perl -e '$x = "x"; $x x= 130e6; sleep ${seconds}'`;
+    expect(await readOutput(await submit(`${hold(2)} && id -un >"$out"`))).toBe('galaxy\n');
+    const job = await submit(`${hold(600)} | ${hold(600)}`);
+    await eventually('it is returned', () => countNotices('Returned a job of script: the job needs more memory') > 0);
+    await cancel(job);
+    await volunteer.stop('SIGTERM');
+  });
+
 test("a killed volunteer's job finishes elsewhere, and its next start kills what was left", async () => {
   await startVolunteer();
   const job = await startEndlessJob();
   await volunteer.killGroup();
+  await eventually('its job has died with it', () => listJobProcesses().length === 0);
   await freeNode();
   expect(await readOutput(job)).toBe('done\n');
   await blockNode();

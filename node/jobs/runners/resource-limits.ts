@@ -206,6 +206,13 @@ done 2>/dev/null`,
   };
 }
 
+/** Whether the kernel has killed a process in the run's cgroup for lack of memory. */
+export function hasCgroupMemoryKill(spec: JobRunSpec): boolean {
+  const group = groupsOf(spec)?.memory;
+  const file = spec.bounds?.by === 'cgroup v1' ? 'memory.oom_control' : 'memory.events';
+  return group !== undefined && /^oom_kill [1-9]/m.test(textOf(join(group, file)));
+}
+
 /** Kills the processes in the run's cgroups and removes the groups. Returns false while processes are still exiting. */
 export function removeRunCgroups(spec: JobRunSpec): boolean {
   let isGone = true;
