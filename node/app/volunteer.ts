@@ -5,7 +5,6 @@
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { systemClock } from '../../protocol/runtime/clock.js';
 import { type ControlCommandHandler, ControlSocketServer } from '../../protocol/runtime/control.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
@@ -84,16 +83,14 @@ export async function createVolunteer(
   if (!folder.info.isVolunteer) throw volunteerMachineErrors('other-folder', { folder: folder.path, found: 'node' });
   const enrolment = chooseEnrolment(folder, setup.invitation, options.name);
   const nodeOptions = toNodeOptions(options, folder.path);
+  const base = system ?? systemRuntime(nodeOptions);
   const { logLevel: level } = options;
   const notices = new OwnerNotices(
-    { clock: system?.clock ?? systemClock, write: (line) => process.stderr.write(`${line}\n`) },
+    { clock: base.clock, write: (line) => process.stderr.write(`${line}\n`) },
     { folder: folder.path, isVerbose: level === 'info' || level === 'debug' },
   );
   const output = { write: (line: string) => notices.showLogLine(line) };
-  const runtime = system ?? {
-    ...systemRuntime(nodeOptions),
-    logger: createLogger({ level, name: 'galaxy-node', output }),
-  };
+  const runtime = system ?? { ...base, logger: createLogger({ level, name: 'galaxy-node', output }) };
   const core = await openNodeCore(nodeOptions, folder, runtime);
   try {
     return await assemble(core, setup, enrolment, runtime, notices);

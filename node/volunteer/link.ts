@@ -84,11 +84,23 @@ export class SponsorLink implements LifecycleService {
     return callPeer(this.deps.host, this.options.sponsor, method, request, signal);
   }
 
+  /** Continues as soon as a broken connection is back, because the caller's pause would double with each break. */
   async fetchInput(id: string, size: number | undefined, signal: AbortSignal): Promise<void> {
-    await this.untilConnected(signal);
-    if (this.deps.blobs.size(id) !== undefined) return;
     const request = { id, sources: [{ peer: this.options.sponsor }], ...(size !== undefined && { size }) };
-    const fetched = await this.fetcher.fetch(request, signal);
-    this.fetchedBytes += fetched.size;
+    while (this.deps.blobs.size(id) === undefined) {
+      await this.untilConnected(signal);
+      let hasBroken = false;
+      const release = this.onDisconnect(() => {
+        hasBroken = true;
+      });
+      try {
+        const fetched = await this.fetcher.fetch(request, signal);
+        this.fetchedBytes += fetched.size;
+      } catch (error) {
+        if (signal.aborted || (this.isConnected && !hasBroken)) throw error;
+      } finally {
+        release();
+      }
+    }
   }
 }
