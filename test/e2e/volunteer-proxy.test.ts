@@ -98,7 +98,12 @@ it.skipIf(skipReason !== undefined || (!isComplete && process.env.CI !== 'true')
       if (existsSync(at(url))) createReadStream(at(url)).pipe(response);
       else response.writeHead(404).end();
     });
-    const options = [`tools.folders=["${at('tools')}"]`, 'jobs.slots=1', `tools.condaChannels=["${site}/channel"]`];
+    const options = [
+      `tools.folders=["${at('tools')}"]`,
+      'jobs.slots=1',
+      'volunteers.checkEvery=1',
+      `tools.condaChannels=["${site}/channel"]`,
+    ];
     const more = options.flatMap((option) => ['--set', option]);
     const node = await startStandaloneTestNode({ folder: at('node'), listen: getLoopbackAddress(1, 167), more });
     await addDataTableRow(at('node/tool-data'), 'all_fasta', { value: 'lambda', path: at('lambda.fa') });

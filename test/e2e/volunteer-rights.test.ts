@@ -206,11 +206,11 @@ test('a volunteer that flips a byte is caught and suspended, and the owner of it
   await runThere();
   const unchecked = await runThere();
   expect(await findDesk()).toMatchObject({ standing: 'active', checks: 1 });
-  writeFileSync(at('volunteer-bin/copier'), '#!/bin/sh\nsed s/G/F/ "$1"\n');
+  put('volunteer-bin/cat', '#!/bin/sh\nsed s/G/F/ "$@"\n');
   await sendControlCommand(node.folder, 'option', { name: 'volunteers.checkEvery', value: 1, how: 'take' });
   const caught = await runThere();
   expect([caught.text, caught.place]).toEqual(['ACGTACGT\n', expect.stringContaining('failed its check')]);
-  expect(await findDesk()).toMatchObject({ standing: 'suspended', reason: expect.stringContaining(caught.job) });
+  expect(await findDesk()).toMatchObject({ standing: 'suspended', reason: expect.stringContaining('test file') });
   const notices = await eventually('the user is told', async () => {
     const received = await visitor.api<{ content: { message: string } }[]>('/api/notifications');
     return received.length > 0 && received;

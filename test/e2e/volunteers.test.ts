@@ -8,6 +8,7 @@ import { getLoopbackAddress } from '../../bin/demo/loopback.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { PoolStatus } from '../../node/commands/pool.js';
 import { findJobProcessesUnderFolder } from '../../node/jobs/run-folder/process-sweep.js';
+import { PROBE_TEXT } from '../../node/jobs/volunteers/probe-job.js';
 import { readProcessFile } from '../../node/volunteer/process-usage.js';
 import type { VolunteerStatus } from '../../node/volunteer/status.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
@@ -179,6 +180,9 @@ test("a node and a volunteer refuse each other's folders", async () => {
 test("it runs a wrapper and a bundled tool, with results that pass the node's checks", async () => {
   const flags = ['--yes', '--name', 'desk', '--cores', '2', '--memory', '4G', '--disk', '10M', '--no-only-on-mains'];
   await startVolunteer([...flags, '--set', `tools.folders=["${at('tools')}"]`], `${invitation}\n`);
+  const checkEvery = (value: number) =>
+    sendControlCommand(at('node'), 'option', { name: 'volunteers.checkEvery', value, how: 'take' });
+  await checkEvery(1);
   const copy = await submit('cat "$input" >"$out"');
   const { jobs } = await user.runTool(history, 'Filter1', { input: { src: 'hda', id: input }, cond: 'c2==1' });
   await eventually('both have run', () => countNotices('A job of') === 2);
@@ -189,8 +193,12 @@ test("it runs a wrapper and a bundled tool, with results that pass the node's ch
     `${INPUT}\t1\n`,
   ]);
   expect(await listVolunteers()).toMatchObject([{ name: 'desk', standing: 'active', jobs: 2, checks: 2 }]);
+  await checkEvery(1_000_000);
   await blockNode();
-  expect(await control('resume')).toMatchObject({ state: 'waiting', fetchedBytes: 2 * (INPUT.length + 3) });
+  expect(await control('resume')).toMatchObject({
+    state: 'waiting',
+    fetchedBytes: PROBE_TEXT.length + 2 * (INPUT.length + 3),
+  });
 });
 
 test('a used invitation admits no other machine', async () => {
