@@ -339,7 +339,7 @@ export const NODE_OPTIONS = {
   'volunteers.checkEvery': defineLiveOption(
     z.number().int().min(1).max(1_000_000),
     20,
-    "This node runs about one in this many of its volunteers' jobs again, to check the result. 1: all. First jobs are always checked.",
+    "This node runs about one in this many of its volunteers' jobs again, to check the result. 1: all. New machines and tools get further checks.",
   ),
   'jobs.queueMax': defineLiveOption(
     z.number().int().min(1),
