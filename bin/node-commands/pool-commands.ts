@@ -156,6 +156,11 @@ function formatStatus(status: PoolStatus): string[] {
     ...volunteers.flatMap(({ name, reason }) =>
       reason === undefined ? [] : sanitiseForDisplay(`${name}: ${reason}.`),
     ),
+    ...volunteers.flatMap(({ name, standing, barredTools = [] }) =>
+      (standing === 'active' ? barredTools : []).map((tool) =>
+        sanitiseForDisplay(`${name} gets no jobs of ${tool}: its result differed from this node's.`),
+      ),
+    ),
     ...status.unfitTools.map((id) =>
       sanitiseForDisplay(`The tool ${id} stays at nodes: it gave other results on two volunteers.`),
     ),
