@@ -15,7 +15,7 @@ import { entityId, parseRequestInput } from '../http/validation.js';
 
 const TITLE = 'Results that may be wrong';
 const ROWS_MAX = 500;
-const rerunForm = z.object({ job: entityId.or(z.literal('all')), session_csrf_token: z.string().max(4096) });
+const rerunForm = z.object({ job_id: entityId.or(z.literal('all')), session_csrf_token: z.string().max(4096) });
 
 interface SuspectRow {
   job: JobRecord;
@@ -39,7 +39,7 @@ export const suspectResultsPageRoutes: ApiRouteModuleInstaller = (app, context) 
 
   app.post(SUSPECT_RESULTS_PATH, async (request, reply) => {
     const { view } = requireSignedInUser(request);
-    const { job: id, session_csrf_token: token } = parseRequestInput(rerunForm, request.body);
+    const { job_id: id, session_csrf_token: token } = parseRequestInput(rerunForm, request.body);
     rejectCrossSiteForm(request, context, server, token);
     const chosen = (await listRows(view, toolbox)).filter((row) => (id === 'all' ? hasButton(row) : row.job.id === id));
     if (id !== 'all' && chosen.length === 0) throw apiErrors('not-found', { what: 'suspect job', id });
@@ -88,7 +88,7 @@ function renderFormLink({ id }: JobRecord): string {
 function renderAction(view: AccountView, { job, rerun, obstacle }: SuspectRow): string {
   if (rerun) return `${rerun.outcome ? 'Ran' : 'Running'} again as ${describeOutputs(view, rerun)}`;
   if (obstacle !== undefined) return `Not repeated: ${escapeHtml(obstacle)}. ${renderFormLink(job)}`;
-  return `<button name="job" value="${job.id}" aria-label="Run again: ${describeOutputs(view, job)}">Run&nbsp;again</button>`;
+  return `<button name="job_id" value="${job.id}" aria-label="Run again: ${describeOutputs(view, job)}">Run&nbsp;again</button>`;
 }
 
 function renderPage(view: AccountView, rows: readonly SuspectRow[], csrf: string): string {
@@ -104,7 +104,7 @@ function renderPage(view: AccountView, rows: readonly SuspectRow[], csrf: string
     `<p>A volunteer's computer failed a check. It had made these results, or data that they were made from. Running a job
 again also repeats the affected jobs before it. The new results are added to the same history, and nothing is overwritten.</p>
 <form method="post" action="${SUSPECT_RESULTS_PATH}"><input type="hidden" name="session_csrf_token" value="${escapeHtml(csrf)}">
-${rows.filter(hasButton).length > 1 ? '<p><button name="job" value="all">Run all again</button></p>' : ''}
+${rows.filter(hasButton).length > 1 ? '<p><button name="job_id" value="all">Run all again</button></p>' : ''}
 <table><thead><tr><th>History</th><th>Result</th><th>Action</th></tr></thead>
 <tbody>${lines.join('\n')}</tbody></table></form>
 ${rows.length > ROWS_MAX ? `<p>These are the first ${ROWS_MAX} of ${rows.length} jobs.</p>` : ''}

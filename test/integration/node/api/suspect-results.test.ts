@@ -79,8 +79,13 @@ async function setUp() {
       },
       async click(job: string, token?: string) {
         const session_csrf_token = token ?? /name="session_csrf_token" value="(\w+)"/.exec(await readPage())?.[1];
-        return (await browser.send({ method: 'POST', url: SUSPECT_RESULTS_PATH, payload: { job, session_csrf_token } }))
-          .statusCode;
+        return (
+          await browser.send({
+            method: 'POST',
+            url: SUSPECT_RESULTS_PATH,
+            payload: { job_id: job, session_csrf_token },
+          })
+        ).statusCode;
       },
     };
   };
