@@ -5,6 +5,7 @@
  */
 
 import { dirname, isAbsolute } from 'node:path';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { LendingRejection } from '../../../protocol/calls/lending.js';
 import type { VolunteerAssignment, VolunteerReport } from '../../../protocol/calls/volunteer.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
@@ -21,7 +22,7 @@ import { createLentJobAccountView, listLentJobInputFiles } from '../rules/loan.j
 import { checkJobFeatures, type JobFeatureNeeds } from './compatibility.js';
 
 type WorkDeps = Pick<JobOffloadCheckDeps, 'toolbox' | 'tables' | 'blobs'>;
-type AssignedJob = Pick<VolunteerAssignment, 'account' | 'records'> & { workDigest?: string | undefined };
+type AssignedJob = Pick<VolunteerAssignment, 'account' | 'records' | 'workDigest'>;
 
 /** A command reads its resources from the environment, so any will do. */
 const RUN = { cores: 1, memoryMb: 0, limits: { walltimeMs: null, logBytesMax: 0, killGraceMs: 0, fetchBytesMax: 0 } };
@@ -40,9 +41,13 @@ export async function matchVolunteerProgram(
 }
 
 /** At the volunteer. It has not fetched the inputs yet, so it may reject a job whose template reads them. */
-export async function checkWorkDigest(deps: WorkDeps, job: AssignedJob): Promise<LendingRejection | undefined> {
+export async function checkWorkDigest(
+  { toolbox, tables, blobs }: WorkDeps & { blobs: Pick<BlobStore, 'has'> },
+  job: AssignedJob,
+): Promise<LendingRejection | undefined> {
   if (job.workDigest === undefined) return undefined;
-  const own = await describeWork(deps, job).catch(() => undefined);
+  const path = (blob: string) => (blobs.has(blob) ? blobs.path(blob) : `/nonexistent/${blob}`);
+  const own = await describeWork({ toolbox, tables, blobs: { path } }, job).catch(() => undefined);
   const reason = `its release ${packageVersion()} does not build the same command and outputs as the sponsor's; its owner can install the sponsor's release`;
   return own?.digest === job.workDigest ? undefined : { of: 'tool', reason };
 }

@@ -37,7 +37,7 @@ async function createMachine(name: string, ending = '') {
   return {
     toolbox: await createToolbox({ datatypes: createDatatypes(), log }, { folders: [folder], bundled: false }),
     tables: { table: (table: string) => (table === 'genomes' ? genomes : undefined) },
-    blobs: { path: (blob: string) => join(folder, 'blobs', blob) },
+    blobs: { has: () => true, path: (blob: string) => join(folder, 'blobs', blob) },
   };
 }
 
@@ -96,6 +96,13 @@ it('accepts the same work in other folders, but not another command or a dropped
   expect(await checkWorkDigest(volunteer, { ...job, workDigest })).toBeUndefined();
   expect(await checkWorkDigest(volunteer, { ...createJob(), workDigest })).toMatchObject({ of: 'tool' });
   expect(await checkWorkDigest(await createMachine('older', '-x'), { ...job, workDigest })).toBeDefined();
+});
+
+it('accepts a job whose inputs it has not fetched yet', async () => {
+  const sponsor = await createMachine('sponsor');
+  const { workDigest } = await matchVolunteerProgram(sponsor, OTHER, createJob());
+  const blobs = { has: () => false, path: () => expect.unreachable('a missing blob has no path') };
+  expect(await checkWorkDigest({ ...sponsor, blobs }, { ...createJob(), workDigest })).toBeUndefined();
 });
 
 // If either changes, volunteers of earlier releases get no jobs at all.
