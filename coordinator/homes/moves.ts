@@ -92,8 +92,7 @@ export class AccountMoveDecider {
     const { homes, registry, demands, catalogs } = this.deps;
     const move = homes.homecoming(account, this.urgentWellMs(account));
     if (!move.go) return undefined;
-    const { cores = 0, running = 0 } = registry.get(move.to)?.load?.volunteers ?? {};
-    if (running >= cores) return undefined;
+    if (!registry.get(move.to)?.load?.hasFreeVolunteer) return undefined;
     const demand = await demands.of(account.account);
     if (decideFailbackTiming(demand, { home: account.home, preferred: move.to }, catalogs) === 'after open work')
       return undefined;

@@ -40,6 +40,7 @@ export interface PeerLoad {
   atRiskBytes: number;
   localOnlyBytes?: number | undefined;
   volunteers?: { connected: number; cores: number; running: number } | undefined;
+  hasFreeVolunteer?: boolean | undefined;
   /** What the node closes to readers without an account. */
   refusesReaders?: 'pages' | 'all' | undefined;
   sequence: number;

@@ -177,6 +177,7 @@ function currentLoad({ core, domain: { jobs, volunteers }, replication, drain }:
     atRiskAgeMs: atRisk.oldestAgeMs,
     localOnlyBytes: localOnly?.bytes,
     volunteers: helping.connected > 0 ? helping : undefined,
+    hasFreeVolunteer: volunteers.assigner.hasFreeVolunteer || undefined,
     publicUrl: options.publicUrl,
     signInUrl: getSignInUrl(core),
     refusesReaders: getReaderRefusal(options),

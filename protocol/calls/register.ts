@@ -51,6 +51,8 @@ export const peerLoadSchema = z.object({
   localOnlyBytes: z.number().int().nonnegative().optional(),
   /** The node's connected volunteers, their cores and their running jobs. Absent if there are none, and up to 0.3.0. */
   volunteers: z.object({ connected: volunteerCount, cores: volunteerCount, running: volunteerCount }).optional(),
+  /** Set while one of them would take a job. Since 0.5.0. */
+  hasFreeVolunteer: z.boolean().optional(),
   /** What the node closes to readers without an account: its pages, or its API too. Since 0.5.0. */
   refusesReaders: z.enum(['pages', 'all']).optional(),
   /** Increases by one with each heartbeat of a process. */

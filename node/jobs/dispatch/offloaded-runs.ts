@@ -16,7 +16,7 @@ export interface LenderClaim {
   /** Proves to the lender that this node is the account's home. */
   readonly lease: string;
   isOpen(): boolean;
-  /** Lets the job wait at this node again. Does nothing if it is no longer at another node. */
+  /** Lets the job wait at this node again. Does nothing if the claim has ended. */
   release(why: string): Promise<void>;
   close(): void;
 }
@@ -67,10 +67,14 @@ export class OffloadedRuns {
       item.isOffered = lease !== undefined;
     }
     if (lease === undefined) return undefined;
+    const { attempt } = item;
+    const isOpen = () => tracker.get(item.job) === item && item.phase === 'elsewhere' && item.attempt === attempt;
     return {
       lease,
-      isOpen: () => tracker.get(item.job) === item && item.phase === 'elsewhere',
-      release: (why) => across.reclaim(item.account, [item.job], why),
+      isOpen,
+      release: async (why) => {
+        if (isOpen()) await across.reclaim(item.account, [item.job], why);
+      },
       close: () => {
         item.isOffered = false;
       },

@@ -134,6 +134,10 @@ export class VolunteerAssigner implements LifecycleService {
     return cores;
   }
 
+  get hasFreeVolunteer(): boolean {
+    return this.listCandidates().some((one) => this.isFree(one));
+  }
+
   /** Sends a borrowed job to a volunteer, or returns it to its home node. */
   placeLoan(item: TrackedJob): void {
     const onStay = () => {
@@ -151,14 +155,14 @@ export class VolunteerAssigner implements LifecycleService {
   }
 
   /** Whether another volunteer is idle, and could start a job that is paused. */
-  hasIdleVolunteer({ item, run: { files, resources } }: VolunteerClaim, job: JobRecord): boolean {
+  canStartElsewhere({ item, run: { files, resources } }: VolunteerClaim, job: JobRecord): boolean {
     if (this.whyExcluded(item, job) !== undefined) return false;
     return this.listCandidates().some((one) => this.isFree(one) && !this.whyNot(one, { item, job, files, resources }));
   }
 
   /** Fills the free slots, and returns whether it has sent any job. */
   private async round(): Promise<boolean> {
-    if (!this.listCandidates().some((one) => this.isFree(one))) return false;
+    if (!this.hasFreeVolunteer) return false;
     let jobs = await this.listWaitingJobs();
     const candidates = this.listCandidates();
     const before = this.sending.size;

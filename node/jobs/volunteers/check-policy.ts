@@ -36,7 +36,9 @@ export function decideResultHandling(input: ResultHandlingInput): 'accept' | 'ch
   // A result that there is a reason to doubt is never accepted, however busy this node is.
   if (running.probe) return 'hold';
   if (earlier?.doubt || (input.hasEmptyOutput && !earlier)) return running.ofBoth ? 'hold' : 'check';
-  if (isDisputed(tool)) return running.ofTool ? 'hold' : 'check';
+  const needsWitness =
+    isDisputed(tool) && (tool.state === undefined || (hasInputs && !(running.ofTool && input.isSponsorBusy)));
+  if (needsWitness) return running.ofTool ? 'hold' : 'check';
   if (!volunteer.isProbed && !volunteer.hasPassed && !earlier) return running.ofVolunteer ? 'hold' : 'check';
 
   if (tool.state === undefined && bundledResults === undefined) {
@@ -46,7 +48,8 @@ export function decideResultHandling(input: ResultHandlingInput): 'accept' | 'ch
   if (!hasInputs || running.ofVolunteer || tool.state === 'varies') return 'accept';
   const isToolDue = tool.state === undefined && !running.ofTool && (bundledResults ?? 0) >= BUNDLED_RESULTS_MAX;
   // If all new machines were checked at once, this node would run their whole first wave again.
-  const isMachineDue = !volunteer.hasPassed && !earlier && (input.isQuiet || volunteer.jobs >= UNPROVEN_RESULTS_MAX);
+  const isMachineDue =
+    !volunteer.hasPassed && earlier?.agreements !== 0 && (input.isQuiet || volunteer.jobs >= UNPROVEN_RESULTS_MAX);
   return isToolDue || isMachineDue || volunteer.isCheckOwed ? 'check' : 'accept';
 }
 

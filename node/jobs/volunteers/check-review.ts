@@ -19,7 +19,7 @@ import { buildOfferedJob } from './assignment.js';
 import type { VolunteerProbes } from './probes.js';
 import type { VolunteerRegistry } from './registry.js';
 import type { VolunteerTrials } from './trials.js';
-import { type CheckFinding, listStableDifferences, listUnexplainedParts } from './verdicts.js';
+import { type CheckFinding, EMPTINESS_SUFFIX, listStableDifferences, listUnexplainedParts } from './verdicts.js';
 
 /** How long a job that has its result waits for a volunteer, only to be able to show a verdict. */
 export const VERDICT_WAIT_MS = 10_000;
@@ -127,12 +127,10 @@ export class CheckReview {
     const judged = createDeferred();
     background.run("judging a volunteer's repetition", async (signal) => {
       await raceWithAbortSignal(repetition.ended, signal);
-      // A machine must not escape by withholding its repetition.
-      const again = new Set(
-        (repetition.result && (await this.compare(item, repetition.result, second)))?.different ?? parts,
-      );
+      const compared = repetition.result && (await this.compare(item, repetition.result, second));
+      const again = new Set(compared?.different);
       const part = parts.find((one) => again.has(one));
-      await this.conclude(check, { is: part === undefined ? 'doubt' : 'strike', part: part ?? firstPart });
+      await this.conclude(check, { is: part === undefined ? 'difference' : 'strike', part: part ?? firstPart });
       judged.end();
     });
     await waitAtMost(
@@ -176,19 +174,24 @@ export class CheckReview {
     await registry.update(check.peer, ({ checks, hasPassed }) => ({
       checks: checks + 1,
       isCheckOwed: false,
-      // After an unexplained difference, the machine's other tools are checked as if it were new.
+      // After an unexplained difference, the machine must prove itself again, with any tool.
       hasPassed: finding.is === 'explained' && (hasPassed || finding.isConfirmed),
     }));
   }
 
   /** Returns undefined if a file is gone or unreadable. */
-  private compare({ job }: TrackedJob, one: ComparedRun, other: ComparedRun) {
+  private async compare({ job }: TrackedJob, one: ComparedRun, other: ComparedRun) {
     const { background, logger } = this.deps.side;
-    return compareJobResults(this.deps, one, other, background.signal).catch((err: unknown) => {
+    const compared = await compareJobResults(this.deps, one, other, background.signal).catch((err: unknown) => {
       if (!isDomainError(err)) throw err;
       logger.warn({ job, err }, "failed to compare a volunteer's result");
       return undefined;
     });
+    const isEmpty = ({ outcome }: ComparedRun, name: string) => outcome.outputs[name]?.size === 0;
+    for (const name of Object.keys(one.outcome.outputs))
+      if (isEmpty(one, name) !== isEmpty(other, name))
+        compared?.different.push(`output ${JSON.stringify(name)}${EMPTINESS_SUFFIX}`);
+    return compared;
   }
 }
 

@@ -224,7 +224,7 @@ export class VolunteerRegistry {
       this.get(peer)?.standing === 'suspended' ? known : addFinding(known, peer, finding),
     );
     const [tool, id] = [this.tool(key), getToolId(key)];
-    if (finding.is === 'strike')
+    if (finding.is === 'strike' || finding.is === 'difference')
       this.deps.logger.warn(
         { volunteer: this.get(peer)?.name, tool: id, part: finding.part },
         "a volunteer's result differs from two runs at this node",
@@ -233,7 +233,7 @@ export class VolunteerRegistry {
     for (const [suspect, { doubt }] of Object.entries(tool.machines ?? {})) {
       if (countFaults(tool, suspect) === 0) continue;
       const faults = [...this.tools.values()].reduce((sum, one) => sum + countFaults(one, suspect), 0);
-      const reason = `it differs from a node in ${faults} jobs of tools that other machines get right, last in ${id}, ${doubt?.part}`;
+      const reason = `it differs from a node in several jobs of tools that other machines get right, last in ${id}, ${doubt?.part}`;
       if (faults >= STRIKES_MAX) await this.suspend(suspect, reason);
     }
   }

@@ -19,6 +19,8 @@ const TRANSFER_BYTES_PER_MS = 125;
 
 export interface RunTimes {
   ageMs: number;
+  /** The part of its age in which it may not have run: before this node's start, or before it was accepted. */
+  unobservedMs: number;
   silentMs: number;
   /** All pauses together, and the current one. */
   pausedMs: number;
@@ -35,7 +37,7 @@ export function whyRunIsOverdue({ name, files, resources }: VolunteerRun, times:
     return `the volunteer ${name} has stopped responding`;
   const transferMs = TRANSFER_MS_MIN + (sumFileSizes(files) + (receivedBytes ?? 0)) / TRANSFER_BYTES_PER_MS;
   const allowedMs = (resources.walltimeMs ?? RUN_MS_MAX) + transferMs + Math.min(pausedMs, PAUSE_MS_MAX);
-  return ageMs > allowedMs ? `the volunteer ${name} took too long` : undefined;
+  return ageMs - times.unobservedMs > allowedMs ? `the volunteer ${name} took too long` : undefined;
 }
 
 /** Whether a paused job should start again on a machine that is idle. */

@@ -43,7 +43,7 @@ export interface VolunteerRunsDeps {
   presence: VolunteerPresence;
   checks: Pick<VolunteerChecks, 'settle' | 'startBeside'>;
   trials: Pick<VolunteerTrials, 'list' | 'accepted' | 'released'>;
-  hasIdleVolunteer(claim: VolunteerClaim, job: JobRecord): boolean;
+  canStartElsewhere(claim: VolunteerClaim, job: JobRecord): boolean;
   client: VolunteerClient;
   blobs: ResultFileDeps['blobs'];
   speeds: LinkSpeeds;
@@ -82,6 +82,8 @@ export class VolunteerRuns implements LifecycleService {
   private readonly progress = new WeakMap<SupervisedRun, RunProgress>();
   /** When the owners' rules are next applied to all runs, on the monotonic clock. */
   private rulesDueAt = 0;
+  /** Unix milliseconds. */
+  private startedAt = 0;
 
   constructor(private readonly deps: VolunteerRunsDeps) {
     this.background = new BackgroundTasks({ log: deps.side.logger });
@@ -90,6 +92,7 @@ export class VolunteerRuns implements LifecycleService {
 
   async start(): Promise<void> {
     const { side, registry, trials } = this.deps;
+    this.startedAt = side.clock.now();
     const since = side.clock.monotonic() + RECONNECT_MS;
     for (const { claim } of this.list()) this.progress.set(claim, { since, isAccepted: true, misses: 0, pausedMs: 0 });
     this.background.repeat('supervising volunteers', {
@@ -325,7 +328,7 @@ export class VolunteerRuns implements LifecycleService {
 
   /** Moves a job that has been paused for long, or starts a run's check beside it. Returns whether it did either. */
   private async useIdleSlot(claim: VolunteerClaim): Promise<boolean> {
-    const { side, checks, hasIdleVolunteer } = this.deps;
+    const { side, checks, canStartElsewhere } = this.deps;
     const { dispatcher, executor } = side;
     const progress = this.progressOf(claim);
     const isIdleHere = dispatcher.isTaking && dispatcher.isWaitingForWork && executor.free() >= (claim.item.cost ?? 1);
@@ -335,7 +338,7 @@ export class VolunteerRuns implements LifecycleService {
     const job = view.get('job', claim.job);
     if (job === undefined || !isAwaited(claim) || !progress.isAccepted || progress.intake) return false;
     if (progress.pausedSince === undefined) return isIdleHere && checks.startBeside(claim, view);
-    if (!isStuck || !(isIdleHere || hasIdleVolunteer(claim, job))) return false;
+    if (!isStuck || !(isIdleHere || canStartElsewhere(claim, job))) return false;
     this.takeBack(claim, `the volunteer ${claim.run.name} has paused the job, and another machine is idle`);
     return true;
   }
@@ -353,9 +356,11 @@ export class VolunteerRuns implements LifecycleService {
   private measure(claim: SupervisedRun): RunTimes {
     const { side, presence } = this.deps;
     const now = side.clock.monotonic();
-    const { since, pausedMs, pausedSince = now, intake } = this.progressOf(claim);
+    const { since, pausedMs, pausedSince = now, intake, isAccepted } = this.progressOf(claim);
+    const ageMs = side.clock.now() - claim.run.startedAt;
     return {
-      ageMs: side.clock.now() - claim.run.startedAt,
+      ageMs,
+      unobservedMs: isTrial(claim) && !isAccepted ? ageMs : Math.max(0, this.startedAt - claim.run.startedAt),
       silentMs: now - (presence.get(claim.run.peer)?.heardAt ?? since),
       pausedMs: pausedMs + (now - pausedSince),
       currentPauseMs: now - pausedSince,

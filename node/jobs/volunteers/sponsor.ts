@@ -23,6 +23,7 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import type { JobPoolSide } from '../lending/job-side.js';
 import type { JobSlotLender } from '../lending/lender.js';
 import type { TrackedJob } from '../queue/tracked.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
 import type { ComparedRun, RunMachine } from '../rules/result-comparison.js';
 import { VolunteerAssigner } from './assigner.js';
 import { VolunteerChecks } from './checks.js';
@@ -117,7 +118,7 @@ export class VolunteerSponsor implements LifecycleService {
       ...shared,
       trials,
       checks: this.checks,
-      hasIdleVolunteer: (claim, job) => this.assigner.hasIdleVolunteer(claim, job),
+      canStartElsewhere: (claim, job) => this.assigner.canStartElsewhere(claim, job),
     });
     this.assigner = new VolunteerAssigner({ ...shared, probes, runs: this.runs });
     probes.ends.add(() => this.runs.look());
@@ -267,10 +268,20 @@ export class VolunteerSponsor implements LifecycleService {
   private async whyForbidden({ account, job: id, note, isConsentWithdrawn }: TrackedJob): Promise<string | undefined> {
     const { side, rules } = this.deps;
     const { loan } = note;
+    // A repetition can outlast its job, whose home node is then no longer asked.
+    const hasEnded = side.jobs.get(id) === undefined;
     if (loan !== undefined)
-      return loan.isForVolunteer && !isConsentWithdrawn ? rules.whyKept(loan.records.job.tool) : NO_CONSENT_FROM_HOME;
+      return loan.isForVolunteer && !hasEnded && !isConsentWithdrawn
+        ? rules.whyKept(loan.records.job.tool)
+        : NO_CONSENT_FROM_HOME;
     const view = await side.log.view(account);
     const job = view.get('job', id);
-    return job === undefined ? 'the job no longer exists' : rules.whyNot(view, job, side.self);
+    if (job === undefined) return 'the job no longer exists';
+    if (
+      hasEnded &&
+      listJobInputDatasets(view, job).some(({ dataset }) => !dataset || dataset.deleted || dataset.purged)
+    )
+      return 'an input has been deleted';
+    return rules.whyNot(view, job, side.self);
   }
 }

@@ -6,8 +6,8 @@
 
 import type { JobRecord } from '../../../protocol/account/records.js';
 import type { VolunteerRunRef } from '../../../protocol/calls/volunteer.js';
-import { sleep } from '../../../protocol/runtime/clock.js';
 import { GroupedSet } from '../../../protocol/runtime/grouped-set.js';
+import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
@@ -16,12 +16,12 @@ import type { JobPoolSide } from '../lending/job-side.js';
 import type { VolunteerRun } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import type { ComparedRun } from '../rules/result-comparison.js';
-import { buildVolunteerOffer, type OfferedJob } from './assignment.js';
+import { buildVolunteerOffer, type OfferedJob, type VolunteerOffer } from './assignment.js';
 import type { VolunteerClient, VolunteerPresence } from './presence.js';
 
 /** How long a trial waits for free cores, which no other job gets meanwhile. */
-const START_MS_MAX = 3_600_000;
-const OFFER_BACKOFF = { firstMs: 50, mostMs: 1000 };
+const START_MS_MAX = 24 * 3_600_000;
+const OFFER_BACKOFF = { firstMs: 50, mostMs: 2000 };
 /** A volunteer may reject a tool while it is still looking at it. */
 const REJECTIONS_MAX = 6;
 
@@ -40,6 +40,7 @@ export interface VolunteerTrial extends VolunteerRunRef {
 export interface VolunteerTrialsDeps {
   side: JobPoolSide;
   presence: VolunteerPresence;
+  background: BackgroundTasks;
   client: Pick<VolunteerClient, 'probe' | 'assign'>;
   /** Returns why the job must not be sent to a volunteer now. */
   whyNotDeliver(item: TrackedJob): Promise<string | undefined>;
@@ -70,32 +71,44 @@ export class VolunteerTrials {
     job: OfferedJob & Pick<VolunteerTrial, 'attempt' | 'item'> & { name: string },
     signal: AbortSignal,
   ): Promise<ComparedRun | undefined> {
-    const { side, presence, client, whyNotDeliver } = this.deps;
+    const { side, presence } = this.deps;
     const { attempt, item, name } = job;
     const volunteer = presence.get(peer);
     const offer = volunteer && (await buildVolunteerOffer(side, { ...volunteer, name }, job));
     if (volunteer === undefined || offer === undefined || 'refusal' in offer) return undefined;
     const trial = this.open({ attempt, item, run: offer.run, record: job.records.job });
+    this.offer(trial, offer);
+    await raceWithAbortSignal(trial.ended, signal).finally(() => trial.release());
+    return trial.result;
+  }
+
+  /** Repeats the offer until the volunteer accepts it, or else ends the trial. */
+  private offer(trial: VolunteerTrial, { kind, assignment }: VolunteerOffer): void {
+    const { side, presence, client, background, whyNotDeliver } = this.deps;
+    const { item, run, attempt } = trial;
     const deadline = side.clock.monotonic() + START_MS_MAX;
-    const send = async () => {
-      const lack = await client.probe(peer, offer.kind, signal);
+    const send = async (signal: AbortSignal) => {
+      const lack = await client.probe(run.peer, kind, signal);
       if (lack === undefined && item !== undefined && (await whyNotDeliver(item)) !== undefined) trial.release();
-      return lack ?? (trial.isOpen() ? client.assign(peer, { ...offer.assignment, attempt }, signal) : undefined);
+      return lack ?? (trial.isOpen() ? client.assign(run.peer, { ...assignment, attempt }, signal) : undefined);
     };
-    try {
-      for (let [tries, rejections] = [0, 0]; trial.isOpen(); tries++) {
-        const refusal = await send().catch(() => ({ of: 'node' }));
-        if (refusal === undefined) break;
-        if (refusal.of !== 'busy' || volunteer.report.pause !== undefined) rejections += 1;
-        if (rejections > REJECTIONS_MAX || side.clock.monotonic() > deadline) return undefined;
-        await sleep(side.clock, getExponentialDelayMs(tries, OFFER_BACKOFF), signal);
-      }
-      this.accepted.tell(trial);
-      await raceWithAbortSignal(trial.ended, signal);
-      return trial.result;
-    } finally {
-      trial.release();
-    }
+    let [tries, rejections] = [0, 0];
+    background.repeat('offering a trial to a volunteer', {
+      clock: side.clock,
+      pass: async (signal) => {
+        if (rejections > REJECTIONS_MAX || side.clock.monotonic() > deadline) trial.release();
+        if (!trial.isOpen()) return 'done';
+        const refusal = await send(signal).catch(() => ({ of: 'node' }));
+        if (refusal !== undefined) {
+          if (refusal.of !== 'busy' || presence.get(run.peer)?.report.pause !== undefined) rejections += 1;
+          return getExponentialDelayMs(tries++, OFFER_BACKOFF);
+        }
+        // The wait for cores is no part of the run.
+        run.startedAt = side.clock.now();
+        this.accepted.tell(trial);
+        return 'done';
+      },
+    });
   }
 
   private open(fields: Pick<VolunteerTrial, 'attempt' | 'run' | 'record' | 'item'>): VolunteerTrial {

@@ -10,15 +10,33 @@ import type { ResultComparison } from '../rules/result-comparison.js';
 
 /** After this many repeated differences, a machine loses the tool, or is suspended if the tool is stable elsewhere. */
 export const STRIKES_MAX = 3;
+/**
+ * This many differences weigh as much, even if the volunteer's second runs agree with the node. Bad memory does that. A
+ * tool that varies would almost surely have done so at the node by then.
+ */
+const DIFFERENCES_MAX = 8;
+/** The agreeing results in a row that end a doubt. */
+const AGREEMENTS_OWED = 10;
 /** The agreeing results of other machines that make a tool stable. */
 const AGREEMENTS_MIN = 2;
 const VARYING_PARTS_MAX = 64;
 
+/** A part that is empty on one side only. No variation of the content explains that. */
+export const EMPTINESS_SUFFIX = ': emptiness';
+
+/** Differences that nothing has explained. */
+interface Doubt {
+  part: string;
+  /** The results that have differed from two equal runs at the node, and those of them that did so twice. */
+  differences: number;
+  strikes: number;
+  agreementsOwed: number;
+}
+
 /** What checks have shown of one tool on one machine. */
 interface MachineEvidence {
   agreements: number;
-  /** A difference that nothing has explained. `strikes` counts those that both sides have repeated. */
-  doubt?: { part: string; strikes: number } | undefined;
+  doubt?: Doubt | undefined;
 }
 
 export interface CheckedToolRecord {
@@ -33,8 +51,8 @@ export interface CheckedToolRecord {
 export type CheckFinding =
   /** The result differs only where the tool varies, if at all. `isConfirmed`: something could be compared. */
   | { is: 'explained'; isConfirmed: boolean; varyingParts: string[] }
-  /** `strike`: further runs on both sides have not explained the difference. */
-  | { is: 'doubt' | 'strike'; part: string };
+  /** It differs from one run at the node (`doubt`) or from two (`difference`), and its repetition too (`strike`). */
+  | { is: 'doubt' | 'difference' | 'strike'; part: string };
 
 export function isVarying({ state, varyingParts = [] }: CheckedToolRecord): boolean {
   return state === 'varies' || varyingParts.length > 0;
@@ -54,29 +72,35 @@ export function listStableDifferences(compared: {
   const { withFirst, withSecond, betweenOwn } = compared;
   const [stable, differsAgain] = [new Set(betweenOwn.same), new Set(withSecond.different)];
   // If the tool varies, even the names of its files may, so only content that both own runs share is evidence.
-  return withFirst.different.filter(
-    (name) => differsAgain.has(name) && (betweenOwn.different.length === 0 || stable.has(name)),
-  );
+  const isEvidence = (name: string) =>
+    betweenOwn.different.length === 0 || stable.has(name) || name.endsWith(EMPTINESS_SUFFIX);
+  return withFirst.different.filter((name) => differsAgain.has(name) && isEvidence(name));
 }
 
 /** Returns a tool's record after a check of the machine `peer`. */
 export function addFinding(tool: CheckedToolRecord, peer: string, finding: CheckFinding): CheckedToolRecord {
   const { agreements = 0, doubt } = tool.machines?.[peer] ?? {};
-  const strikes = doubt?.strikes ?? 0;
-  if (finding.is !== 'explained') {
-    const next = { part: finding.part, strikes: strikes + Number(finding.is === 'strike') };
-    return drawConclusions({ ...tool, machines: { ...tool.machines, [peer]: { agreements, doubt: next } } });
-  }
-  const { isConfirmed } = finding;
-  const evidence = {
-    agreements: agreements + Number(isConfirmed),
-    doubt: doubt && strikes > 0 ? { ...doubt, strikes: strikes - 1 } : undefined,
-  };
+  const isConfirmed = finding.is === 'explained' && finding.isConfirmed;
+  const evidence = { agreements: agreements + Number(isConfirmed), doubt: updateDoubt(doubt, finding) };
+  const machines = { ...tool.machines, [peer]: evidence };
+  if (finding.is !== 'explained') return drawConclusions({ ...tool, machines });
   return drawConclusions({
     state: isConfirmed && tool.state !== 'unfit' ? 'passed' : (tool.state ?? 'varies'),
     varyingParts: [...new Set([...(tool.varyingParts ?? []), ...finding.varyingParts])].slice(0, VARYING_PARTS_MAX),
-    machines: { ...tool.machines, [peer]: evidence },
+    machines,
   });
+}
+
+function updateDoubt(doubt: Doubt | undefined, finding: CheckFinding): Doubt | undefined {
+  const { differences = 0, strikes = 0, agreementsOwed = 0 } = doubt ?? {};
+  if (finding.is === 'doubt') return doubt ?? { part: finding.part, differences, strikes, agreementsOwed };
+  if (finding.is !== 'explained') {
+    const counts = { differences: differences + 1, strikes: strikes + Number(finding.is === 'strike') };
+    return { part: finding.part, ...counts, agreementsOwed: AGREEMENTS_OWED };
+  }
+  const agreed = Number(finding.isConfirmed);
+  if (doubt === undefined || agreementsOwed <= agreed) return undefined;
+  return { ...doubt, strikes: Math.max(0, strikes - agreed), agreementsOwed: agreementsOwed - agreed };
 }
 
 /** Drops the doubts that the tool's variation explains, and keeps a tool at nodes that depends on its machine. */
@@ -107,7 +131,8 @@ export function countFaults(tool: CheckedToolRecord, peer: string): number {
 }
 
 function countStrikes({ machines }: CheckedToolRecord, peer: string): number {
-  return machines?.[peer]?.doubt?.strikes ?? 0;
+  const { differences = 0, strikes = 0 } = machines?.[peer]?.doubt ?? {};
+  return differences >= DIFFERENCES_MAX ? STRIKES_MAX : strikes;
 }
 
 function isStableWithout({ machines = {} }: CheckedToolRecord, peer: string): boolean {

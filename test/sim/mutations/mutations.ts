@@ -161,7 +161,9 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'uncompared-result',
     breaks: 'a constant liar is never believed',
-    edits: [['node/jobs/volunteers/probes.ts', 'blob === file.blob', 'true']],
+    edits: [
+      ['node/jobs/volunteers/check-review.ts', 'this.compare(item, check.theirs, own)', 'this.compare(item, own, own)'],
+    ],
   },
   {
     name: 'stale-members',

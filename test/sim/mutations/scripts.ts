@@ -288,7 +288,7 @@ export const MUTATION_SCENARIOS = {
   ),
 
   'uncompared-result': withAnna(async (scene, { world, anna, home }) => {
-    await scene.volunteer(home, { lies: true });
+    await scene.volunteer(home, { lies: true, passesProbes: true });
     await scene.dataset(anna);
     home.runMs = 10_000;
     for (let count = 0; count < 12; count++) await world.until(anna.runTool(getFirstHistoryId(anna)));

@@ -2,9 +2,11 @@
  * A simulated machine that runs a complete volunteer (node/app/volunteer.ts), except for its sandbox and control
  * socket. It starts with its sponsor's tools and genomes.
  */
+
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createVolunteer, type GalaxyVolunteer } from '../../../node/app/volunteer.js';
+import { PROBE_TEXT } from '../../../node/jobs/volunteers/probe-job.js';
 import type { VolunteerRecord } from '../../../node/jobs/volunteers/registry.js';
 import type { MachineReadings, VolunteerConditions } from '../../../node/volunteer/conditions.js';
 import { readVolunteerEnrolment } from '../../../node/volunteer/folder.js';
@@ -31,6 +33,8 @@ export interface VolunteerSetup {
   conditions?: VolunteerConditions;
   /** Whether the machine flips a byte in every output. */
   lies?: boolean;
+  /** Whether its lies spare probes, as those of one broken program do. */
+  passesProbes?: boolean;
   /** The ids of the tools whose program does not start on this machine. */
   failingTools?: readonly string[];
 }
@@ -187,6 +191,7 @@ export class VolunteerMachine extends SimMachine {
   }
 
   private falsify(job: string, rightText: string): string {
+    if (this.setup.passesProbes && rightText === PROBE_TEXT) return rightText;
     const bytes = Buffer.from(rightText);
     const at = this.chance.int(0, bytes.length);
     bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);

@@ -25,7 +25,10 @@ describe("another institution's job", () => {
     const { pair, at } = await startBusyLender();
     const pc = await at.addVolunteer('pc');
     // One more difference is needed to prove the machine faulty.
-    const machines = { other: { agreements: 2 }, pc: { agreements: 0, doubt: { part: 'content', strikes: 2 } } };
+    const machines = {
+      other: { agreements: 2 },
+      pc: { agreements: 0, doubt: { part: 'content', differences: 2, strikes: 2, agreementsOwed: 10 } },
+    };
     await at.sponsor.registry.updateTool(getCheckedToolKey({ tool: 'sh', toolVersion: '1' }), async () => ({
       machines,
     }));

@@ -157,6 +157,19 @@ describe('a job on a volunteer', () => {
     await at.until(() => laptop.runs.has(job) && !pc.runs.has(job));
   });
 
+  it('outlasts a long pause and a restart of its sponsor', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    const { job } = await at.assigned(pc);
+    pc.says = { pause: 'its owner is using it', paused: [{ job, attempt: 1 }] };
+    at.report(pc);
+    const later = at.clock.now() + 96 * 3_600_000;
+    await at.until(() => at.clock.now() > later, 3_600_000);
+    await at.crashAndRestart();
+    await at.finishThere(pc, job, 'made');
+    expect(await at.outcome(job)).toMatchObject({ state: 'ok', attempt: 1 });
+  });
+
   it("is not lost to the reports of a copy of the volunteer's folder", async () => {
     const at = await SponsorFixture.create();
     const pc = Object.assign(await at.addProvenVolunteer('pc'), { says: { instance: 'original' } });
@@ -290,7 +303,7 @@ describe("a volunteer's result", () => {
     await waitUntilQueued(at, held.job);
   });
 
-  it("does not count against its machine if the volunteer's repetition agrees with the node", async () => {
+  it("is no strike if the volunteer's repetition agrees with the node", async () => {
     const at = await SponsorFixture.create();
     const pc = await at.addProvenVolunteer('pc');
     for (let left = 3; left > 0; left--) await at.playCheck(pc, ['b', 'a'], ['a', 'a']);
@@ -303,6 +316,30 @@ describe("a volunteer's result", () => {
     const pc = await at.addProvenVolunteer('pc');
     expect((await at.playCheck(pc, ['on pc (pc)'], ['on galaxy (galaxy.example.org)'])).verdict).toBe('passed');
     expect((await at.playCheck(pc, ['on pc', 'on pc'], ['on chr1', 'on chr1'])).verdict).toBe('inconclusive');
+  });
+
+  it('is not excused for being empty, although its tool varies', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addProvenVolunteer('pc');
+    await at.playCheck(pc, ['', ''], ['3', '4']);
+    const { job } = await at.assigned(pc);
+    await at.finishThere(pc, job, '');
+    await waitUntilQueued(at, job);
+  });
+
+  it('is no longer repeated there once its job has ended and its input is deleted', async () => {
+    const at = await SponsorFixture.create();
+    const pc = await at.addVolunteer('pc');
+    const { input, blob } = await at.dataset('abc');
+    const { job } = await at.assigned(pc, input);
+    await at.finishThere(pc, job, 'b');
+    for (let left = 2; left > 0; left--) await at.finishHere(job, 'a');
+    await at.outcome(job);
+    await at.until(() => pc.runs.has(job));
+    await at.node.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'dataset.updated', payload: { id: input, deleted: true } },
+    ]);
+    await at.until(() => at.recalled.includes(job) && !at.sponsor.mayRead('pc', blob), 1000);
   });
 
   it('says that it could not be checked if its tool varies', async () => {

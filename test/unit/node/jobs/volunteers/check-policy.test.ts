@@ -9,7 +9,7 @@ const PROVEN = { peer: 'pc', isProbed: true, hasPassed: true, isCheckOwed: false
 const PROBED = { ...PROVEN, hasPassed: false, jobs: 0 };
 const NEW = { ...PROBED, isProbed: false };
 const NONE = { probe: false, ofVolunteer: false, ofTool: false, ofBoth: false };
-const DOUBTED = { agreements: 0, doubt: { part: 'table', strikes: 0 } };
+const DOUBTED = { agreements: 0, doubt: { part: 'table', differences: 0, strikes: 0, agreementsOwed: 0 } };
 const usual: ResultHandlingInput = {
   volunteer: PROVEN,
   tool: { state: 'passed' },

@@ -35,7 +35,7 @@ describe('machine a', () => {
   const FINDINGS: Record<string, CheckFinding> = {
     '+': { is: 'explained', isConfirmed: true, varyingParts: [] },
     '-': { is: 'strike', part: 'table' },
-    '?': { is: 'doubt', part: 'table' },
+    '?': { is: 'difference', part: 'table' },
     '~': { is: 'explained', isConfirmed: false, varyingParts: ['table'] },
   };
   /** Each word is a machine and a finding. */
@@ -52,6 +52,8 @@ describe('machine a', () => {
     ['is at fault if that shows later', 'a- a- a- b+ c+', 3, true, 'passed'],
     ['only loses the tool if it is its own witness', 'a+ a+ a- a- a-', 0, true, 'passed'],
     ['is not blamed for differences that do not recur', 'b+ b+ a? a? a?', 0, false, 'passed'],
+    ['is at fault if every fifth result differs once', `b+ b+${' a+ a+ a+ a+ a?'.repeat(8)}`, 3, true, 'passed'],
+    ['is cleared by ten agreements', `b+ b+${`${' a+'.repeat(10)} a?`.repeat(8)}`, 0, false, 'passed'],
     ['makes up for a difference with an agreement', 'b+ b+ a- a- a+ a-', 2, false, 'passed'],
     ['is not blamed if as many others differ as agree', 'b+ b+ c- a- a- a-', 0, true, 'passed'],
     ['gets the tool back when that turns out to vary', 'a- a- a- b~', 0, false, 'varies'],
