@@ -200,7 +200,8 @@ export class VolunteerAssigner implements LifecycleService {
     for (const { waiting } of ranked.sort((a, b) => a.turn - b.turn || a.score - b.score)) {
       const { item, job, files } = waiting;
       const whyNot = this.whyNot(candidate, waiting);
-      if (whyNot !== undefined) item.volunteering = [`Cannot use the volunteer ${candidate.name}: ${whyNot}.`];
+      if (whyNot !== undefined)
+        item.volunteering = [`Cannot use the volunteer ${candidate.name}: ${whyNot.replace(/\.$/, '')}.`];
       const wait = whyNot === undefined ? this.estimates.waitOf(item) : undefined;
       if (wait === undefined) continue;
       const rivals = candidates
