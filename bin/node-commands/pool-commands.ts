@@ -71,7 +71,7 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
     .action((flags: CommonCliFlags) => run('status', flags, {}, formatStatus));
 
   addCommonFlags(pool.command('suspect-jobs'))
-    .description('List the unchecked jobs of volunteers that later failed a check. Their results may be wrong.')
+    .description('List the unchecked jobs of volunteers that turned out to be faulty. Their results may be wrong.')
     .addHelpText('after', example('suspect-jobs --json'))
     .action((flags: CommonCliFlags) => run('suspect-jobs', flags, {}, formatSuspectJobs));
 
@@ -99,9 +99,19 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
       ]),
     );
 
+  addCommonFlags(pool.command('suspend'))
+    .description('Stop using a faulty volunteer, and warn the owners of its unchecked results. The warning is final.')
+    .argument('<name>', "the volunteer's name, even if it has been revoked")
+    .addHelpText('after', example('suspend lab-pc-3'))
+    .action((name: string, flags: CommonCliFlags) =>
+      run('suspend', flags, { name }, ({ name }: PoolChange) => [
+        `The volunteer ${name} gets no jobs. The owners of its unchecked results are being warned.`,
+      ]),
+    );
+
   addCommonFlags(pool.command('reinstate'))
     .description(
-      'Let a suspended volunteer work again, or volunteers run an excluded tool. The next result is checked.',
+      'Let a suspended volunteer work again, or volunteers run an excluded tool. The machine is probed again.',
     )
     .argument('<name>', "the volunteer's name or the tool's id")
     .addHelpText('after', example('reinstate lab-pc-3'))

@@ -53,6 +53,7 @@ export async function createVolunteerServices(
       store,
       notifications,
       isHome: (account) => accounts.isHome(account),
+      isLocalOnly: (account) => core.placement.isLocalOnly(account),
       onHomeChange: (listener) => core.leases.onChange(listener),
       clock,
       logger,
@@ -67,7 +68,11 @@ export async function createVolunteerServices(
       ...{ side: jobs.jobSide, store, blobs, client: host, rules, random },
       onRulesChange: (listener) => watchConsent({ rules: core.placement.rules, accountLog: log }, listener),
       groupsOf: (account) => accounts.membershipsOf(account).groups,
-      warn: async (warning) => void (await warn(warning)),
+      warn: async (warning) => {
+        await warn(warning);
+        // A home at 0.4.0 only notifies the user, and forgets the warning.
+        await suspects.record(warning);
+      },
       nodeName: () => membership.record?.name ?? options.name,
       isDraining: () => core.gate.refusal('accounts') !== undefined,
       machine: () => ({

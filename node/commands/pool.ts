@@ -105,6 +105,13 @@ export function createPoolCommandHandlers(deps: PoolCommandDeps) {
       await registry.update(volunteer.peer, () => ({ standing: 'revoked' }));
       return { name: volunteer.name, kind: 'volunteer' };
     },
+    'pool-suspend': async (args: Record<string, unknown>): Promise<PoolChange> => {
+      const { name } = parseControlCommandArguments(nameArgs, args);
+      const volunteer = registry.find(name);
+      if (volunteer === undefined) throw sponsorErrors('not-found', { name });
+      await registry.suspend(volunteer.peer, 'its administrator has found it faulty');
+      return { name: volunteer.name, kind: 'volunteer' };
+    },
     'pool-reinstate': async (args: Record<string, unknown>): Promise<PoolChange> => {
       const { name } = parseControlCommandArguments(nameArgs, args);
       const tools = registry.listUnfitTools().filter(({ id }) => id === name);

@@ -8,9 +8,9 @@ export const JOB_DB_NAMESPACES = {
   volunteers: 'jobs.volunteers',
   /** `<volunteer>/<job>` → the owner of a result that no check has confirmed. */
   unchecked: 'jobs.unchecked',
-  /** `<account>/<job>` → the name of the faulty volunteer that ran the job. Stored at the account's home. */
+  /** `<account>/<job>` → the name of the faulty volunteer that ran the job. Stored at the home and the sponsor. */
   warnedJobs: 'jobs.warned',
-  /** The keys are the marks of all suspect datasets in the network. */
+  /** The mark of a suspect dataset → whether it is `shared` with other members or `local`. */
   suspectMarks: 'jobs.suspect-marks',
   /** `<volunteer>/<job>` → an unchecked result whose owner has been warned. Stored at the sponsor. */
   reported: 'jobs.reported',

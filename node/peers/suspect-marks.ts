@@ -1,6 +1,6 @@
 /**
- * Spreads the marks of suspect datasets. Every member sends all that it knows to every other, so a mark outlives its
- * first node, and neither a request nor a response shows who has a copy. A network without marks sends nothing.
+ * Spreads the marks of suspect datasets. Every member sends all shared marks to every other, so a mark outlives its
+ * first node, and no response shows who has a copy. A network without marks sends nothing.
  */
 import { SUSPECT_MARKS_PER_CALL_MAX, suspectMarksCall } from '../../protocol/calls/account.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
@@ -49,9 +49,9 @@ export class SuspectMarkExchange implements LifecycleService {
     const { marks, peers, host, clock } = this.deps;
     this.background.repeat('sending the marks of suspect results', {
       clock,
-      wakeOn: [(wake) => marks.changes.add(wake), (wake) => peers.onChange(() => marks.all.length > 0 && wake())],
+      wakeOn: [(wake) => marks.changes.add(wake), (wake) => peers.onChange(() => marks.shared.length > 0 && wake())],
       pass: async (signal) => {
-        if (marks.all.length === 0) return 'idle';
+        if (marks.shared.length === 0) return 'idle';
         const others = peers
           .statuses()
           .filter(({ peerId, state }) => peerId !== host.peerId && state !== 'drained' && state !== 'revoked');
@@ -72,8 +72,8 @@ export class SuspectMarkExchange implements LifecycleService {
     const process = `${storeId}/${boot}`;
     const progress = known?.process === process ? known : { process, sent: 0, failures: 0, dueAt: 0 };
     this.progress.set(peerId, progress);
-    if (progress.sent < marks.all.length && progress.dueAt <= clock.monotonic()) {
-      const batch = marks.all.slice(progress.sent, progress.sent + SUSPECT_MARKS_PER_CALL_MAX);
+    if (progress.sent < marks.shared.length && progress.dueAt <= clock.monotonic()) {
+      const batch = marks.shared.slice(progress.sent, progress.sent + SUSPECT_MARKS_PER_CALL_MAX);
       try {
         await callPeer(host, peerId, suspectMarksCall, { marks: batch }, signal);
         progress.sent += batch.length;
@@ -84,6 +84,6 @@ export class SuspectMarkExchange implements LifecycleService {
         progress.dueAt = clock.monotonic() + getExponentialDelayMs(progress.failures++, RETRY_BACKOFF);
       }
     }
-    return progress.sent < marks.all.length ? progress.dueAt : Number.POSITIVE_INFINITY;
+    return progress.sent < marks.shared.length ? progress.dueAt : Number.POSITIVE_INFINITY;
   }
 }

@@ -1,3 +1,7 @@
+/**
+ * `/galaxy/volunteer-files/1`: reads one whole blob from a volunteer. Unlike the blob protocol, it transfers every byte
+ * even if the reader has the blob, which proves that the volunteer has the content and not just its id.
+ */
 import { type Clock, sleep } from '../runtime/clock.js';
 import type { P2pHost } from '../runtime/p2p/host.js';
 import { runWithTimeout } from '../runtime/waiting/deadline.js';

@@ -101,7 +101,7 @@ function renderPage(view: AccountView, rows: readonly SuspectRow[], csrf: string
   });
   return renderFormPage(
     TITLE,
-    `<p>A volunteer's computer failed a check. It had made these results, or data that they were made from. Running a job
+    `<p>A volunteer's computer turned out to be faulty. It had made these results, or data that they were made from. Running a job
 again also repeats the affected jobs before it. The new results are added to the same history, and nothing is overwritten.</p>
 <form method="post" action="${SUSPECT_RESULTS_PATH}"><input type="hidden" name="session_csrf_token" value="${escapeHtml(csrf)}">
 ${rows.filter(hasButton).length > 1 ? '<p><button name="job_id" value="all">Run all again</button></p>' : ''}

@@ -6,7 +6,7 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 
 export const SUSPECT_TAG = 'result-may-be-wrong';
 export const SUSPECT_RESULTS_PATH = '/user/suspect_results';
-export const SUSPECT_NOTICE = `This result may be wrong. It, or data that it was made from, came from a volunteer's computer that later failed a check. The job's owner can run it again at ${SUSPECT_RESULTS_PATH}.`;
+export const SUSPECT_NOTICE = `This result may be wrong. It, or data that it was made from, came from a volunteer's computer that turned out to be faulty. The job's owner can run it again at ${SUSPECT_RESULTS_PATH}.`;
 
 export function isSuspect(item: { tags?: readonly string[] | undefined } | undefined): boolean {
   return item?.tags?.includes(SUSPECT_TAG) ?? false;

@@ -77,7 +77,7 @@ function getDerivationKind({ tool = '', copiedFrom }: Job, { derivedFrom, output
  * values, and the outputs that it takes from the job cache. Datasets of one history with the same roles are listed
  * once, because a job may have thousands of both inputs and outputs.
  */
-function createJobSourceLookup(view: AccountView): (job: Job) => readonly DerivationSource[] {
+export function createJobSourceLookup(view: AccountView): (job: Job) => readonly DerivationSource[] {
   const known = new Map<Job | string, DerivationSource[]>();
   const distinct = (key: Job | string, list: () => Iterable<DatasetRecord | undefined>) => {
     if (!known.has(key)) {

@@ -164,7 +164,7 @@ export function buildResultWarningNotification(view: AccountView, { volunteer, j
     return `- Job ${id}${describePlace(view, job?.history, outputs)}`;
   });
   const cause =
-    `The volunteer's computer "${volunteer}" gave a wrong result in a check, and is no longer used. ` +
+    `The volunteer's computer "${volunteer}" turned out to be faulty, and is no longer used. ` +
     `It had run ${pluralise(jobs.length, 'job')} of yours without a check.`;
   return buildNotification(
     deriveEntityId(view.account, 'volunteer warning', ...jobs),
@@ -184,7 +184,7 @@ export function buildDerivedWarningNotification(
     return `- ${what}${describePlace(view, dataset.history, [dataset])}`;
   });
   if (datasets.length > lines.length) lines.push(`- and ${datasets.length - lines.length} more`);
-  const cause = `You have ${pluralise(datasets.length, 'dataset')} copied or computed from the results of a volunteer's computer that later failed a check.`;
+  const cause = `You have ${pluralise(datasets.length, 'dataset')} copied or computed from the results of a volunteer's computer that turned out to be faulty.`;
   const id = deriveEntityId(
     view.account,
     'derived warning',

@@ -32,8 +32,7 @@ it('a warning reaches an import at a home that was cut off, and follows its owne
       expect(await world.until(uppsala.command('pool-suspect-jobs', {}))).toEqual({ jobs: [] });
 
       const mend = scene.cutOff(freiburg, [uppsala, lyon]);
-      const { registry } = uppsala.services.domain.volunteers;
-      await world.until(registry.update(pc.record?.peer ?? '', () => ({ owesWarnings: true })));
+      for (const verb of ['pool-revoke', 'pool-suspend']) await world.until(uppsala.command(verb, { name: 'pc1' }));
       await world.pass(20_000);
       mend();
       await world.pass(90_000);

@@ -17,6 +17,9 @@ const HINT_CHARS = 12;
 /** A node with this many marks accepts no more from others. */
 const MARKS_MAX = 500_000;
 
+/** The marks of local-only accounts are `local`, and are not sent to other members. */
+type MarkScope = 'local' | 'shared';
+
 /** Returns the marks of the dataset and then of its originals, or none while it has no content. */
 export function listMarks(view: AccountView, dataset: DatasetRecord): string[] {
   const blob = getPrimaryFile(getDatasetContent(view, dataset))?.id ?? '';
@@ -33,14 +36,17 @@ export function getHint(blobOrMark: string): string {
 export class SuspectMarks {
   /** Only grows, so that a reader can remember its position until the process ends. */
   readonly all: string[] = [];
+  /** The part of `all` that other members get. It also only grows. */
+  readonly shared: string[] = [];
   readonly changes = new Listeners<void>();
-  private readonly marks = new Set<string>();
+  private readonly marks = new Map<string, MarkScope>();
   private readonly hints = new Set<string>();
 
   constructor(private readonly deps: { store: Pick<KeyValueStore, 'iterate' | 'commit'> }) {}
 
   async start(): Promise<void> {
-    for await (const [mark] of this.deps.store.iterate(JOB_DB_NAMESPACES.suspectMarks)) this.remember(mark);
+    for await (const [mark, scope] of this.deps.store.iterate(JOB_DB_NAMESPACES.suspectMarks))
+      this.remember(mark, Buffer.from(scope).toString() === 'local' ? 'local' : 'shared');
   }
 
   has(mark: string): boolean {
@@ -51,11 +57,29 @@ export class SuspectMarks {
     return this.hints.has(getHint(blob));
   }
 
-  async add(marks: readonly string[]): Promise<void> {
-    const added = marks.filter((mark) => !this.has(mark));
+  /**
+   * Marks the datasets, except copies whose first original has a mark. That one matches their own copies too, and a
+   * further mark would show that this node has a copy.
+   */
+  addDatasets(view: AccountView, datasets: readonly DatasetRecord[], scope: MarkScope): Promise<void> {
+    const lists = datasets.map((dataset) => listMarks(view, dataset));
+    const originals = new Set(lists.filter((marks) => marks.length === 1).flat());
+    const needed = lists.flatMap(([own, ...others]) => {
+      const first = others.at(-1) ?? '';
+      return own === undefined || originals.has(first) || this.covers(first, scope) ? [] : own;
+    });
+    return this.add(needed, scope);
+  }
+
+  private covers(mark: string, scope: MarkScope): boolean {
+    return scope === 'local' ? this.has(mark) : this.marks.get(mark) === 'shared';
+  }
+
+  private async add(marks: readonly string[], scope: MarkScope): Promise<void> {
+    const added = marks.filter((mark) => !this.covers(mark, scope));
     if (added.length === 0) return;
-    await this.deps.store.commit(added.map((key) => ({ ns: JOB_DB_NAMESPACES.suspectMarks, key, value: '' })));
-    for (const mark of added) this.remember(mark);
+    await this.deps.store.commit(added.map((key) => ({ ns: JOB_DB_NAMESPACES.suspectMarks, key, value: scope })));
+    for (const mark of added) this.remember(mark, scope);
     this.changes.tell();
   }
 
@@ -66,7 +90,7 @@ export class SuspectMarks {
   async receive(marks: readonly string[]): Promise<void> {
     if (this.all.length >= MARKS_MAX && !marks.every((mark) => this.has(mark)))
       throw suspectErrors('too-many-marks', { limit: MARKS_MAX });
-    await this.add(marks);
+    await this.add(marks, 'shared');
   }
 
   /** Lists the datasets whose files have this hint. Purged ones count, because their results may remain. */
@@ -77,10 +101,11 @@ export class SuspectMarks {
     }
   }
 
-  private remember(mark: string): void {
-    if (this.has(mark)) return;
-    this.marks.add(mark);
+  private remember(mark: string, scope: MarkScope): void {
+    if (this.covers(mark, scope)) return;
+    if (!this.has(mark)) this.all.push(mark);
+    this.marks.set(mark, scope);
     this.hints.add(getHint(mark));
-    this.all.push(mark);
+    if (scope === 'shared') this.shared.push(mark);
   }
 }

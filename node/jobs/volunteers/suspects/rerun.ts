@@ -11,13 +11,16 @@ import type { Histories } from '../../../data/histories/histories.js';
 import { isImportedJob, remapJobItemIds } from '../../../data/provenance/job-references.js';
 import { findHistoryItem, type HistoryItemRecord } from '../../../data/provenance/lineage.js';
 import { isSuspect, isSuspectJob, SUSPECT_TAG } from '../../../data/provenance/suspect-tag.js';
-import type { Toolbox } from '../../../toolbox/tool.js';
+import { asLoadedTool } from '../../../toolbox/loaded.js';
+import type { Tool, Toolbox } from '../../../toolbox/tool.js';
 import type { JobSubmission } from '../../job.js';
 import { checkJobFitsVolunteer } from '../../rules/volunteer-limits.js';
 import type { ToolRunDeps } from '../../submit/run-tool.js';
 import { createToolParameterDataLookup } from '../../submit/tool-context.js';
 import { planToolRunAsync } from '../../submit/tool-run.js';
 import { suspectErrors } from './errors.js';
+import { checkDiscoveredElements, checkOutputsKept, checkSubstitute } from './lost-settings.js';
+import { findCopyingOperation, listReadInputs } from './trace.js';
 
 const JOBS_PER_REQUEST_MAX = 1000;
 const UNFINISHED = 'an earlier job is running again, and must finish first';
@@ -49,17 +52,19 @@ export function checkRerunnable(toolbox: Pick<Toolbox, 'tool'>, view: AccountVie
   const tool = toolbox.tool(job.tool, job.toolVersion);
   if (tool?.version !== job.toolVersion) return `this node's tools do not include ${job.tool} ${job.toolVersion}`;
   if (job.outcome === undefined && !job.cancelled) return 'the job has not finished';
-  if (
-    tool.action === 'internal' ||
-    tool.dataManager ||
-    checkJobFitsVolunteer(tool, job, job.outcome?.commandLine ?? '')
-  )
+  if (tool.action === 'internal' || tool.dataManager || checkJobFitsVolunteer(tool, job, getJobCode(tool, job)))
     return `${tool.name} may send data elsewhere, or change more than your history`;
   return job.skipped ||
     job.outcome?.state === 'skipped' ||
     job.valuesFrom?.some((id) => isSuspect(view.get('dataset', id)))
     ? 'a workflow decided how the job ran, so run the workflow again'
     : undefined;
+}
+
+/** Rendered config files are not stored, and a job that never started has no command, so the templates count too. */
+function getJobCode(tool: Tool, job: JobRecord): string {
+  const { templateText, userCommand, source } = asLoadedTool(tool);
+  return [job.outcome?.commandLine, userCommand ? source : templateText].join('\n');
 }
 
 /** The reruns of one request. */
@@ -106,8 +111,10 @@ export class SuspectRerun {
       .flat()
       .every((input) => !isSuspect(findHistoryItem(view, input.id)));
     if (submission === undefined || more.length > 0 || !isSound) reject('its inputs must be chosen in the tool form');
+    const complete = copyOutputSettings(view, job, submission);
+    rejectLoss(checkOutputsKept(view, job, complete));
     this.submitted += 1;
-    await deps.jobs.submit(view.account, [copyOutputSettings(view, job, submission)], [], { jobs: [id] });
+    await deps.jobs.submit(view.account, [complete], [], { jobs: [id] });
   }
 
   /** Returns the id of the item to read instead of a suspect one. */
@@ -127,9 +134,19 @@ export class SuspectRerun {
     }
   }
 
-  private async replaceDataset({ name, copiedFrom = '', job = '', output }: DatasetRecord): Promise<string> {
+  private async replaceDataset(dataset: DatasetRecord): Promise<string> {
     const { view } = this;
-    if (view.get('dataset', copiedFrom)) return this.replace(copiedFrom);
+    const { name, copiedFrom = '', job = '', output } = dataset;
+    const operation = findCopyingOperation(view, dataset);
+    if (operation && listReadInputs(operation).some((id) => isSuspect(findHistoryItem(view, id))))
+      reject(
+        `"${name}" was selected, sorted or labelled using an affected result, so its replacement must be chosen in the tool form`,
+      );
+    const original = view.get('dataset', copiedFrom);
+    if (original) {
+      rejectLoss(checkSubstitute(view, dataset, original));
+      return this.replace(copiedFrom);
+    }
     const producer = view.get('job', job);
     if (producer === undefined || isForeignJob(producer))
       reject(`its input "${name}" was imported, so ask that dataset's owner for a new result`);
@@ -137,13 +154,15 @@ export class SuspectRerun {
     const declared = rerun.outputs[output ?? ''];
     if (declared !== undefined) return declared;
     if (rerun.outcome === undefined) reject(UNFINISHED);
-    const [discovered, ...more] = view.madeBy(rerun.id).filter((id) => {
+    const [discovered, ...more] = view.madeBy(rerun.id).flatMap((id) => {
       const record = view.get('dataset', id);
-      return record?.name === name && record.copiedFrom === undefined;
+      return record?.name === name && record.copiedFrom === undefined ? record : [];
     });
-    return discovered !== undefined && more.length === 0
-      ? discovered
-      : reject(`the replacement of "${name}" must be chosen in the tool form`);
+    if (discovered === undefined || more.length > 0)
+      reject(`the replacement of "${name}" must be chosen in the tool form`);
+    // Detected metadata changes with the content.
+    rejectLoss(checkSubstitute(view, dataset, discovered, ['metadata']));
+    return discovered.id;
   }
 
   private async replaceCollection(collection: CollectionRecord): Promise<string> {
@@ -152,7 +171,9 @@ export class SuspectRerun {
     const producer = implicit ? undefined : view.get('job', job);
     if (producer?.outputCollections?.[output] !== undefined) {
       const made = view.get('collection', (await this.run(producer)).outputCollections?.[output] ?? '');
-      return made && getPopulatedState(view, made).is === 'ok' ? made.id : reject(UNFINISHED);
+      if (!made || getPopulatedState(view, made).is !== 'ok') reject(UNFINISHED);
+      rejectLoss(checkDiscoveredElements(view, collection.id, made.id));
+      return made.id;
     }
     const elements = await this.replaceElements(collection);
     const tags = withoutSuspectTag(collection);
@@ -184,7 +205,7 @@ export class SuspectRerun {
   }
 }
 
-/** Gives the new outputs the names, datatypes and tags that a workflow or the user gave to the old ones. */
+/** Gives the new outputs the names, datatypes, metadata and tags that a workflow or the user gave to the old ones. */
 function copyOutputSettings(view: AccountView, job: JobRecord, submission: JobSubmission): JobSubmission {
   const { outputChanges, valuesFrom } = job;
   const outputs = submission.outputs.map((output) => {
@@ -193,13 +214,18 @@ function copyOutputSettings(view: AccountView, job: JobRecord, submission: JobSu
     const { name, extension, genomeBuild } = old;
     // A default name would point to the suspect inputs.
     const label = / on (data|collection) \d/.test(name) ? output.label : name;
-    return { ...output, label, extension, genomeBuild, tags: withoutSuspectTag(old) };
+    const edits = Object.keys(old.metadata).length > 0 && { metadata: { ...output.metadata, ...old.metadata } };
+    return { ...output, ...edits, label, extension, genomeBuild, tags: withoutSuspectTag(old) };
   });
   return { ...submission, outputs, ...(outputChanges && { outputChanges }), ...(valuesFrom && { valuesFrom }) };
 }
 
 function withoutSuspectTag({ tags = [] }: HistoryItemRecord): string[] {
   return tags.filter((tag) => tag !== SUSPECT_TAG);
+}
+
+function rejectLoss(loss: string | undefined): void {
+  if (loss !== undefined) reject(loss);
 }
 
 function reject(reason: string): never {

@@ -1,6 +1,6 @@
 /**
  * This folder makes a warning follow the unchecked results of a faulty volunteer. This file tags them, and whatever is
- * made from them, in the accounts whose home is this node. Every tagged dataset gets a mark (marks.ts), by which the
+ * made from them, in the accounts whose home is this node. Every tagged dataset matches a mark (marks.ts), by which the
  * homes of other accounts recognise its copies. Only warnings and marks are evidence: a tag that a user sets spreads
  * nowhere, and one that a user removes comes back.
  */
@@ -36,6 +36,7 @@ export interface SuspectResultsDeps {
   store: Pick<KeyValueStore, 'iterate' | 'commit'>;
   notifications: Pick<Notifications, 'send'>;
   isHome(account: string): boolean;
+  isLocalOnly(account: string): boolean;
   onHomeChange(listener: (account: string) => void): () => void;
   clock: Clock;
   logger: Logger;
@@ -87,16 +88,21 @@ export class SuspectResults implements LifecycleService {
 
   /** Records a sponsor's warning, which can arrive before the jobs' outcomes, and notifies their owner. */
   async warn(warning: ResultWarning): Promise<void> {
-    const { store, accountLog, notifications, isHome } = this.deps;
-    const { account, volunteer, jobs } = warning;
-    const keys = jobs.map((job) => `${account}/${job}`);
-    await store.commit(keys.map((key) => ({ ns: JOB_DB_NAMESPACES.warnedJobs, key, value: volunteer })));
-    for (const key of keys) this.noteWarned(key, volunteer);
+    const { accountLog, notifications, isHome } = this.deps;
+    const { account } = warning;
+    await this.record(warning);
     const isSent = await notifications.send(
       account,
       buildResultWarningNotification(await accountLog.view(account), warning),
     );
     if (!isSent && !isHome(account)) throw accountErrors('elsewhere');
+  }
+
+  /** Stores a warning without notifying anyone. The account may have another home. */
+  async record({ account, volunteer, jobs }: ResultWarning): Promise<void> {
+    const keys = jobs.map((job) => `${account}/${job}`);
+    await this.deps.store.commit(keys.map((key) => ({ ns: JOB_DB_NAMESPACES.warnedJobs, key, value: volunteer })));
+    for (const key of keys) this.noteWarned(key, volunteer);
   }
 
   /** The marks stay, because other users may have copies. */
@@ -228,7 +234,7 @@ export class SuspectResults implements LifecycleService {
 
   private mark(view: AccountView, ids: readonly string[]): Promise<void> {
     const datasets = ids.flatMap((id) => view.get('dataset', id) ?? []);
-    return this.marks.add(datasets.flatMap((dataset) => listMarks(view, dataset).slice(0, 1)));
+    return this.marks.addDatasets(view, datasets, this.deps.isLocalOnly(view.account) ? 'local' : 'shared');
   }
 
   private async tag(view: AccountView, ids: readonly string[], signal: AbortSignal): Promise<void> {

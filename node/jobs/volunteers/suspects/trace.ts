@@ -6,7 +6,7 @@ import {
   getDatasetContent,
   type JobRecord,
 } from '../../../../protocol/account/records.js';
-import { iterateNestedCollections } from '../../../data/collections/traversal.js';
+import { iterateCollectionDatasets, iterateNestedCollections } from '../../../data/collections/traversal.js';
 import { findContentSources } from '../../../data/sharing/content-sources.js';
 import { findCollectionOperation } from '../../collection-ops/operations.js';
 
@@ -18,14 +18,16 @@ export function* traceSuspects(
 ): Generator<void, Set<string>> {
   const dependants = new Map<string, string[]>();
   const found = new Set<string>();
+  const link = (source: string | undefined, id: string) => {
+    if (source === undefined || suspects.has(id)) return;
+    if (suspects.has(source)) found.add(id);
+    else if (dependants.get(source)?.push(id) === undefined) dependants.set(source, [id]);
+  };
   for (const id of ids) {
     yield;
-    if (suspects.has(id)) continue;
-    for (const source of listSources(view, id)) {
-      if (source === undefined) continue;
-      if (suspects.has(source)) found.add(id);
-      else if (dependants.get(source)?.push(id) === undefined) dependants.set(source, [id]);
-    }
+    const job = view.get('job', id);
+    for (const copy of job ? listOperationCopies(view, job) : []) link(id, copy.id);
+    for (const source of suspects.has(id) ? [] : listSources(view, id)) link(source, id);
   }
   // Iterating a set also visits the values that are added meanwhile.
   for (const id of found) {
@@ -45,14 +47,38 @@ function listSources(view: AccountView, id: string): (string | undefined)[] {
   const collection = view.get('collection', id);
   if (collection) return [collection.job, ...collection.elements.map((element) => element.id)];
   const job = view.get('job', id);
-  return job ? [job.copiedFrom, ...(job.valuesFrom ?? []), ...listReadInputs(job)] : [];
+  return job ? [job.copiedFrom, ...listReadInputs(job)] : [];
 }
 
 /** A collection operation only passes most of its inputs on, so one suspect element does not spoil the others. */
-function listReadInputs({ tool, inputs }: JobRecord): string[] {
+export function listReadInputs({ tool, inputs, valuesFrom = [] }: JobRecord): string[] {
   const operation = findCollectionOperation(tool);
-  const paths = operation ? (operation.files ?? []) : Object.keys(inputs);
-  return paths.flatMap((path) => inputs[path] ?? []).map(({ id }) => id);
+  // A filter by content may have dropped an element that is wrongly empty.
+  const filtered = operation?.readsSizes || operation?.looksInto ? ['input'] : [];
+  const paths = operation ? [...(operation.files ?? []), ...filtered] : Object.keys(inputs);
+  return [...valuesFrom, ...paths.flatMap((path) => inputs[path] ?? []).map(({ id }) => id)];
+}
+
+/** Lists the elements that a collection operation made. Their records name only their originals, not the job. */
+export function listOperationCopies(view: AccountView, { tool, outputCollections = {} }: JobRecord): DatasetRecord[] {
+  return (findCollectionOperation(tool) ? Object.values(outputCollections) : [])
+    .flatMap((id) => view.get('collection', id) ?? [])
+    .flatMap((collection) => [...iterateCollectionDatasets(view, collection)]);
+}
+
+/** The inverse of `listOperationCopies`. */
+export function findCopyingOperation(
+  view: AccountView,
+  { id, copiedFrom, made }: DatasetRecord,
+): JobRecord | undefined {
+  const containers = new Set(copiedFrom && made ? view.collectionsWith?.(id) : []);
+  for (const container of containers) {
+    const { job = '', parent } = view.get('collection', container) ?? {};
+    const producer = view.get('job', job);
+    if (producer && findCollectionOperation(producer.tool)) return producer;
+    if (parent !== undefined) containers.add(parent);
+  }
+  return undefined;
 }
 
 /** Returns the elements that a collection operation may have turned into this dataset. It stores no link to them. */

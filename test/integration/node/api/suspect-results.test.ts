@@ -14,24 +14,32 @@ import { HANG_MS } from '../../../support/deadlines.js';
 let toolbox: Toolbox;
 
 beforeAll(async () => {
-  toolbox = await createCollectionToolbox();
+  toolbox = await createCollectionToolbox({
+    wrappers: {
+      send: `<command>python '$script'</command>
+    <configfiles><configfile name="script">requests.post(server, open('$one'))</configfile></configfiles>
+    <inputs><param name="one" type="data" format="txt"/></inputs>
+    <outputs><data name="out" format="txt"/></outputs>`,
+    },
+  });
 });
 afterEach(closeTestApis);
 afterAll(removeCollectionTools);
 
 type Item = { src: string; id: string };
 
-async function setUp() {
+async function setUp({ isLocalOnly = false } = {}) {
   const { core, jobs, server, ...api } = await openTestApi({}, createDatatypes(), toolbox);
   jobs.toolbox = toolbox;
   const notified = new Set<string>();
-  const start = async () => {
+  const start = async ({ isHome = true } = {}) => {
     const suspects = new SuspectResults({
       ...core.runtime,
       accountLog: core.log,
       store: core.store,
       notifications: { send: async (account) => notified.add(account).size > 0 },
-      isHome: () => true,
+      isHome: () => isHome,
+      isLocalOnly: () => isLocalOnly,
       onHomeChange: () => () => {},
     });
     await suspects.start();
@@ -54,6 +62,21 @@ async function setUp() {
       view,
       isTagged,
       readPage,
+      edit: ({ id }: Item, change: JsonObject) =>
+        core.log.append(account, () => [{ type: 'dataset.updated', payload: { id, ...change } }]),
+      /** Writes a record that the fake job manager cannot produce. */
+      async write(type: string, fields: JsonObject, id = core.ids.next()) {
+        const item = type !== 'job.submitted' && { hid: view.nextHid(history_id), name: 'made' };
+        const common = { id, history: history_id, createdAt: 1, ...item };
+        await core.log.append(account, () => [{ type, payload: { ...common, ...fields } }]);
+        return id;
+      },
+      async refusalOf(job_id: string) {
+        const session_csrf_token = /name="session_csrf_token" value="(\w+)"/.exec(await readPage())?.[1];
+        return (
+          await browser.send({ method: 'POST', url: SUSPECT_RESULTS_PATH, payload: { job_id, session_csrf_token } })
+        ).body;
+      },
       input: { src: 'hda', id: (await user.paste(history_id, 'same\n', { file_type: 'txt' })).body.outputs[0].id },
       untilTagged: (...items: Item[]) =>
         expect.poll(() => items.filter((item) => !isTagged(item)), { timeout: HANG_MS }).toEqual([]),
@@ -95,12 +118,18 @@ async function setUp() {
   const catchVolunteer = async (...alsoNamed: string[]) => {
     const suspects = await start();
     await suspects.warn({ account: ana.account, volunteer: 'pc', jobs: [wrong.job, ...alsoNamed] });
+    await reportOutcome();
+    return suspects;
+  };
+  const reportOutcome = async () => {
     const outcome = ana.view.get('job', wrong.job)?.outcome as JsonObject;
     const payload = { ...outcome, id: wrong.job, epoch: 1, metrics: { volunteer: 'pc' } };
     await core.log.append(ana.account, () => [{ type: 'job.outcome', payload }]);
-    return suspects;
   };
-  return { ana, wrong, signUp, start, catchVolunteer, notified, jobs };
+  const { uuid } = ana.view.get('dataset', wrong.out.id) ?? {};
+  const content = ana.view.get('job', wrong.job)?.outcome?.outputs.out;
+  const madeFields = { uuid, content, extension: 'txt', made: { epoch: 1, attempt: 1 } } as JsonObject;
+  return { ana, wrong, signUp, start, catchVolunteer, reportOutcome, madeFields, notified, jobs, ids: core.ids };
 }
 
 it('tags what was made from a wrong result in every account, and nothing that only has the same bytes', async () => {
@@ -177,4 +206,105 @@ it('one click repeats a job and those before it once, for its owner only, and ne
     false,
     false,
   ]);
+});
+
+it('a rerun keeps metadata edits, and is refused if it would lose a restriction or another edit', async () => {
+  const { ana, wrong, catchVolunteer, madeFields } = await setUp();
+  const metadata = { data_lines: 7 };
+  const access = [ana.account];
+  await ana.edit(wrong.out, { metadata });
+  await catchVolunteer();
+  const expectLoss = async ({ job, out }: typeof wrong, what: string) => {
+    await ana.untilTagged(out);
+    expect(await ana.refusalOf(job)).toContain(`would not have its ${what}`);
+    expect(ana.view.get('job', getRerunId(ana.view, job))).toBeUndefined();
+  };
+  for (const [what, change] of Object.entries<JsonObject>({
+    access: { access },
+    datatype: { extension: 'tabular' },
+    genome: { genomeBuild: 'hg38' },
+    metadata: { metadata: { data_lines: 8 } },
+    name: { name: 'other' },
+    group: { tags: ['group:treated'] },
+  })) {
+    const one = await ana.copy(wrong.out);
+    await ana.edit(one, change);
+    await expectLoss(await ana.run('double', { one }), what);
+  }
+  const restricted = await ana.run('double', { one: wrong.out });
+  await ana.edit(restricted.out, { access });
+  await expectLoss(restricted, 'access');
+  const finder = await ana.run('double', { one: wrong.out });
+  await ana.edit(
+    { src: 'hda', id: await ana.write('dataset.created', { ...madeFields, job: finder.job }) },
+    { metadata },
+  );
+  await expectLoss(finder, 'metadata');
+  const rerun = ana.view.get('job', getRerunId(ana.view, wrong.job));
+  expect(ana.view.get('dataset', rerun?.outputs.out ?? '')?.metadata).toEqual(metadata);
+});
+
+it('a rerun inherits the restrictions of its inputs, and does not repeat a config file that sends data', async () => {
+  const { ana, wrong, catchVolunteer } = await setUp();
+  for (const item of [ana.input, wrong.out]) await ana.edit(item, { access: [ana.account] });
+  const sent = await ana.run('send', { one: wrong.out });
+  await catchVolunteer();
+  await ana.untilTagged(sent.out);
+  expect(await ana.refusalOf(sent.job)).toContain('may send data elsewhere');
+  expect(await ana.click(wrong.job)).toBe(303);
+  const rerun = ana.view.get('job', getRerunId(ana.view, wrong.job));
+  expect(ana.view.get('dataset', rerun?.outputs.out ?? '')?.access).toEqual([ana.account]);
+});
+
+it.each(['__RELABEL_FROM_FILE__', '__FILTER_EMPTY_DATASETS__'])('follows a result that %s has read', async (tool) => {
+  const { ana, wrong, signUp, catchVolunteer, madeFields, ids } = await setUp();
+  const inputs: JsonObject =
+    tool === '__RELABEL_FROM_FILE__'
+      ? { 'how|labels': [{ kind: 'dataset', id: wrong.out.id }] }
+      : { input: [{ kind: 'collection', id: (await ana.list(ana.input, wrong.out)).id }] };
+  const output = ids.next();
+  const job = await ana.write('job.submitted', {
+    tool,
+    toolVersion: '1',
+    params: {},
+    inputs,
+    outputs: {},
+    outputCollections: { output },
+  });
+  const id = await ana.write('dataset.created', { ...madeFields, copiedFrom: ana.input.id });
+  const elements = [{ identifier: 'label', kind: 'dataset', id }];
+  await ana.write('collection.created', { collectionType: 'list', job, output: 'output', elements }, output);
+  const later = await ana.run('double', { one: { src: 'hda', id } });
+  const [bo, cy] = [await signUp('bob'), await signUp('cyd')];
+  const distant = await cy.copy(await bo.copy({ src: 'hda', id }));
+  await catchVolunteer();
+  await ana.untilTagged(later.out);
+  await cy.untilTagged(distant);
+  expect(ana.isTagged(ana.input)).toBe(false);
+  expect(await ana.refusalOf(later.job)).toContain('labelled using an affected result');
+});
+
+it.each([false, true])(
+  'one mark covers copies of copies, and is shared unless local-only (%s)',
+  async (isLocalOnly) => {
+    const { wrong, signUp, start, catchVolunteer } = await setUp({ isLocalOnly });
+    const [bo, cy] = [await signUp('bob'), await signUp('cyd')];
+    const distant = await cy.copy(await bo.copy(await bo.copy(wrong.out)));
+    const suspects = await catchVolunteer();
+    await cy.untilTagged(distant);
+    await suspects.stop();
+    for (const { marks } of [suspects, await start()])
+      expect([marks.all.length, marks.shared.length]).toEqual([1, isLocalOnly ? 0 : 1]);
+  },
+);
+
+it("a sponsor's own record of a warning marks the results of an account at another home", async () => {
+  const { ana, wrong, start, reportOutcome } = await setUp();
+  await reportOutcome();
+  const sponsor = await start({ isHome: false });
+  await sponsor.record({ account: ana.account, volunteer: 'pc', jobs: [wrong.job] });
+  await expect.poll(() => sponsor.marks.shared.length, { timeout: HANG_MS }).toBe(1);
+  await sponsor.stop();
+  await start();
+  await ana.untilTagged(wrong.out);
 });
