@@ -84,6 +84,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     ...createJobCliCommandHandlers({
       jobs,
       viewWith: (job) => histories.items.viewWithJob(job),
+      volunteerNamesOf: (job) => jobs.watched.keeper.get(job)?.note.volunteerNames,
       findPreferredNode: async (account) => {
         // The rest of the explanation must not depend on the coordinator.
         const choice = await neighbours.now.prefer(account).catch(() => undefined);

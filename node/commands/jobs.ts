@@ -1,7 +1,9 @@
 /** Handler of `galaxy-node job explain`, which reports a job's state, destination and routing decisions. */
+
 import { z } from 'zod';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { getJobState, isUploadJob, type JobState } from '../data/datasets/job-state.js';
 import type { JobDestination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
@@ -31,7 +33,9 @@ const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be 
 export function createJobCliCommandHandlers(deps: {
   jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
   viewWith(job: string): Promise<AccountView | undefined>;
-  /** Names the account's preferred node, unless that is this node. Programs written against 0.4.0 omit it. */
+  /** The volunteers of an unfinished job, by attempt. Programs written against 0.4.0 omit this and the next key. */
+  volunteerNamesOf: ((job: string) => Record<number, string> | undefined) | undefined;
+  /** Names the account's preferred node, unless that is this node. */
   findPreferredNode: ((account: string) => Promise<string | undefined>) | undefined;
 }) {
   return {
@@ -50,10 +54,7 @@ export function createJobCliCommandHandlers(deps: {
       const preferred = state === 'queued' && route ? await deps.findPreferredNode?.(view.account) : undefined;
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
-        ...Object.entries(attempts).map(
-          ([number, { executor, startedAt, lender }]) =>
-            `Attempt ${number} began ${new Date(startedAt).toISOString()} at ${lender === undefined ? executor : `${lender} (${executor}), in a lent slot`}.`,
-        ),
+        ...describeAttempts(record, deps.volunteerNamesOf?.(job)),
         ...(outcome && place ? [place] : []),
         ...(outcome ? formatResourcesUsed(outcome.metrics ?? {}) : []),
         ...(route === null
@@ -69,6 +70,32 @@ export function createJobCliCommandHandlers(deps: {
       return { job, tool, state, reason, place, attempts, route, lending, text };
     },
   };
+}
+
+/**
+ * The log names the sponsor as the executor of an attempt on a volunteer. An outcome adds the last volunteer's name: an
+ * unchecked result is that machine's own, and a check follows its attempt.
+ */
+export function describeAttempts(
+  { attempts, outcome }: JobRecord,
+  volunteerNames: Record<number, string> = {},
+): string[] {
+  const { node = 'the sponsor', volunteer, volunteer_check: check } = outcome?.metrics ?? {};
+  const all = Object.entries(attempts).map(([number, attempt]) => ({ ...attempt, number: Number(number) }));
+  const atSponsor = volunteer === undefined ? [] : all.filter(({ executor }) => executor === outcome?.executor);
+  const earlier = atSponsor.map(({ number }) => number).filter((number) => number !== outcome?.attempt);
+  const named = check === 'unchecked' ? outcome?.attempt : earlier.length === 1 ? earlier[0] : undefined;
+  const describePlace = ({ number, executor, lender }: (typeof all)[number]) => {
+    if (lender !== undefined) return `at ${lender} (${executor}), in a lent slot`;
+    const name = volunteerNames[number] ?? (number === named ? volunteer : undefined);
+    if (name !== undefined) return `on the volunteer ${name}`;
+    return earlier.includes(number) ? `at ${node} or on one of its volunteers` : `at ${executor}`;
+  };
+  return all.map((one) =>
+    withoutControlCharacters(
+      `Attempt ${one.number} began ${new Date(one.startedAt).toISOString()} ${describePlace(one)}.`,
+    ),
+  );
 }
 
 function formatResourcesUsed({
