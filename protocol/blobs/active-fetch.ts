@@ -105,11 +105,17 @@ export class ActiveBlobFetch implements InFlightBlobReader {
     private readonly expectedSize: number | undefined,
     /** The shared stream to use if the blob is expected to be small. */
     private readonly smallGets?: SmallBlobClient,
+    /** Whether an earlier attempt has stored the first chunks, so that the manifest is requested alone. */
+    private readonly isResumed = false,
   ) {
     this.ended = new Promise((resolve, reject) => {
       this.settle = { resolve, reject };
     });
     this.ended.catch(() => {});
+  }
+
+  get hasFirstChunk(): boolean {
+    return this.size > 0 && this.plan?.has(0) === true;
   }
 
   addSources(sources: readonly BlobSourcePeer[]): void {
@@ -295,12 +301,10 @@ export class ActiveBlobFetch implements InFlightBlobReader {
 
   /** Requests the manifest and first chunks together, so that a small blob needs one round trip. */
   private async begin({ peer, stream, reader }: BlobSourceConnection): Promise<void> {
-    await writeFrame(
-      stream,
-      encodeBlobRequest({ kind: 'get', id: this.id, manifest: true, start: 0, count: FIRST_CHUNKS }),
-    );
-    const reply = await this.reply(reader, FIRST_CHUNKS);
-    const given = Math.min(FIRST_CHUNKS, chunkCount(reply.size));
+    const count = this.isResumed ? 0 : FIRST_CHUNKS;
+    await writeFrame(stream, encodeBlobRequest({ kind: 'get', id: this.id, manifest: true, start: 0, count }));
+    const reply = await this.reply(reader, count);
+    const given = Math.min(count, chunkCount(reply.size));
     if (reply.count !== given) throw createBlobProtocolError('received fewer chunks than requested');
     await this.acceptManifest(peer, await reader.readExactly(getBlobManifestByteLength(reply.size)));
     const run = { start: 0, count: reply.count };

@@ -2,7 +2,9 @@
  * Fetches blobs from several sources in parallel. Concurrent requests for a blob share one fetch and may add sources.
  * Each chunk is verified before it is written, and is retained for the next attempt.
  */
+
 import type { LifecycleService } from '../runtime/lifecycle.js';
+import { LruCache } from '../runtime/lru-cache.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import {
   ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX,
@@ -32,6 +34,8 @@ export interface BlobToFetchWithSources {
 
 export class BlobFetcher implements LifecycleService {
   private readonly activeFetches = new Map<BlobId, ActiveBlobFetch>();
+  /** The blobs whose fetch has failed after its first chunk. */
+  private readonly interrupted = new LruCache<BlobId, true>(ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX);
   private readonly cleaning = new Set<Promise<void>>();
   private readonly slots = new Semaphore(BLOB_FETCH_CONCURRENCY);
   private readonly smallSlots = new Semaphore(SMALL_BLOB_FETCH_CONCURRENCY);
@@ -78,14 +82,23 @@ export class BlobFetcher implements LifecycleService {
   private launch({ id, size, sizeHint, sources }: BlobToFetchWithSources): ActiveBlobFetch {
     const isSmall = canBatchBlobFetch(size ?? sizeHint);
     const places = isSmall ? this.smallSlots : this.slots;
-    const flight = new ActiveBlobFetch(this.deps, id, size, isSmall ? this.smallGets : undefined);
+    const flight = new ActiveBlobFetch(
+      this.deps,
+      id,
+      size,
+      isSmall ? this.smallGets : undefined,
+      this.interrupted.get(id),
+    );
     flight.addSources(sources);
     this.activeFetches.set(id, flight);
     const run = places.run(() => flight.run()).finally(() => this.cleaning.delete(run));
     this.cleaning.add(run);
     flight.ended.then(
       () => this.activeFetches.delete(id),
-      () => this.activeFetches.delete(id),
+      () => {
+        this.activeFetches.delete(id);
+        if (flight.hasFirstChunk) this.interrupted.set(id, true);
+      },
     );
     return flight;
   }

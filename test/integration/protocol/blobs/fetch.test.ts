@@ -167,6 +167,19 @@ describe('a fetch', () => {
     expect(sent).toBeLessThan(11 * MiB);
   });
 
+  it('does not fetch the first chunks again after a failed attempt', async () => {
+    const id = await holders(['a', 'b'], generateTestBytes(4 * MiB));
+    corrupt('a', 3.5 * MiB);
+    await expect(local.fetcher.fetch({ id, sources: from('a') })).rejects.toMatchObject({ code: 'blobs/unavailable' });
+    let sent = 0;
+    net.network.onTheWire('b', 'here', (packet) => {
+      sent += packet.length;
+      return packet;
+    });
+    await local.fetcher.fetch({ id, sources: from('b') });
+    expect(sent).toBeLessThan(3 * MiB);
+  });
+
   it('fails with a local error when the local disk is full', async () => {
     const id = await holders(['a', 'b'], generateTestBytes(3 * MiB));
     local.fixture.freeBytes = MiB;
