@@ -3,7 +3,7 @@
  * still on disk. Everything else in the jobs folder is removed, and its processes are killed, before any job starts.
  */
 
-import { readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { createFoldersDurably } from '../../protocol/runtime/folders.js';
@@ -13,6 +13,7 @@ import { type JobManagerPartsForLending, returnWaitingJobsToBorrowers } from './
 import { isJobAt } from './queue/place.js';
 import type { JobQueueRecord } from './queue/queue.js';
 import { getLentJobAccountView } from './rules/loan.js';
+import { removeJobFiles } from './run-folder/job-files.js';
 import { killJobProcessesUnderFolder } from './run-folder/process-sweep.js';
 import {
   describeJobRunStateCorruption,
@@ -126,11 +127,9 @@ export class StartupJobRecovery {
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'killed leftover job processes from before the restart');
     for (const name of await readdir(this.options.jobsFolder)) {
       if (name === 'spool' || kept.has(name)) continue;
-      await rm(join(this.options.jobsFolder, name), { recursive: true, force: true, maxRetries: 3 }).catch(
-        (err: unknown) => {
-          this.deps.logger.warn({ name, err }, 'failed to remove leftover job files');
-        },
-      );
+      await removeJobFiles(join(this.options.jobsFolder, name)).catch((err: unknown) => {
+        this.deps.logger.warn({ name, err }, 'failed to remove leftover job files');
+      });
     }
     await this.clearSharedLeftovers(runs);
     await this.deps.spool.open(new Set(notes.flatMap(({ fetch }) => listUploadSourcePaths(fetch))));

@@ -32,11 +32,13 @@
  * read by one listing, which is also the fastest way to see them on NFS. The markers are not fsynced, because a power
  * failure kills the run anyway.
  */
+
 import { appendFileSync, lstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
+import { lstat, readdir, readlink, rmdir, unlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { JobRunSpec } from '../run-spec.js';
+import { removeJobFiles } from './job-files.js';
 import { buildUniqueJobRunName } from './run-name.js';
 import { savedJobRunSpecSchema } from './saved-spec.js';
 import { getLocalRunPath, readSharedRunLink } from './shared-run.js';
@@ -218,9 +220,9 @@ export function listPersistedJobRunStates(jobsFolder: string): PersistedJobRunSt
 export async function removeJobRunFolders(folder: string): Promise<void> {
   await removeStagedInputs(folder);
   const state = getJobRunStateFolder(folder);
-  await removeShallow(state).catch(() => removeAll(state));
+  await removeShallow(state).catch(() => removeJobFiles(state));
   await removeSharedRun(folder);
-  await removeShallow(folder).catch(() => removeAll(folder));
+  await removeShallow(folder).catch(() => removeJobFiles(folder));
 }
 
 /** Removes the part of a run that is in the shared folder, if it has one. */
@@ -237,7 +239,7 @@ export async function removeStagedInputs(folder: string): Promise<void> {
     // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.
     if (basename(staged) !== getStagedInputsFolderName(folder)) continue;
     // A storage folder that cannot be written now is tidied when it returns.
-    await removeAll(staged).catch((error: unknown) => {
+    await removeJobFiles(staged).catch((error: unknown) => {
       if (!['EROFS', 'EIO', 'ESTALE'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     });
   }
@@ -257,14 +259,10 @@ async function removeShallow(folder: string): Promise<void> {
   if (!(await lstat(folder)).isDirectory()) return unlink(folder);
   const removals = (await readdir(folder, { withFileTypes: true })).map((entry) => {
     const path = join(folder, entry.name);
-    return entry.isDirectory() ? rmdir(path).catch(() => removeAll(path)) : unlink(path);
+    return entry.isDirectory() ? rmdir(path).catch(() => removeJobFiles(path)) : unlink(path);
   });
   await Promise.allSettled(removals);
   await rmdir(folder);
-}
-
-function removeAll(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true, maxRetries: 3 });
 }
 
 function namesIn(folder: string): string[] {
