@@ -117,7 +117,9 @@ export function addPoolCommands(program: Command, optionsOf: OptionsResolver<Nod
     .addHelpText('after', example('reinstate lab-pc-3'))
     .action((name: string, flags: CommonCliFlags) =>
       run('reinstate', flags, { name }, ({ name, kind }: PoolChange) => [
-        kind === 'tool' ? `Volunteers get jobs of ${name} again.` : `The volunteer ${name} gets jobs again.`,
+        kind === 'tool'
+          ? `Volunteers get jobs of ${name} again.`
+          : `The volunteer ${name} gets jobs again, unless it fails its probe.`,
       ]),
     );
 }

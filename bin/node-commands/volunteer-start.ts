@@ -113,7 +113,7 @@ async function askForConsent(invitation: VolunteerInvitation, options: Volunteer
   const capacity = getVolunteerCapacity(options, new LinuxMachine({ clock: systemClock }).size);
   const lines = [
     `${invitation.institution} (${invitation.url}) invites this machine to work for it. If you agree, it may:`,
-    '  - run jobs here, in a sandbox that has no network and cannot see your files;',
+    '  - run jobs here, in a sandbox that has no network and sees your programs, but not your other files;',
     `  - install tools, programs and reference data in ${folder}.`,
     `Your limits: ${formatVolunteerLimits({ ...options, ...capacity })}. See --help to change them.`,
     ...formatEnforcementGaps(await probeEnforcement(options, { ...capacity, folder }, systemRandom)),

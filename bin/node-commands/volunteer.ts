@@ -1,9 +1,11 @@
 /** `galaxy-node volunteer` and its subcommands: run jobs for an institution, and control a running volunteer. */
+
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { volunteerMachineErrors } from '../../node/volunteer/errors.js';
 import { findVolunteerFolder } from '../../node/volunteer/folder.js';
+import { VOLUNTEER_OPTIONS } from '../../node/volunteer/options.js';
 import { formatVolunteerStatus, type VolunteerStatus } from '../../node/volunteer/status.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
@@ -27,7 +29,7 @@ export function addVolunteerCommands(program: Command): void {
     .option('--cores <count>', "cores for all jobs together (default: half of the machine's)", parsePositiveIntegerFlag)
     .option('--memory <size>', "memory for all jobs together, such as 8G (default: half of the machine's)", parseSize)
     .option('--disk <size>', "disk space for jobs, users' files, programs and reference data (default: 20G)", parseSize)
-    .option('--hours <from-to>', 'work only in these hours, such as 22:00-06:00, or "always" (the default)')
+    .option('--hours <from-to>', 'work only in these hours, such as 22:00-06:00, or "always" (the default)', parseHours)
     .option('--only-when-idle', 'work only while nobody uses this machine')
     .option('--no-only-when-idle', 'work also while it is in use (the default)')
     .option('--only-on-mains', 'work only on mains power (the default)')
@@ -35,7 +37,7 @@ export function addVolunteerCommands(program: Command): void {
     .option(
       '--pause-for <time>',
       'while no job may run, pause running jobs for up to this time, such as 16h, instead of returning them (default: 0)',
-      (text) => (text === '0' ? 0 : parseDurationFlag(text)),
+      parsePause,
     )
     .option('--set <name=value>', 'set any option of a volunteer; may be repeated', collectRepeatedFlag, [])
     .allowExcessArguments()
@@ -122,4 +124,17 @@ async function waitUntilStopped(folder: string, jobs: number): Promise<void> {
     );
   const pid = DataFolder.running(folder)?.pid;
   while (pid !== undefined && DataFolder.running(folder)?.pid === pid) await sleep(systemClock, STOP_POLL_MS);
+}
+
+function parsePause(text: string): number {
+  const ms = text === '0' ? 0 : parseDurationFlag(text);
+  if (!VOLUNTEER_OPTIONS.pauseMinutes.schema.safeParse(ms / 60_000).success)
+    throw new InvalidArgumentError('It must be at most 7d.');
+  return ms;
+}
+
+function parseHours(text: string): string {
+  if (text !== 'always' && !VOLUNTEER_OPTIONS.hours.schema.safeParse(text).success)
+    throw new InvalidArgumentError('It must be like 18:00-08:00, or "always".');
+  return text;
 }

@@ -184,6 +184,8 @@ export class VolunteerRuns implements HomeNodeJobReportClient, RunFileNeeds {
   async recall({ job, attempt }: VolunteerRunRef): Promise<void> {
     const run = this.runs.get(job);
     if (run?.attempt !== attempt) return;
+    if (run.account !== PROBE_ACCOUNT && this.isOccupying(run))
+      this.deps.notify(`The sponsor has recalled a job of ${run.tool}.`);
     if (this.itemOf(run) === undefined) await this.deps.jobs().abandon(job);
     else await this.deps.lender().recall(this.options.sponsor, run);
     this.ends.tell();

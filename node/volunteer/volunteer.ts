@@ -261,7 +261,8 @@ export class VolunteerService implements LifecycleService {
 
   private showState(): void {
     const text = formatVolunteerState(this.describeState());
-    if (text !== this.shownState) this.deps.notify(text);
+    // Starting and ending a job is no change of state, but the line must not claim that a busy machine waits.
+    if (text !== this.shownState) this.deps.notify(formatVolunteerState(this.describe()));
     this.shownState = text;
   }
 
@@ -390,7 +391,9 @@ export class VolunteerService implements LifecycleService {
     if (this.unmetCondition !== before) this.applyChange();
     const { hindrance, outage } = this;
     const now = clock.monotonic();
-    if (this.updateRunHandling() === 'return') await runs.returnAll(hindrance ?? '');
+    const isOverdue = this.phase === 'serving' && this.options.owner.pauseMinutes > 0 && !this.interruption?.isUrgent;
+    if (this.updateRunHandling() === 'return')
+      await runs.returnAll(isOverdue ? 'the pause has reached its time limit' : (hindrance ?? ''));
     await runs.enforceDiskLimit();
     if (cache.isOverfull) this.sweeps.wake();
     const isCutOff = outage !== undefined && now - outage.since > FINISH_UNREACHABLE_MS;
