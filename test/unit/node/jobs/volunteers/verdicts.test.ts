@@ -51,6 +51,7 @@ describe('machine a', () => {
     ['is at fault if another gets the tool right', 'b+ b+ a- a- a-', 3, true, 'passed'],
     ['is at fault if that shows later', 'a- a- a- b+ c+', 3, true, 'passed'],
     ['only loses the tool if it is its own witness', 'a+ a+ a- a- a-', 0, true, 'passed'],
+    ['only loses the tool after a single agreement elsewhere', 'b+ a- a- a-', 0, true, 'passed'],
     ['is not blamed for differences that do not recur', 'b+ b+ a? a? a?', 0, false, 'passed'],
     ['is at fault if every fifth result differs once', `b+ b+${' a+ a+ a+ a+ a?'.repeat(8)}`, 3, true, 'passed'],
     ['is cleared by ten agreements', `b+ b+${`${' a+'.repeat(10)} a?`.repeat(8)}`, 0, false, 'passed'],
