@@ -28,6 +28,8 @@ export const SLOW_INTEGRATION_FILES = [
   'protocol/ops/monitor/event-loop-blocking',
   // HTCondor takes seconds to start each job, and only the full run unpacks it.
   'node/jobs/htcondor',
+  // Each case waits until Slurm has failed a job.
+  'node/jobs/slurm-read-only',
   // A new SeaweedFS server can take twenty seconds to accept a second object.
   'node/import/files/bucket',
   'node/data/file-sources/bucket',

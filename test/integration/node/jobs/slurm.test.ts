@@ -23,86 +23,15 @@ import {
 import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 import { canRunSlurm, OneMachineSlurm } from '../../../support/slurm.js';
 import { HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
+import { skipsSlurm, useSlurmSite } from './slurm-site.js';
 
-describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', () => {
+describe.skipIf(skipsSlurm)('a job in Slurm', () => {
   let slurm: OneMachineSlurm;
   let node: HandlerPoolFixture;
   let fixture: JobManagerFixture;
-  let site: string;
-  const at = (name: string) => join(site, name);
-
-  beforeAll(async () => {
-    site = mkdtempSync(join(tmpdir(), 'galaxy-site-'));
-    for (const name of ['node-only', 'everywhere', 'real-share', 'scratch', 'bin', 'read-only']) mkdirSync(at(name));
-    symlinkSync(at('real-share'), at('share'));
-    slurm = new OneMachineSlurm(at('node-only'), at('read-only'));
-    await slurm.start();
-    vi.stubEnv('SLURM_CONF', slurm.conf);
-  });
-
-  afterAll(async () => {
-    vi.unstubAllEnvs();
-    await slurm.stop();
-    rmSync(site, { recursive: true });
-  });
-
-  async function createNode(parent: string): Promise<void> {
-    node = await HandlerPoolFixture.create(compileEntry('test/integration/node/jobs/handler-entry.ts'), at(parent));
-    fixture = node.fixture;
-  }
-
-  beforeEach(() => createNode('everywhere'));
-
-  afterEach(() => node.remove());
-
-  /** Gives the node a data folder that the cluster cannot see, and a shared folder. Returns its folder for runs. */
-  async function useSharedFolder(): Promise<string> {
-    await createNode('node-only');
-    fixture.blobFolder = mkdtempSync(at('share/node-'));
-    fixture.options.sharedJobsFolder = getSharedJobsFolder(at('share'), 'node-a');
-    return fixture.options.sharedJobsFolder;
-  }
-
-  function isolate(mode: JobIsolationOptions['mode'] = 'auto'): void {
-    const none = { read: [], write: [], hidden: [] };
-    fixture.toolbox.tool = (id) => ({ id, version: '1', file: '' }) as Tool;
-    fixture.deps.isolation = new JobIsolation(
-      {
-        executor: {},
-        coordinator: () => undefined,
-        storageFolders: () => [],
-        foreignFolders: () => [],
-        secretFiles: () => [],
-        clock: systemClock,
-        log: silentLogger,
-      },
-      {
-        ...{
-          mode,
-          dataFolder: fixture.folder,
-          managedFolder: node.file('managed'),
-          fileSources: [],
-          libraryFolders: [],
-        },
-        defaults: { ...none, read: [slurm.conf], hidden: [at('share'), at('read-only')] },
-        added: { ...none, write: [at('scratch'), '/only/on/other/machines'] },
-      },
-    );
-  }
-
-  async function start(specification: string, parameters = {}): Promise<void> {
-    const jobConf = node.file('job_conf.yml');
-    const cluster = {
-      runner: 'slurm',
-      native_specification: specification,
-      env: [{ name: 'SITE', value: 'here' }],
-      ...parameters,
-    };
-    const runners = { slurm: { load: 'galaxy.jobs.runners.slurm:SlurmJobRunner' } };
-    writeFileSync(jobConf, JSON.stringify({ runners, execution: { default: 'cluster', environments: { cluster } } }));
-    fixture.deps.routing = await loadRouting({ jobConf, tpv: [] }, { cores: 1, memoryMb: null, walltimeMs: null });
-    await node.start({ slots: 1 });
-  }
+  const { at, useSharedFolder, isolate, start, borrow } = useSlurmSite((created, cluster) => {
+ [node, fixture, slurm] = [created, created.fixture, cluster];
+});
 
   it('runs once across restarts of the node, slurmctld and slurmd, and uses no local slot', async () => {
     await start('--cpus-per-task=2 --mem=300 --partition=main');
@@ -263,37 +192,6 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     await pollForValue(() => !existsSync(node.folderOf(job)));
   });
 
-  /** Offers a job of another node. Resolves with its outcome, or with the reason for which it was returned. */
-  async function borrow(script: string): Promise<JobOutcome | string> {
-    const report = new Promise<JobOutcome | string>((resolve) => {
-      fixture.deps.home = {
-        deliver: async (_account, outcome) => resolve(outcome),
-        gaveUp: async (_account, _job, reason) => resolve(reason),
-      };
-    });
-    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
-    // A borrowed job is isolated even if the node's own jobs are not.
-    isolate('off');
-    await start('--partition=main');
-    const lender = new JobSlotLender(
-      { side: fixture.jobs.jobSide, renew: async () => false, nameOf: () => 'Uppsala', epochOf: () => 1 },
-      { slots: 1, mayHoldFrom: null, cluster: { cores: 4, budgets: [], waitMs: 600_000 } },
-    );
-    const [id, out] = [nextId(), nextId()];
-    const about = { history: JOB_HISTORY_ID, createdAt: 1 };
-    const records = lentJobAccountDataSchema.parse({
-      job: { ...about, id, tool: 'sh', toolVersion: '1', params: { script }, inputs: {}, outputs: { out } },
-      datasets: [{ ...about, id: out, hid: 1, uuid: out, name: 'out', extension: 'txt', metadata: {} }],
-      collections: [],
-    });
-    const resources = { cores: 3, memoryMb: 300, gpus: 0, walltimeMs: null, outputBytesMax: null };
-    await pollForValue(() => node.pool.isReady());
-    expect(
-      await lender.offer('node-b', { account: ANNA_ACCOUNT_ID, lease: '', attempt: 1, records, resources }),
-    ).toBeUndefined();
-    return report;
-  }
-
   it("that is borrowed runs isolated, with the home's resources and behind other jobs", async () => {
     await useSharedFolder();
     writeFileSync(at('share/private'), '');
@@ -304,44 +202,6 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     expect(
       slurm.ask('squeue', '-h', '-t', 'all', '-j', `${(outcome as JobOutcome).metrics?.external_id}`, '-O', 'nice'),
     ).toBe('1000000000');
-  });
-
-  describe('whose cluster cannot write to the shared folder', () => {
-    function useReadOnlyFolder(): void {
-      fixture.blobFolder = mkdtempSync(at('read-only/node-'));
-      fixture.options.sharedJobsFolder = getSharedJobsFolder(at('read-only'), 'node-a');
-    }
-
-    it('runs isolated in the data folder, where later jobs go at once', async () => {
-      useReadOnlyFolder();
-      isolate('required');
-      await start('--partition=main');
-      const hidden = [node.file('key'), at('read-only/private')];
-      for (const file of hidden) writeFileSync(file, 'secret');
-      const first = await fixture.submit('echo given > $out_out');
-      expect(await fixture.ended(first.job)).toMatchObject({ state: 'ok', attempt: 2 });
-      const { job, output } = await fixture.submit(`{ cat $in ${hidden.join(' ')}; pwd; } > $out_out 2>/dev/null`, {
-        input: first.output,
-      });
-      expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
-      expect(await node.text(output)).toBe(`given\n${node.file('jobs')}/${job}-1/working\n`);
-    });
-
-    it('runs if it is borrowed', async () => {
-      useReadOnlyFolder();
-      expect(await borrow('echo x > $out_out')).toMatchObject({ state: 'ok' });
-    });
-
-    it('fails with the remedy if the cluster lacks the data folder too', async () => {
-      await createNode('node-only');
-      useReadOnlyFolder();
-      await start('--partition=main');
-      const { job } = await fixture.submit('true');
-      expect(await fixture.ended(job)).toMatchObject({
-        state: 'error',
-        message: expect.stringMatching(/FAILED.*must mount/),
-      });
-    });
   });
 
   describe('on a machine where bubblewrap does not work', () => {
