@@ -29,6 +29,8 @@ export interface UserConflict {
   username: string;
   /** Whether the old server let the user type any address. */
   isUnproven: boolean;
+  /** Whether another user of the old server has the address, in any case. The two cannot be merged. */
+  isAddressRepeated?: boolean;
   /** Why each field cannot be used, as the end of a sentence. */
   reasons: { [F in UserNameField]?: string };
 }
@@ -117,11 +119,21 @@ function formatEntry(row: number, decision: UserDecision, conflict: UserConflict
       const suggestion = `username: ${quote(`${base.slice(0, 200) || 'user'}-${row}`)}`;
       lines.push(reasons.email === undefined ? suggestion : `# ${suggestion}`);
     }
-    if (reasons.email !== undefined && conflict.isUnproven)
-      lines.push('# Anybody could have typed this address on the old server, so a merge also needs `verified: true`.');
-    if (reasons.email !== undefined) lines.push('# email: ""', `# merge: ${quote(email)}`, '# skip: true');
+    if (reasons.email !== undefined) lines.push(...suggestAddressDecisions(conflict), '# skip: true');
   }
   return `  ${row}:\n${lines.map((line) => `    ${line}\n`).join('')}`;
+}
+
+function suggestAddressDecisions({ row, email, isUnproven, isAddressRepeated }: UserConflict): string[] {
+  if (isAddressRepeated) {
+    return [
+      '# Two users of the old server stay two accounts. With the address below, which most mail servers deliver to the',
+      '# same mailbox, this one keeps its data, password and key, and signs in with its public name.',
+      `# email: ${quote(email.trim().replace(/@(?=[^@]*$)/, `+${row}@`))}`,
+    ];
+  }
+  const warning = '# Anybody could have typed this address on the old server, so a merge also needs `verified: true`.';
+  return [...(isUnproven ? [warning] : []), '# email: ""', `# merge: ${quote(email)}`];
 }
 
 export function describeUserConflict({ reasons: { email, username } }: Pick<UserConflict, 'reasons'>): string {

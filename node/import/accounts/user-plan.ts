@@ -67,6 +67,7 @@ export interface ImportedUserPlan {
 
 /** Half of what the coordinator allows a member, so that the node's users can still sign in. */
 export const DIRECTORY_CALLS_PER_SECOND = LIBP2P_PROTOCOL_LIMITS.directory.callsPerMinuteMax / 60 / 2;
+const SEPARATE_ACCOUNTS_ADVICE = 'two users of the old server stay two accounts, so give one another `email`';
 const CONCURRENT_LOOKUPS = 16;
 /** Galaxy numbers its rows from 1. */
 export const LIBRARY_ACCOUNT_ROW = 0;
@@ -85,6 +86,7 @@ interface Candidate {
   reasons: UserConflict['reasons'];
   /** The other accounts that have the wanted names. */
   holders: { [F in UserNameField]?: string };
+  isAddressRepeated?: boolean;
 }
 
 /** @throws `import/bad-mapping`, `directory/away` */
@@ -200,7 +202,7 @@ class UserPlanner {
       account !== undefined && this.deps.accounts.isHome(account) ? await this.recordOf(account) : undefined;
     const obstacle =
       account === undefined
-        ? 'there is no such account'
+        ? `there is no such account on this node; ${SEPARATE_ACCOUNTS_ADVICE}`
         : await this.findMergeObstacle({ ...user, isUnproven: user.isUnproven && !isVerified }, record);
     if (obstacle === undefined && record !== undefined) this.merge(user, record, {});
     else this.problems.push(`user ${user.row}: cannot be merged into ${login}, because ${obstacle}`);
@@ -210,7 +212,7 @@ class UserPlanner {
     const { isOwnUser, isInNetwork, isLocalOnly } = this.deps;
     if (record === undefined) return 'this node is not the home of that account';
     if (!isOwnUser(record.id)) return 'that account belongs to another institution';
-    if (this.used.has(record.id)) return 'that account already has a user of this server';
+    if (this.used.has(record.id)) return `that account already has a user of this server; ${SEPARATE_ACCOUNTS_ADVICE}`;
     if (record.deleted || user.isDeleted) return 'one of the two is deleted';
     // Anyone can register an address that is not theirs, and would get the other person's data.
     if (this.deps.accounts.admission.isAddressInDoubt(record) || user.isInactive)
@@ -244,7 +246,9 @@ class UserPlanner {
       const reserved = new Map<string, number>();
       const rankOf = ({ decision, user }: Candidate) => (decision[field] !== undefined ? 0 : user.isDeleted ? 2 : 1);
       const ranked = await slices.sorted(this.candidates, (a, b) => rankOf(a) - rankOf(b));
-      await slices.each(ranked, ({ user, planned, reasons }) => {
+      await slices.each(ranked, (candidate) => {
+        const { user, planned, reasons, holders } = candidate;
+        if (field === 'email') candidate.isAddressRepeated = reserved.has(normalise(planned.email)) || this.used.has(holders.email ?? '');
         if (reasons[field] !== undefined) return;
         const name = normalise(planned[field]);
         if (reserved.has(name)) reasons[field] = `is also that of user ${reserved.get(name)}`;
@@ -281,11 +285,11 @@ class UserPlanner {
     }
   }
 
-  private conclude({ user, planned, record, reasons }: Candidate): void {
+  private conclude({ user, planned, record, reasons, isAddressRepeated = false }: Candidate): void {
     const { row, email, username, isUnproven } = user;
     const detail = describeUserConflict({ reasons });
     if (detail !== '' && record === undefined) {
-      this.plan.conflicts.push({ row, email, username, isUnproven, reasons });
+      this.plan.conflicts.push({ row, email, username, isUnproven, isAddressRepeated, reasons });
       this.report('user-conflict', row, detail);
       return;
     }
