@@ -5,6 +5,7 @@ import { createConfigControlHandlers } from '../../protocol/runtime/config/live-
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleControlCommands } from '../commands/bundles.js';
 import { createCourseCommandHandlers } from '../commands/courses.js';
+import { createJobAdminHandlers } from '../commands/job-admin.js';
 import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
 import { createPoolCommandHandlers } from '../commands/pool.js';
@@ -81,6 +82,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     'workflow-check': (args) =>
       checkWorkflowOnNode({ accounts, toolbox, tables: domain.tables, log: core.log, blobs, folder }, args),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
+    ...createJobAdminHandlers({ accounts, jobs, viewWith: (job) => histories.items.viewWithJob(job), audit: core.audit, clock }),
     ...createJobCliCommandHandlers({
       jobs,
       viewWith: (job) => histories.items.viewWithJob(job),

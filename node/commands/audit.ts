@@ -30,7 +30,7 @@ export type AuditCommands = { audit(args: Record<string, unknown>): Promise<Audi
  * backup.
  */
 const NOT_RECORDED =
-  /^(status|overview|diagnosis|options|can-stop|tools-there|workflow-check|usage-refresh|audit|bundle-list|pool-status|import-status|storage-list|backup-.*)$/;
+  /^(status|overview|diagnosis|options|can-stop|tools-there|workflow-check|usage-refresh|audit|bundle-list|pool-status|job-list|import-status|storage-list|backup-.*)$/;
 const VIA = 'command';
 
 const auditArgs = z.object({

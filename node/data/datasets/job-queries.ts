@@ -28,6 +28,8 @@ export interface JobQuery {
   /** Earliest update time to include, in milliseconds. `from` and `to` are both inclusive. */
   from?: number | undefined;
   to?: number | undefined;
+  /** Latest creation time to include. */
+  createdUntil?: number | undefined;
   orderBy: 'update_time' | 'create_time';
   limit?: number | undefined;
   offset?: number | undefined;
@@ -47,6 +49,7 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
     (query.toolsLike === undefined || query.toolsLike.some((part) => containsInOrder(job.tool, part.split('%')))) &&
     (query.from === undefined || job.update_time >= query.from) &&
     (query.to === undefined || job.update_time <= query.to) &&
+    (query.createdUntil === undefined || job.create_time <= query.createdUntil) &&
     (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
     (query.isReadable?.(job.id) ?? true) &&
     matchesSearch(job, query.searchesRunners ? () => recordOf(job) : undefined);
