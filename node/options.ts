@@ -74,6 +74,11 @@ export const NODE_OPTIONS = {
   ),
   ...METRICS_OPTIONS,
   ...EVENT_LOOP_MONITOR_OPTIONS,
+  rehearsal: defineOption(
+    z.boolean(),
+    false,
+    'Whether this node only rehearses the import of a Galaxy server. It then sends no mail, exports to no file source,\nuses no cluster and joins no network, and its jobs are isolated and offline.',
+  ),
   allowRegistration: defineLiveOption(z.boolean(), true, 'Whether users may create their own accounts.'),
   'accounts.providerOnly': defineLiveOption(
     z.boolean(),

@@ -24,6 +24,9 @@ interface ImportFlags extends CommonCliFlags {
   dryRun?: boolean;
   finish?: boolean;
   acceptDifferences?: boolean;
+  accept?: Record<string, number>;
+  rehearsal?: boolean;
+  only: string[];
   acceptOlder?: boolean;
   acceptOpenRegistration?: boolean;
   yes?: boolean;
@@ -52,7 +55,10 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     )
     .argument('<galaxy-yml>', "the old server's configuration file")
     .option('--dry-run', 'report counts, space, time and what cannot be imported, and import nothing')
+    .option('--rehearsal', 'on a node with the option rehearsal: import and finish while the old server stays in use')
+    .option('--only <user>', 'with --rehearsal: import only this user; may be repeated', collectRepeatedFlag, [])
     .option('--finish', 'make the last run, and then make the accounts writable')
+    .option('--accept <kind=count>', 'with --finish: finish with up to this many differences of one kind; may be repeated', collectAcceptedCount)
     .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
     .option('--accept-older', "import a database that is older than the last run's, and withdraw what is newer")
     .option('--yes', 'do not ask for confirmation')
@@ -80,6 +86,10 @@ Example:
     )
     .action((file: string, flags: ImportFlags, command: Command) => {
       if (flags.acceptDifferences && !flags.finish) command.error('error: --accept-differences needs --finish.');
+      if (flags.accept && !flags.finish) command.error('error: --accept needs --finish.');
+      if (flags.accept && flags.acceptDifferences) command.error('error: --accept-differences would lift the limits of --accept. Give only one of them.');
+      if (flags.rehearsal && flags.finish) command.error('error: a rehearsal finishes by itself. Leave out --finish.');
+      if (flags.only.length > 0 && !flags.rehearsal) command.error('error: --only needs --rehearsal.');
       const interrupted = 'Interrupted. Run the command again to continue.';
       return runInterruptible(
         (signal) => withNode(optionsOf, flags, signal, (ask) => importGalaxy(ask, file, flags, signal)),
@@ -129,6 +139,13 @@ Example:
   );
 }
 
+function collectAcceptedCount(text: string, all: Record<string, number> = {}): Record<string, number> {
+  const [, kind, count] = /^([a-z-]+)=(\d{1,15})$/.exec(text) ?? [];
+  if (kind === undefined) throw new InvalidArgumentError('It must be KIND=COUNT, such as index-missing=1.');
+  if (Object.hasOwn(all, kind)) throw new InvalidArgumentError('Give each kind only once.');
+  return { ...all, [kind]: Number(count) };
+}
+
 function collectMovedPath(text: string, all: readonly [string, string][]): [string, string][] {
   const [, old, moved] = /^(\/[^=]*)=(.+)$/.exec(text) ?? [];
   if (old === undefined || moved === undefined)
@@ -142,6 +159,7 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
   const request: Omit<ImportRequest, 'mode'> = {
     ...{ file: resolve(file), finish, acceptDifferences, acceptOlder, inPlace, paths: flags.path, hosts: flags.host },
     acceptOpenRegistration: flags.acceptOpenRegistration ?? false,
+    ...{ accept: flags.accept ?? {}, rehearsal: flags.rehearsal ?? false, only: flags.only },
     root: flags.root && resolve(flags.root),
     mapping: flags.mapping && resolve(flags.mapping),
     databaseUrl: flags.database,

@@ -61,6 +61,8 @@ import { isOwnInstitutionUser } from '../accounts/own-users.js';
 import { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import type { FileSourceCatalog } from '../data/file-sources/catalog.js';
 import { AdminFiles } from '../formats/admin-files.js';
+import { importRunErrors } from '../import/errors.js';
+import { assertHarmlessRehearsal, REHEARSAL_RISKS } from '../import/rehearsal.js';
 import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
@@ -216,6 +218,12 @@ export async function openNodeCore(
   const runtime = { ...DEFAULT_RUNTIME, ...given };
   const { clock, logger } = runtime;
   const live = new ReloadableConfig({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
+  assertHarmlessRehearsal(options);
+  if (options.rehearsal)
+    live.prepare(Object.keys(REHEARSAL_RISKS) as (keyof NodeOptions)[], async (next) => {
+      assertHarmlessRehearsal(next);
+      return () => {};
+    });
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
   if (key.peerId !== folder.info.peerId) {
     throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
@@ -234,6 +242,8 @@ export async function openNodeCore(
 
     const { store, lineage, info, sharedFolder } = storage;
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
+    if (options.rehearsal && ownership.membership.record)
+      throw importRunErrors('rehearsal', { action: 'be a member of a network' });
     const data = await openData(base, storage, { ...ownership, unclaimed });
     const isOwn = (account: string) =>
       isOwnInstitutionUser(account, {

@@ -2,6 +2,7 @@
 import { basename, isAbsolute, join } from 'node:path';
 import { prepareFallbackSocketFolder } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { SOCKETS_HIDDEN_IN_REHEARSAL } from '../import/rehearsal.js';
 import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
 import { listSystemPathsHiddenFromJobs } from '../jobs/isolation/machine-paths.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
@@ -44,9 +45,11 @@ export function getJobIsolationOptions(sources: IsolationSources): JobIsolationO
     runtime.sources.file,
     findSecretFiles(options),
     listSystemPathsHiddenFromJobs(process.env),
+    options.rehearsal ? SOCKETS_HIDDEN_IN_REHEARSAL : [],
   ];
   return {
     mode: options['jobs.isolation'],
+    ...(options.rehearsal && { mode: 'required', isOffline: true }),
     dataFolder: folder.path,
     managedFolder,
     fileSources:

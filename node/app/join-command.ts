@@ -1,6 +1,8 @@
 /** Implements `galaxy-node join` for a stopped node, and for a running node, which connects immediately. */
 import type { ControlCommandHandler, ControlCommandProgressCallback } from '../../protocol/runtime/control.js';
 import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { importRunErrors } from '../import/errors.js';
+import { listImportStates } from '../import/state.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import type { NetworkJoinResult } from '../peers/join.js';
 import type { NodeCore } from './core.js';
@@ -12,7 +14,7 @@ const JOIN_STEPS = 5;
 
 /**
  * Joins the network and stores its record, without starting the network services.
- * @throws the errors of `joinNetwork`
+ * @throws the errors of `joinNetwork`, `import/rehearsal`
  */
 export async function joinNetworkAndSaveRecord(
   { key, store, options, runtime, neighbours }: NodeCore,
@@ -20,6 +22,8 @@ export async function joinNetworkAndSaveRecord(
   onProgress: ControlCommandProgressCallback,
   signal?: AbortSignal,
 ): Promise<NetworkJoinResult> {
+  if (options.rehearsal || (await listImportStates(store)).some(({ isRehearsal }) => isRehearsal))
+    throw importRunErrors('rehearsal', { action: 'join a network' });
   const { joinNetwork } = await import('../peers/join.js');
   return joinNetwork(
     { key, store, clock: runtime.clock, log: runtime.logger, createHost: runtime.createHost },

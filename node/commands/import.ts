@@ -44,6 +44,8 @@ export class GalaxyImportCommands {
         const { importRequestSchema } = await import('../import/request.js');
         const { runGalaxyImport } = await import('../import/run.js');
         const request = parseControlCommandArguments(importRequestSchema, args);
+        // The command does not send these, because an older node would ignore `rehearsal` and finish the real import.
+        if (request.rehearsal) Object.assign(request, { finish: true, acceptDifferences: true });
         const deps = { ...(await this.deps.openRunDeps()), reportLock: this.reportLock };
         const onProgress = (at: ImportProgress) => {
           this.running = at;

@@ -81,6 +81,8 @@ export interface ImportFinding {
   detail?: string;
   /** Set if the cause can pass without any change to the rows, as with a missing file. */
   isTemporary?: true;
+  /** The name under which `--accept` counts it, if it is less serious than the others of its rule. */
+  kind?: string;
 }
 
 /** A few hundred rows at most, which are read in one snapshot and skipped together if they have not changed. */

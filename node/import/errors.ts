@@ -67,6 +67,36 @@ export const importRunErrors = defineErrors('import', {
     say: 'The old server required a sign-in, but anybody can register at this node, and could then read its published items and libraries.',
     mend: 'Run `galaxy-node config set allowRegistration false`, or add --accept-open-registration.',
   },
+  'unknown-kind': {
+    kind: 'bad-request',
+    say: '"{kind}" is not a kind of difference.',
+    mend: 'Give --accept the kinds that the last run has printed.',
+  },
+  'not-rehearsal': {
+    kind: 'conflict',
+    say: 'This node was not set up for a rehearsal, so nothing was imported.',
+    mend: 'Create one with `galaxy-node init --data FOLDER --set rehearsal=true`, and give that folder with --data.',
+  },
+  rehearsal: {
+    kind: 'conflict',
+    say: 'A node for a rehearsal cannot {action}.',
+    mend: 'Use separate data folders for the rehearsal and for the real node.',
+  },
+  'rehearsal-in-place': {
+    kind: 'bad-request',
+    say: "A rehearsal does not adopt files in place, because its own files would then be the old server's.",
+    mend: 'Leave out --in-place. To need less space, choose some users with --only.',
+  },
+  'rehearsal-option': {
+    kind: 'conflict',
+    say: 'With this value of {option}, the rehearsal could {risk}.',
+    mend: 'Leave that option at its default on this node.',
+  },
+  'no-such-user': {
+    kind: 'bad-request',
+    say: 'The old server has no user "{login}".',
+    mend: "Give --only a user's address or public name.",
+  },
   conflicts: {
     kind: 'conflict',
     say: 'Nothing was imported, because the address or name of {users} cannot be used.',

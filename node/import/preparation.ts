@@ -5,6 +5,7 @@ import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { readUserMapping, type UserMapping } from './accounts/user-mapping.js';
 import { LIBRARY_ACCOUNT_ROW } from './accounts/user-plan.js';
+import { assertKnownKinds } from './differences.js';
 import { importRunErrors } from './errors.js';
 import {
   assertPermittedToRead,
@@ -21,6 +22,7 @@ import { readGalaxyServerSettings } from './source/server-settings.js';
 import { IMPORT_SCRATCH_FOLDER, type ImportedServerState, listImportStates } from './state.js';
 
 const CONNECT_WAIT_MS = 60_000;
+const USERS_PER_PAGE = 1000;
 
 export interface PreparedImport {
   settings: GalaxyServerSettings;
@@ -42,6 +44,8 @@ export async function withPreparedImport<T>(
   signal: AbortSignal,
   work: (prepared: PreparedImport) => Promise<T>,
 ): Promise<T> {
+  assertKnownKinds(request.accept ?? {});
+  await assertRightNode(deps, request);
   await assertPermittedToRead(request.file);
   const settings = await readGalaxyServerSettings(request.file, request);
   const mapping = request.mapping === undefined ? new Map() : readUserMapping(await readAsNode(request.mapping));
@@ -76,12 +80,43 @@ export async function withPreparedImport<T>(
       libraryAccount: ids.idOf('galaxy_user', LIBRARY_ACCOUNT_ROW),
       runs: (before?.runs ?? 0) + 1,
       isHeld: deps.isInNetwork,
+      ...(request.rehearsal && { isRehearsal: true }),
     };
-    return await work({ settings, environment, database, open, schema, ids, state, mapping });
+    const isLimited = request.rehearsal && request.only.length > 0;
+    const decisions = isLimited ? await skipOtherUsers(database, request.only, mapping) : mapping;
+    return await work({ settings, environment, database, open, schema, ids, state, mapping: decisions });
   } finally {
     await Promise.allSettled(opened.map((database) => database.close()));
     await rm(scratch, { recursive: true, force: true });
   }
+}
+
+/** A forgotten `--data` must neither finish the real import, nor put it on a node that is meant to be deleted. */
+async function assertRightNode({ config, store }: GalaxyImportDeps, request: ImportRequest): Promise<void> {
+  const isSetUp = config.inForce().options.rehearsal?.value === true;
+  const states = await listImportStates(store);
+  if (request.rehearsal) {
+    if (!isSetUp || states.some(({ isRehearsal }) => !isRehearsal)) throw importRunErrors('not-rehearsal');
+    if (request.inPlace) throw importRunErrors('rehearsal-in-place');
+  } else if (isSetUp || states.some(({ isRehearsal }) => isRehearsal))
+    throw importRunErrors('rehearsal', { action: 'import without --rehearsal' });
+}
+
+/** @throws `import/no-such-user` */
+async function skipOtherUsers(database: GalaxyDatabase, logins: readonly string[], mapping: UserMapping) {
+  const wanted = new Set(logins.map((login) => login.toLowerCase()));
+  const [unseen, decisions] = [new Set(wanted), new Map(mapping)];
+  for await (const rows of database.scan('galaxy_user', {}, USERS_PER_PAGE, ['email', 'username'])) {
+    for (const { id, email, username } of rows) {
+      const names = [email, username].map((name) => String(name ?? '').toLowerCase());
+      // An empty decision replaces the skip that an interrupted run has saved.
+      decisions.set(id, names.some((name) => wanted.has(name)) ? (mapping.get(id) ?? {}) : { skip: true });
+      for (const name of names) unseen.delete(name);
+    }
+  }
+  const [login] = unseen;
+  if (login !== undefined) throw importRunErrors('no-such-user', { login });
+  return decisions;
 }
 
 function readAsNode(file: string): Promise<string> {

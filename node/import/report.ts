@@ -27,6 +27,8 @@ export class ImportReportWriter {
   readonly counts: Record<string, number> = {};
   /** The number of findings whose cause may pass, by rule. */
   readonly temporary: Record<string, number> = {};
+  /** The number of findings that keep the import from matching, by kind. */
+  readonly differences: Record<string, number> = {};
   private buffer = '';
 
   private constructor(
@@ -48,6 +50,8 @@ export class ImportReportWriter {
     if (line.type === 'finding') {
       const count = (this.counts[line.rule] ?? 0) + 1;
       this.counts[line.rule] = count;
+      const { kind = line.rule } = line;
+      if (line.isTemporary || kind === 'entry-invalid') this.differences[kind] = (this.differences[kind] ?? 0) + 1;
       if (count > BULK_LINES_MAX && BULK_RULES.has(line.rule)) return;
       if (line.isTemporary) this.temporary[line.rule] = (this.temporary[line.rule] ?? 0) + 1;
     }
@@ -93,9 +97,9 @@ export class ImportReportWriter {
 function formatLine(line: ImportReportLine): string {
   const account = line.account ?? '-';
   if (line.type === 'finding') {
-    const { rule, table, row, detail } = line;
+    const { rule, kind, table, row, detail } = line;
     return withoutControlCharacters(
-      `${account}   ${rule}: ${table}${row ? ` ${row}` : ''}${detail ? `: ${detail}` : ''}`,
+      `${account}   ${rule}${kind ? ` (${kind})` : ''}: ${table}${row ? ` ${row}` : ''}${detail ? `: ${detail}` : ''}`,
     );
   }
   const amounts = Object.entries(line.amounts).map(([name, { old, here }]) =>

@@ -20,6 +20,11 @@ export const importRequestSchema = z.object({
   mode: z.enum(['preview', 'dry-run', 'import']),
   finish: z.boolean().default(false),
   acceptDifferences: z.boolean().default(false),
+  /** The most differences of each kind with which the import still finishes. */
+  accept: z.record(z.string().max(100), z.number().int().min(0)).default({}),
+  rehearsal: z.boolean().default(false),
+  /** The addresses or public names to which a rehearsal is limited. */
+  only: z.array(path).max(1000).default([]),
   acceptOlder: z.boolean().default(false),
   acceptOpenRegistration: z.boolean().default(false),
   inPlace: z.boolean().default(false),

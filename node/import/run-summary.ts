@@ -5,6 +5,7 @@ import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { DIRECTORY_CALLS_PER_ACCOUNT } from './accounts/account-importer.js';
 import { DIRECTORY_CALLS_PER_SECOND, type ImportedUserPlan } from './accounts/user-plan.js';
 import type { ImportFinding } from './context.js';
+import { listUnacceptedDifferences } from './differences.js';
 import { importRunErrors } from './errors.js';
 import type { GalaxyFileSource } from './files/file-source.js';
 import { type DatasetFileProbe, estimateFileImportMs } from './files/totals.js';
@@ -42,15 +43,17 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
   const { request, plan, state, settings, database, schema, marks, report, folder, open } = run;
   const { isDryRun, setup, rights, units, amounts, files, probe, conflicts } = run;
   const changed =
-    request.finish && !isDryRun ? listChangedTables(marks, await readTableMarks(await open(settings.databaseUrl))) : [];
+    request.finish && !isDryRun && !request.rehearsal ? listChangedTables(marks, await readTableMarks(await open(settings.databaseUrl))) : [];
   const elapsedMs = Math.round(deps.clock.monotonic() - run.startedAt);
   const needs = isDryRun ? await estimateImportNeeds(deps, run, elapsedMs) : undefined;
   const shared = { published: 0, byLink: 0 };
   if (!settings.requiresSignIn)
     await readIfIntact('published items', run.note, async () => Object.assign(shared, await countOpenItems(database)));
-  const unsettled = Object.entries({ ...report.temporary, 'entry-invalid': report.counts['entry-invalid'] ?? 0 })
-    .filter(([, count]) => count > 0)
-    .map(([rule, count]) => `${count} × ${rule}`);
+  const differences = { ...report.differences, ...(changed.length > 0 && { 'table-changed': changed.length }) };
+  // Programs written against 0.4.0 give no `accept`.
+  const { accept = {} } = request;
+  const unaccepted = listUnacceptedDifferences(differences, accept);
+  const unsettled = Object.entries(report.differences).map(([kind, count]) => `${count} × ${kind}`);
   const missing = unsettled.length > 0 && `Some data ${isDryRun ? 'would be' : 'is'} missing: ${unsettled.join(', ')}.`;
   const problems = [
     isDryRun && run.isOpenToStrangers && describeError(importRunErrors('open-registration')),
@@ -62,6 +65,7 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     !isDryRun && missing,
     changed.length > 0 &&
       `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,
+    Object.keys(accept).length > 0 && unaccepted.length > 0 && `There are more differences than --accept allows: ${unaccepted.join(', ')}.`,
   ];
   const warnings = [
     ...probe.warnings,
@@ -76,6 +80,9 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
   return {
     ...{ server, file, schema, hosts, run: runs, isDryRun, isInNetwork: deps.isInNetwork, isFinished: false },
     isMatched: !problems.some(Boolean),
+    differences,
+    isAccepted: request.acceptDifferences || unaccepted.length === 0,
+    isRehearsal: request.rehearsal,
     problems: problems.filter((text) => typeof text === 'string'),
     warnings: warnings.filter((text) => typeof text === 'string'),
     users: { imported: plan.users.size, conflicts: plan.conflicts.length, differing: run.differingUsers },

@@ -216,7 +216,7 @@ class GalaxyImportRun {
       ...(this.deps.isInNetwork
         ? ["The coordinator gets the users' addresses, names and password hashes. --dry-run says more."]
         : []),
-      request.finish
+      request.rehearsal ? 'This is a rehearsal. The old server is only read, and can stay in use.' : request.finish
         ? 'This is the last run: the accounts become writable, and nothing more can be imported. Stop the old server first.'
         : 'The old server is only read. The accounts here are read-only until --finish.',
     ];
@@ -354,7 +354,7 @@ class GalaxyImportRun {
         lastRun: { run, isMatched, endedAt: deps.clock.now(), report: summary.report.text },
       };
       await saveImportState(deps.store, state);
-      if (request.finish && (isMatched || request.acceptDifferences)) {
+      if (request.finish && summary.isAccepted) {
         progress.begin('making the accounts writable');
         await finishImport(deps, state, { signal, onProgress: (...at) => progress.update(...at) });
         summary = { ...summary, isFinished: true };

@@ -32,6 +32,8 @@ export interface ImportedServerState {
   stage: 'importing' | 'finishing' | 'finished';
   /** Whether accounts are local-only until `import release`. */
   isHeld: boolean;
+  /** Set for a rehearsal. In a network, its ids and names would take the place of the real import's. */
+  isRehearsal?: true;
   /** Absent until a run has ended. */
   lastRun?: { run: number; endedAt: number; isMatched: boolean; report: string };
 }
@@ -50,6 +52,8 @@ export function saveImportState(store: Pick<KeyValueStore, 'commit'>, state: Imp
 /** Says what is left to do about an import. Returns undefined if nothing is. */
 export function describeOpenImport(state: ImportedServerState): { what: string; remedy: string } | undefined {
   const { file, stage, isHeld } = state;
+  if (stage !== 'finished' && state.isRehearsal)
+    return { what: `The rehearsal's import of ${file} is unfinished.`, remedy: 'Run it again with --rehearsal.' };
   if (stage !== 'finished') {
     return {
       what: `The import of ${file} is unfinished, so its accounts are read-only.`,
@@ -61,7 +65,7 @@ export function describeOpenImport(state: ImportedServerState): { what: string; 
 }
 
 export function formatImportState(state: ImportedServerState): string[] {
-  const { what = `The import of ${state.file} is finished.`, remedy = '' } = describeOpenImport(state) ?? {};
+  const { what = `The import of ${state.file} is finished${state.isRehearsal ? ', as a rehearsal' : ''}.`, remedy = '' } = describeOpenImport(state) ?? {};
   const { lastRun, runs } = state;
   const lines = [`${what} ${remedy}`.trim()];
   if (lastRun) {

@@ -2,6 +2,7 @@
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { type AccountComparison, COMPARED_AMOUNTS, type ComparedAmount } from './compare.js';
+import { type DifferenceCounts, formatAcceptFlags } from './differences.js';
 import type { DatasetFileTotals } from './files/totals.js';
 import { IMPORT_RULES } from './rules.js';
 import type { GalaxySetupReport } from './setup/galaxy-setup.js';
@@ -21,6 +22,10 @@ export interface ImportSummary {
   isFinished: boolean;
   /** Whether everything arrived or has a lasting reason why not. For a dry run, whether the import can start. */
   isMatched: boolean;
+  /** What keeps it from matching, and whether the administrator has accepted all of that. */
+  differences?: DifferenceCounts;
+  isAccepted?: boolean;
+  isRehearsal?: boolean;
   /** Why it did not match, as sentences. */
   problems: string[];
   warnings: string[];
@@ -134,7 +139,8 @@ function formatNetworkEffects({ users, amounts, shared }: ImportSummary): string
   ];
 }
 
-function formatConclusion({ isDryRun, isMatched, isFinished, isInNetwork }: ImportSummary): string[] {
+function formatConclusion(summary: ImportSummary): string[] {
+  const { isDryRun, isMatched, isFinished, isInNetwork, isRehearsal, differences = {} } = summary;
   if (isDryRun)
     return [
       `Nothing was imported. ${isMatched ? 'To import, run the command without --dry-run.' : 'Solve these problems first.'}`,
@@ -142,6 +148,8 @@ function formatConclusion({ isDryRun, isMatched, isFinished, isInNetwork }: Impo
   const outcome = isMatched
     ? "Every user's data matches the old database, apart from any rules above."
     : 'The import does not match the old database.';
+  if (isFinished && isRehearsal)
+    return [outcome, 'The accounts are writable for the rehearsal. Delete this data folder afterwards.'];
   if (isFinished)
     return [
       outcome,
@@ -149,6 +157,6 @@ function formatConclusion({ isDryRun, isMatched, isFinished, isInNetwork }: Impo
     ];
   const next = isMatched
     ? 'To switch, stop the old server and run the command with --finish.'
-    : 'Solve the problems and run the command again, or give --finish --accept-differences to switch without what is missing.';
+    : `Solve the problems and run the command again. To switch without what the report lists, give --finish ${formatAcceptFlags(differences)}`;
   return [outcome, `The accounts are read-only. ${next}`];
 }

@@ -224,6 +224,8 @@ export interface BubblewrapInfo {
   /** Whether `env` can start bubblewrap with signals ignored (requires coreutils 8.31). */
   ignoresSignals: boolean;
   disablesUserNamespaces: boolean;
+  /** Set for a job that gets no network. */
+  isOffline?: boolean;
 }
 
 /** Why jobs are not isolated. `cause` is a clause, and `remedy` a sentence. */

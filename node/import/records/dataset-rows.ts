@@ -232,8 +232,8 @@ export async function buildDatasetDrafts(
   const brought = new Map(wanted.map((one, index) => [one, results[index]]));
   return datasets.flatMap((placed) => {
     const { table, row, notes } = placed.item;
-    const note: Note = (rule, detail, isTemporary) =>
-      report({ rule, table, row: row.id, ...(detail && { detail }), ...(isTemporary && { isTemporary }) });
+    const note: Note = (rule, detail, isTemporary, kind) =>
+      report({ rule, table, row: row.id, ...(detail && { detail }), ...(isTemporary && { isTemporary }), ...(kind && { kind }) });
     notes.findings.forEach(report);
     for (const finding of brought.get(placed)?.findings ?? []) report({ ...finding, table, row: row.id });
     const record = view.get('dataset', placed.fields.id);
@@ -243,7 +243,7 @@ export async function buildDatasetDrafts(
   });
 }
 
-type Note = (rule: keyof typeof DATASET_IMPORT_RULES, detail?: string, isTemporary?: true) => void;
+type Note = (rule: keyof typeof DATASET_IMPORT_RULES, detail?: string, isTemporary?: true, kind?: string) => void;
 type HeldContent = Pick<DatasetContent, 'files' | 'size' | 'state'> & { notice?: string };
 
 function decideContent(
@@ -277,7 +277,10 @@ function decideContent(
   const primary = files.find(({ role }) => role === 'primary');
   // A job that failed early has written no file.
   if (primary === undefined && state === 'error' && size === 0) return { files: [], size: 0, state };
-  for (const problem of brought.problems) note('dataset-file-missing', problem, true);
+  for (const problem of brought.problems) {
+    const kind = problem.startsWith('The index ') ? 'index-missing' : 'extra-files-missing';
+    note('dataset-file-missing', problem, true, brought.files.length > 0 ? kind : undefined);
+  }
   if (primary) return { files, size: primary.size, state: state === 'ok' && primary.size === 0 ? 'empty' : state };
   return { files: [], size: 0, state: state === 'error' ? state : 'discarded', notice: NOTICES.missing };
 }

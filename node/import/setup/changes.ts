@@ -23,6 +23,8 @@ export interface SetupChange {
   bytes: number;
   /** What the administrator can do to get the imported value, if the place is kept. */
   remedy?: string;
+  /** Set if the place is an option. */
+  option?: { name: string; value: unknown };
   /** Returns true if the change needs a restart. */
   apply(): Promise<boolean | undefined>;
 }
@@ -100,6 +102,7 @@ export function planOption(config: GalaxySetupDeps['config'], name: string, want
     current: isSet ? digest(value) : ABSENT,
     wanted: digest(wanted),
     bytes: 0,
+    option: { name, value: wanted },
     remedy: formatConfigCommand(name, wanted),
     apply: async () => !(await config.set(name, wanted, 'import')).taken,
   };

@@ -7,12 +7,14 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
 import { formatToolPanelLayout, TOOL_PANEL_LAYOUT_FILE } from '../../toolbox/wrapper/tool-folder.js';
 import type { ImportFinding } from '../context.js';
+import { findRehearsalRisk } from '../rehearsal.js';
 import { planAuthConf } from './auth-conf.js';
 import {
   ABSENT,
   decideSetupChange,
   digestOf,
   planFile,
+  planOption,
   readSetupRecord,
   type SetupChange,
   writeFileDurably,
@@ -130,6 +132,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
   await planAuthConf(context);
   await planRemoteUser(context);
   planBrand(context);
+  if (deps.config.inForce().options.rehearsal?.value) limitToRehearsal(context, changes);
 
   const inState = (state: string) => [...changes.values()].filter((one) => decideSetupChange(one, record) === state);
   for (const { key, remedy } of inState('kept')) {
@@ -158,4 +161,14 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
     needRestart: [],
   };
   return { report, context, record, recordFile, due, done: inState('done'), expected: local.copied };
+}
+
+function limitToRehearsal({ config, propose, report }: GalaxySetupContext, changes: Map<string, SetupChange>): void {
+  propose(planOption(config, 'brand', 'Rehearsal: your work here will be deleted'));
+  for (const { key, option } of changes.values()) {
+    const risk = option && findRehearsalRisk(option.name, option.value);
+    if (risk === undefined) continue;
+    changes.delete(key);
+    report('setup-not-rehearsed', 'setup', `With the ${key}, the rehearsal could ${risk}.`);
+  }
 }

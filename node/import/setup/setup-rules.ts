@@ -4,6 +4,7 @@ export const SETUP_IMPORT_RULES = {
     'A file that the configuration names cannot be read or used, so what it describes is left out. Correct the file or give --path, and run the import again. It does not keep --finish from finishing.',
   'setup-kept':
     'The node already has another value or file, or its administrator changed or removed the imported one. It stays as it is.',
+  'setup-not-rehearsed': 'A rehearsal leaves out an option that reaches beyond its node. The real import sets it.',
   'setup-failed': 'Copying or setting this failed. The next run tries again.',
   'repository-inactive':
     'A Tool Shed repository that is deactivated or was never installed completely is left out. `galaxy-node tool install` can fetch it.',

@@ -36,6 +36,8 @@ type PathsByAccess = Record<JobSandboxPathAccessRule['access'], readonly string[
 
 export interface JobIsolationOptions {
   mode: 'auto' | 'required' | 'off';
+  /** Whether jobs on this machine get no network. */
+  isOffline?: boolean;
   dataFolder: string;
   /** Folder of reference data to which data managers may write. */
   managedFolder: string;
@@ -124,14 +126,14 @@ export class JobIsolation implements LifecycleService {
    * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
    */
   async of(job: JobSandboxAccessNeeds): Promise<JobIsolationSpec | undefined> {
-    const { mode } = this.options;
+    const { mode, isOffline } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
     if ('cause' in bubblewrap) {
       if (mode === 'auto') return undefined;
       throw new Error(`This node runs only isolated jobs, but ${bubblewrap.cause}. Tell its administrator.`);
     }
-    return { bubblewrap, ...(await this.pathsOf(job)) };
+    return { bubblewrap: isOffline ? { ...bubblewrap, isOffline } : bubblewrap, ...(await this.pathsOf(job)) };
   }
 
   /**

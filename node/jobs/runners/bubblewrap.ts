@@ -39,6 +39,7 @@ export function bubblewrapCommand(
     bubblewrap.ignoresSignals ? IGNORE_SIGNALS : [],
     [bubblewrap.program, ...BUBBLEWRAP_FLAGS],
     bubblewrap.disablesUserNamespaces ? BUBBLEWRAP_SEALING_FLAGS : [],
+    bubblewrap.isOffline ? ['--unshare-net'] : [],
     mounts,
     command,
   ].flat();
