@@ -58,7 +58,11 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     .option('--rehearsal', 'on a node with the option rehearsal: import and finish while the old server stays in use')
     .option('--only <user>', 'with --rehearsal: import only this user; may be repeated', collectRepeatedFlag, [])
     .option('--finish', 'make the last run, and then make the accounts writable')
-    .option('--accept <kind=count>', 'with --finish: finish with up to this many differences of one kind; may be repeated', collectAcceptedCount)
+    .option(
+      '--accept <kind=count>',
+      'with --finish: finish with up to this many differences of one kind; may be repeated',
+      collectAcceptedCount,
+    )
     .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
     .option('--accept-older', "import a database that is older than the last run's, and withdraw what is newer")
     .option('--yes', 'do not ask for confirmation')
@@ -87,7 +91,8 @@ Example:
     .action((file: string, flags: ImportFlags, command: Command) => {
       if (flags.acceptDifferences && !flags.finish) command.error('error: --accept-differences needs --finish.');
       if (flags.accept && !flags.finish) command.error('error: --accept needs --finish.');
-      if (flags.accept && flags.acceptDifferences) command.error('error: --accept-differences would lift the limits of --accept. Give only one of them.');
+      if (flags.accept && flags.acceptDifferences)
+        command.error('error: --accept-differences would lift the limits of --accept. Give only one of them.');
       if (flags.rehearsal && flags.finish) command.error('error: a rehearsal finishes by itself. Leave out --finish.');
       if (flags.only.length > 0 && !flags.rehearsal) command.error('error: --only needs --rehearsal.');
       const interrupted = 'Interrupted. Run the command again to continue.';

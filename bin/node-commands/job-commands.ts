@@ -1,16 +1,16 @@
 /** `galaxy-node job …`: lists, explains and cancels the jobs of the running node. */
 import type { Command } from 'commander';
+import type { JobCancelResult, JobListResult, ListedJob } from '../../node/commands/job-admin.js';
 import type { JobExplanation } from '../../node/commands/jobs.js';
 import type { NodeOptions } from '../../node/options.js';
 import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
-import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommandAndExit, runInterruptible } from '../cli/run.js';
-import type { JobCancelResult, JobListResult, ListedJob } from '../../node/commands/job-admin.js';
 import { formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag, parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
 import { formatColumns } from '../cli/columns.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { promptConfirmation } from '../cli/prompt.js';
+import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 
 interface FilterFlags extends CommonCliFlags {
   state: string[];
@@ -32,7 +32,10 @@ const PREVIEWED_JOBS_MAX = 20;
 const EXAMPLE = '\nExample:\n  $ galaxy-node job explain 0a1b2c3d4e5f6071\n';
 
 export function addJobCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
-  const job = program.command('job').description('List, inspect and cancel jobs on the running node.').addHelpText('after', EXAMPLE);
+  const job = program
+    .command('job')
+    .description('List, inspect and cancel jobs on the running node.')
+    .addHelpText('after', EXAMPLE);
 
   addFilterFlags(job.command('list'))
     .description('List the unfinished jobs of the users whose home is this node, newest first.')
@@ -57,7 +60,9 @@ export function addJobCommands(program: Command, optionsOf: OptionsResolver<Node
     .option('--yes', 'do not ask before cancelling by filter')
     .addHelpText('after', '\nExample:\n  $ galaxy-node job cancel --tool bowtie2 --older-than 2d\n')
     .action((ids: string[], flags: CancelFlags, command: Command) => {
-      const hasFilter = Object.values(toFilter(flags)).flat().some((value) => value !== undefined);
+      const hasFilter = Object.values(toFilter(flags))
+        .flat()
+        .some((value) => value !== undefined);
       if (hasFilter === ids.length > 0) command.error('error: give either ids or filters, such as --user.');
       return runInterruptible((signal) => cancelJobs(optionsOf(flags).folder, ids, flags, signal), flags);
     });
@@ -79,11 +84,20 @@ export function addJobCommands(program: Command, optionsOf: OptionsResolver<Node
 
 function addFilterFlags(command: Command): Command {
   return addCommonFlags(command)
-    .option('--state <state>', 'only jobs in this state, such as queued or running; may be repeated', collectRepeatedFlag, [])
+    .option(
+      '--state <state>',
+      'only jobs in this state, such as queued or running; may be repeated',
+      collectRepeatedFlag,
+      [],
+    )
     .option('--user <user>', 'only the jobs of the user with this address or public name')
     .option('--tool <text>', 'only the jobs of tools whose id contains this text')
     .option('--history <id>', 'only the jobs in this history')
-    .option('--older-than <duration>', 'only jobs that were submitted at least this long ago, such as 2d', parseDurationFlag);
+    .option(
+      '--older-than <duration>',
+      'only jobs that were submitted at least this long ago, such as 2d',
+      parseDurationFlag,
+    );
 }
 
 function toFilter({ state, user, tool, history, olderThan }: FilterFlags) {
@@ -101,7 +115,8 @@ function formatJobs(jobs: readonly ListedJob[]): string[] {
 
 /** A filter is resolved to ids first, so that a job submitted after the confirmation is not cancelled. */
 async function cancelJobs(folder: string, named: string[], flags: CancelFlags, signal: AbortSignal): Promise<number> {
-  const ask = (command: string, args: Record<string, unknown>) => sendControlCommand(folder, command, args, undefined, signal);
+  const ask = (command: string, args: Record<string, unknown>) =>
+    sendControlCommand(folder, command, args, undefined, signal);
   const { jobs, hasMore } =
     named.length > 0
       ? { jobs: [], hasMore: false }
@@ -116,7 +131,10 @@ async function cancelJobs(folder: string, named: string[], flags: CancelFlags, s
   const ids = [...named, ...ordered.map(({ id }) => id)];
   const total: JobCancelResult = { cancelled: [], alreadyEnded: [], failed: [] };
   while (ids.length > 0) {
-    const part = (await ask('job-cancel', { jobs: ids.splice(0, JOBS_PER_REQUEST), message: flags.message })) as JobCancelResult;
+    const part = (await ask('job-cancel', {
+      jobs: ids.splice(0, JOBS_PER_REQUEST),
+      message: flags.message,
+    })) as JobCancelResult;
     total.cancelled.push(...part.cancelled);
     total.alreadyEnded.push(...part.alreadyEnded);
     total.failed.push(...part.failed);

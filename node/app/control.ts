@@ -82,7 +82,13 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     'workflow-check': (args) =>
       checkWorkflowOnNode({ accounts, toolbox, tables: domain.tables, log: core.log, blobs, folder }, args),
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
-    ...createJobAdminHandlers({ accounts, jobs, viewWith: (job) => histories.items.viewWithJob(job), audit: core.audit, clock }),
+    ...createJobAdminHandlers({
+      accounts,
+      jobs,
+      viewWith: (job) => histories.items.viewWithJob(job),
+      audit: core.audit,
+      clock,
+    }),
     ...createJobCliCommandHandlers({
       jobs,
       viewWith: (job) => histories.items.viewWithJob(job),

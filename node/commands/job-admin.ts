@@ -74,7 +74,8 @@ async function listJobs(
   const areOpen = states?.every((state) => OPEN_STATES.includes(state)) ?? false;
   const [from, createdUntil] = [sinceMs, olderThanMs].map((ms) => ms && clock.now() - ms);
   const owner = login === undefined ? undefined : await findAdministeredAccount(accounts, login);
-  if (owner !== undefined && !accounts.isHome(owner)) throw nodeCliCommandErrors('user-elsewhere', { login: `${login}` });
+  if (owner !== undefined && !accounts.isHome(owner))
+    throw nodeCliCommandErrors('user-elsewhere', { login: `${login}` });
   // One job beyond the limit shows that there are more.
   const query = { states, toolsLike: tool ? [tool] : undefined, history, from, createdUntil, limit: limit + 1 };
   const stateOf = (record: JobRecord) => getJobState(record, jobs.local(record.id));
@@ -97,7 +98,15 @@ async function listJobs(
     await slices.each(selectJobs(view, { ...query, orderBy: 'create_time' }, stateOf), (record) => {
       const { id, createdAt, outcome } = record;
       const reason = (outcome?.message ?? jobs.local(id)?.reason ?? '').slice(0, REASON_CHARS_MAX);
-      found.push({ id, state: stateOf(record), createdAt, ...user, history: record.history, tool: record.tool, reason });
+      found.push({
+        id,
+        state: stateOf(record),
+        createdAt,
+        ...user,
+        history: record.history,
+        tool: record.tool,
+        reason,
+      });
     });
     if (found.length <= 2 * limit) continue;
     keepNewest();

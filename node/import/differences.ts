@@ -9,7 +9,9 @@ const KINDS_WITHOUT_RULE = ['index-missing', 'extra-files-missing', 'table-chang
 
 /** @throws `import/unknown-kind` */
 export function assertKnownKinds(accepted: DifferenceCounts): void {
-  const kind = Object.keys(accepted).find((one) => !Object.hasOwn(IMPORT_RULES, one) && !KINDS_WITHOUT_RULE.includes(one));
+  const kind = Object.keys(accepted).find(
+    (one) => !Object.hasOwn(IMPORT_RULES, one) && !KINDS_WITHOUT_RULE.includes(one),
+  );
   if (kind !== undefined) throw importRunErrors('unknown-kind', { kind });
 }
 

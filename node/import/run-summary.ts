@@ -43,7 +43,9 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
   const { request, plan, state, settings, database, schema, marks, report, folder, open } = run;
   const { isDryRun, setup, rights, units, amounts, files, probe, conflicts } = run;
   const changed =
-    request.finish && !isDryRun && !request.rehearsal ? listChangedTables(marks, await readTableMarks(await open(settings.databaseUrl))) : [];
+    request.finish && !isDryRun && !request.rehearsal
+      ? listChangedTables(marks, await readTableMarks(await open(settings.databaseUrl)))
+      : [];
   const elapsedMs = Math.round(deps.clock.monotonic() - run.startedAt);
   const needs = isDryRun ? await estimateImportNeeds(deps, run, elapsedMs) : undefined;
   const shared = { published: 0, byLink: 0 };
@@ -65,7 +67,9 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     !isDryRun && missing,
     changed.length > 0 &&
       `The old server was still in use during the last run (tables: ${changed.join(', ')}), so changes may be missing. Stop it first.`,
-    Object.keys(accept).length > 0 && unaccepted.length > 0 && `There are more differences than --accept allows: ${unaccepted.join(', ')}.`,
+    Object.keys(accept).length > 0 &&
+      unaccepted.length > 0 &&
+      `There are more differences than --accept allows: ${unaccepted.join(', ')}.`,
   ];
   const warnings = [
     ...probe.warnings,

@@ -216,9 +216,11 @@ class GalaxyImportRun {
       ...(this.deps.isInNetwork
         ? ["The coordinator gets the users' addresses, names and password hashes. --dry-run says more."]
         : []),
-      request.rehearsal ? 'This is a rehearsal. The old server is only read, and can stay in use.' : request.finish
-        ? 'This is the last run: the accounts become writable, and nothing more can be imported. Stop the old server first.'
-        : 'The old server is only read. The accounts here are read-only until --finish.',
+      request.rehearsal
+        ? 'This is a rehearsal. The old server is only read, and can stay in use.'
+        : request.finish
+          ? 'This is the last run: the accounts become writable, and nothing more can be imported. Stop the old server first.'
+          : 'The old server is only read. The accounts here are read-only until --finish.',
     ];
   }
 

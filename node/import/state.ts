@@ -65,7 +65,10 @@ export function describeOpenImport(state: ImportedServerState): { what: string; 
 }
 
 export function formatImportState(state: ImportedServerState): string[] {
-  const { what = `The import of ${state.file} is finished${state.isRehearsal ? ', as a rehearsal' : ''}.`, remedy = '' } = describeOpenImport(state) ?? {};
+  const {
+    what = `The import of ${state.file} is finished${state.isRehearsal ? ', as a rehearsal' : ''}.`,
+    remedy = '',
+  } = describeOpenImport(state) ?? {};
   const { lastRun, runs } = state;
   const lines = [`${what} ${remedy}`.trim()];
   if (lastRun) {

@@ -248,7 +248,8 @@ class UserPlanner {
       const ranked = await slices.sorted(this.candidates, (a, b) => rankOf(a) - rankOf(b));
       await slices.each(ranked, (candidate) => {
         const { user, planned, reasons, holders } = candidate;
-        if (field === 'email') candidate.isAddressRepeated = reserved.has(normalise(planned.email)) || this.used.has(holders.email ?? '');
+        if (field === 'email')
+          candidate.isAddressRepeated = reserved.has(normalise(planned.email)) || this.used.has(holders.email ?? '');
         if (reasons[field] !== undefined) return;
         const name = normalise(planned[field]);
         if (reserved.has(name)) reasons[field] = `is also that of user ${reserved.get(name)}`;

@@ -233,7 +233,14 @@ export async function buildDatasetDrafts(
   return datasets.flatMap((placed) => {
     const { table, row, notes } = placed.item;
     const note: Note = (rule, detail, isTemporary, kind) =>
-      report({ rule, table, row: row.id, ...(detail && { detail }), ...(isTemporary && { isTemporary }), ...(kind && { kind }) });
+      report({
+        rule,
+        table,
+        row: row.id,
+        ...(detail && { detail }),
+        ...(isTemporary && { isTemporary }),
+        ...(kind && { kind }),
+      });
     notes.findings.forEach(report);
     for (const finding of brought.get(placed)?.findings ?? []) report({ ...finding, table, row: row.id });
     const record = view.get('dataset', placed.fields.id);

@@ -1,13 +1,12 @@
 /** A real Slurm cluster for a suite, with a new node for each test. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, vi } from 'vitest';
 import { JobIsolation, type JobIsolationOptions } from '../../../../node/jobs/isolation/job-isolation.js';
 import { JobSlotLender } from '../../../../node/jobs/lending/lender.js';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
 import { getSharedJobsFolder } from '../../../../node/jobs/run-folder/shared-run.js';
-import { buildSbatchArguments, SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
 import type { Tool } from '../../../../node/toolbox/tool.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import { lentJobAccountDataSchema } from '../../../../protocol/calls/lending.js';
@@ -20,7 +19,6 @@ import {
   type JobManagerFixture,
   nextId,
 } from '../../../fixtures/node/jobs/job-manager-fixture.js';
-import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 import { canRunSlurm, OneMachineSlurm } from '../../../support/slurm.js';
 import { HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
 

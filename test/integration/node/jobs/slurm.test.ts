@@ -1,28 +1,14 @@
 /** Tests jobs in a real Slurm cluster, and the handling of batch system errors. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { JobIsolation, type JobIsolationOptions } from '../../../../node/jobs/isolation/job-isolation.js';
-import { JobSlotLender } from '../../../../node/jobs/lending/lender.js';
-import { loadRouting } from '../../../../node/jobs/routing/load.js';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { getSharedJobsFolder } from '../../../../node/jobs/run-folder/shared-run.js';
 import { buildSbatchArguments, SlurmBatchSystem } from '../../../../node/jobs/runners/slurm.js';
-import type { Tool } from '../../../../node/toolbox/tool.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
-import { lentJobAccountDataSchema } from '../../../../protocol/calls/lending.js';
-import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { compileEntry } from '../../../fixtures/compile.js';
-import {
-  ANNA_ACCOUNT_ID,
-  JOB_HISTORY_ID,
-  type JobManagerFixture,
-  nextId,
-} from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { ANNA_ACCOUNT_ID, type JobManagerFixture } from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
-import { canRunSlurm, OneMachineSlurm } from '../../../support/slurm.js';
-import { HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
+import type { OneMachineSlurm } from '../../../support/slurm.js';
+import { type HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
 import { skipsSlurm, useSlurmSite } from './slurm-site.js';
 
 describe.skipIf(skipsSlurm)('a job in Slurm', () => {
@@ -30,8 +16,8 @@ describe.skipIf(skipsSlurm)('a job in Slurm', () => {
   let node: HandlerPoolFixture;
   let fixture: JobManagerFixture;
   const { at, useSharedFolder, isolate, start, borrow } = useSlurmSite((created, cluster) => {
- [node, fixture, slurm] = [created, created.fixture, cluster];
-});
+    [node, fixture, slurm] = [created, created.fixture, cluster];
+  });
 
   it('runs once across restarts of the node, slurmctld and slurmd, and uses no local slot', async () => {
     await start('--cpus-per-task=2 --mem=300 --partition=main');

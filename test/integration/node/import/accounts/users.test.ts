@@ -219,18 +219,21 @@ describe('conflicts', () => {
     expect((await run('users: {5: {email: a@b.org, username: five}}')).plan.accountOf(5)).toBe(accountOf(5));
   });
 
-  it.each([false, true])('between addresses that differ in case get a suggestion that works (later run: %s)', async (isLater) => {
-    const { galaxy, plan, run, signIn, accountOf } = await openAccountHarness();
-    await galaxy.addUser('ada');
-    if (isLater) await run();
-    await galaxy.addUser('ada2', { email: 'Ada@example.org' });
-    const template = formatUserMapping(await plan());
-    expect(template).not.toContain('# merge:');
-    await expect(plan('users: {2: {merge: Ada@example.org}}')).rejects.toThrow(/stay two accounts/);
-    await run(template.replace('# email:', 'email:'));
-    const logins = ['Ada@example.org', 'ada2', 'Ada+2@example.org'];
-    expect(await Promise.all(logins.map((login) => signIn(login, 'password')))).toEqual([1, 2, 2].map(accountOf));
-  });
+  it.each([false, true])(
+    'between addresses that differ in case get a suggestion that works (later run: %s)',
+    async (isLater) => {
+      const { galaxy, plan, run, signIn, accountOf } = await openAccountHarness();
+      await galaxy.addUser('ada');
+      if (isLater) await run();
+      await galaxy.addUser('ada2', { email: 'Ada@example.org' });
+      const template = formatUserMapping(await plan());
+      expect(template).not.toContain('# merge:');
+      await expect(plan('users: {2: {merge: Ada@example.org}}')).rejects.toThrow(/stay two accounts/);
+      await run(template.replace('# email:', 'email:'));
+      const logins = ['Ada@example.org', 'ada2', 'Ada+2@example.org'];
+      expect(await Promise.all(logins.map((login) => signIn(login, 'password')))).toEqual([1, 2, 2].map(accountOf));
+    },
+  );
 
   it('end in a merge only if that is safe, and the existing account keeps its own credentials', async () => {
     const { galaxy, api, accounts, plan, run, signIn, ownerOfKey, get, encodeId } = await openAccountHarness();
