@@ -1,75 +1,16 @@
 /** Whole runs of an import, on a running node in this process. */
 import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { ImportReportLine } from '../../../../node/import/report.js';
-import type { ImportRequest } from '../../../../node/import/request.js';
-import type { ImportSummary } from '../../../../node/import/summary.js';
-import { createNode } from '../../../../node/node.js';
-import { NODE_OPTIONS, type NodeOptions } from '../../../../node/options.js';
 import { deriveImportedId } from '../../../../protocol/account/imported-ids.js';
 import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { SignedDataPlacementRules } from '../../../../protocol/placement/rules.js';
-import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { type ControlCommandProgressCallback, sendControlCommand } from '../../../../protocol/runtime/control.js';
-import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
-import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { initFolder } from '../../../../protocol/trust/init-folder.js';
-import { joinPeer, serveAsNode, startCoordinator, temporaryFolder } from '../../../fixtures/coordinator/support.js';
-import { fillSmallServer, OLD_API_KEYS, PAPER_CONTENT } from '../../../fixtures/node/import/small-server.js';
-import { createGalaxyServerFixture, type GalaxyServerFixtureOptions } from '../../../support/galaxy-server/fixture.js';
+import { joinPeer, serveAsNode, startCoordinator } from '../../../fixtures/coordinator/support.js';
+import { openScene } from '../../../fixtures/node/import/run-scene.js';
+import { OLD_API_KEYS, PAPER_CONTENT } from '../../../fixtures/node/import/small-server.js';
 import { eventually } from '../../../support/stand-alone.js';
-
-/** The node runs jobs only if it gets a `tool`, which is the text of a tool file. */
-async function openScene(fixtureOptions: GalaxyServerFixtureOptions = {}, tool?: string) {
-  const { path, remove } = await temporaryFolder();
-  onTestFinished(remove);
-  const galaxy = await createGalaxyServerFixture(fixtureOptions);
-  onTestFinished(() => galaxy.close());
-  const rows = await fillSmallServer(galaxy);
-  const dataFolder = join(path, 'node');
-  await initFolder('node', dataFolder, { name: 'node.yml', text: '' }, new Date(0));
-  const defaults = Object.fromEntries(Object.entries(NODE_OPTIONS).map(([name, spec]) => [name, spec.default]));
-  const options: NodeOptions = {
-    ...(defaults as NodeOptions),
-    ...{ dataFolder, listen: '127.0.0.1:0', 'network.listen': ['/ip4/127.0.0.1/tcp/0'], 'storage.minFreeBytes': 0 },
-    passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
-    'tools.folders': tool === undefined ? [] : [dirname(galaxy.writeFile('own-tools/tool.xml', tool))],
-  };
-  const node = await createNode(options, DataFolder.open(dataFolder, 'node'), {
-    ...{ clock: systemClock, random: systemRandom, logger: silentLogger, bundledTools: false, visualizations: false },
-    ...(tool === undefined && {
-      createExecutor: () => ({
-        slots: () => 1,
-        free: () => 1,
-        run: () => false,
-        cancel: () => {},
-        onFree: () => () => {},
-      }),
-    }),
-  });
-  onTestFinished(() => node.stop());
-  await node.start();
-  const ask = (command: string, args = {}, onProgress?: ControlCommandProgressCallback) =>
-    sendControlCommand(dataFolder, command, args, onProgress) as Promise<Record<string, unknown>>;
-  return {
-    ...{ path, dataFolder, galaxy, rows, node, ask },
-    run: async (request: Partial<ImportRequest> = {}, onProgress?: ControlCommandProgressCallback) =>
-      (await ask(
-        'import-galaxy',
-        { file: galaxy.file, mode: 'import', ...request },
-        onProgress,
-      )) as unknown as ImportSummary & { text: string[] },
-    request: (user: keyof typeof OLD_API_KEYS, route: string, row?: number, method = 'GET') =>
-      fetch(`${node.describe().url}/api/${route.replace('ID', galaxy.cipher.encode(row ?? 0))}`, {
-        method,
-        headers: { 'x-api-key': OLD_API_KEYS[user] },
-      }),
-    accountOf: async (name: string) => (await node.parts.accounts.byLogin(name))?.account,
-  };
-}
 
 it('imports nothing while a name conflicts, and stays read-only until the last run matches', async () => {
   const { dataFolder, galaxy, rows, node, ask, run, request, accountOf } = await openScene();
