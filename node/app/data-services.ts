@@ -185,7 +185,7 @@ interface HistoryServicesDeps {
   bringBlob: FetchAccountBlob;
 }
 
-function createLinkedFileReader({ live, key, fileSourceCatalog }: NodeCore): LinkedDatasetFileReader {
+export function createLinkedFileReader({ live, key, fileSourceCatalog }: NodeCore): LinkedDatasetFileReader {
   return new LinkedDatasetFileReader(
     live.follow(() => ({ node: key.peerId, sources: fileSourceCatalog.sharedFolders })),
   );

@@ -21,7 +21,7 @@ import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
 import { WorkflowStepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
-import type { FetchAccountBlob } from './data-services.js';
+import { createLinkedFileReader, type FetchAccountBlob } from './data-services.js';
 import { getJobIsolationOptions } from './isolation-options.js';
 import { getJobLimits, loadJobRules, logJobRoutingProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
@@ -173,6 +173,10 @@ export function createJobServices(
     clock,
     notices: { drafts: (account, ids) => notices().drafts(account, ids) },
     isolate: new WorkerJsIsolate({ clock }),
+    inspection: {
+      datatypes: createThreadedFileInspector({ datatypes: tools.datatypes, clock }),
+      links: createLinkedFileReader(core),
+    },
   });
   const scheduler = lifecycle.add(
     'workflow scheduler',

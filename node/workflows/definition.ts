@@ -24,7 +24,8 @@ export type WorkflowStepType =
   | 'parameter_input'
   | 'tool'
   | 'subworkflow'
-  | 'pause';
+  | 'pause'
+  | 'pick_value';
 
 export interface WorkflowStep {
   type: WorkflowStepType;

@@ -145,7 +145,7 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
   return {
     ...(type === 'tool' ? { tool_id: tool?.id || null, tool_version: tool?.version || null } : {}),
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
-    ...(type === 'pause' ? { type } : {}),
+    ...(type === 'pause' || type === 'pick_value' ? { type } : {}),
     ...(annotation ? { doc: annotation } : {}),
     uuid: step.uuid,
     in: Object.fromEntries(
@@ -159,7 +159,10 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
     ),
     ...(Object.keys(out).length > 0 ? { out } : {}),
     ...(long.length > 0 ? { post_job_actions: serializePostJobActions(long) } : {}),
-    ...(subworkflow ? { run: writeWorkflow(subworkflow) } : { tool_state: state }),
+    // Galaxy reads the mode of a `pick_value` step only from `state`.
+    ...(subworkflow
+      ? { run: writeWorkflow(subworkflow) }
+      : { [type === 'pick_value' ? 'state' : 'tool_state']: state }),
     ...(when === undefined ? {} : { when }),
     ...(position ? { position } : {}),
     ...Object.fromEntries(Object.entries(rest).filter(([name]) => !NOT_COPIED.has(name))),

@@ -46,7 +46,9 @@ export function restoreNonEditorFields(saved: WorkflowDefinition, before: Workfl
     for (const name of old.tool?.id === step.tool?.id ? ['tool_shed_repository', 'tool_representation'] : []) {
       if (old.rest[name]) rest[name] = old.rest[name];
     }
-    const defaults = getStepDefaults(old).filter(([, value]) => step.subworkflow || isFileOrCollectionDefault(value));
+    const defaults = getStepDefaults(old).filter(
+      ([, value]) => step.type !== 'tool' || isFileOrCollectionDefault(value),
+    );
     if (defaults.length > 0) rest.in = Object.fromEntries(defaults.map(([path, value]) => [path, { default: value }]));
     const state = isFileOrCollectionDefault(old.state.default)
       ? { ...step.state, default: old.state.default }

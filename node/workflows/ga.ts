@@ -29,6 +29,7 @@ import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { normalizeInputStepState } from './input-state.js';
 import { type StepRenumbering, sortStepsTopologically } from './order.js';
+import { getPickState, STORED_PICK_TOOL_ID } from './pick-value.js';
 import { applyStepDefaults, isFileOrCollectionDefault } from './step-defaults.js';
 
 export const SUBWORKFLOW_DEPTH_MAX = 20;
@@ -43,6 +44,7 @@ const STEP_TYPES: readonly WorkflowStepType[] = [
   'tool',
   'subworkflow',
   'pause',
+  'pick_value',
 ];
 
 const text = z.union([z.string(), z.number()]).transform(String);
@@ -192,7 +194,8 @@ function readLevel(given: unknown, context: ParseContext, depth: number): Workfl
 }
 
 function readStep(given: StepFields, index: number, context: ParseContext, depth: number): WorkflowStep {
-  const type = (given.type ?? 'tool') as WorkflowStepType;
+  const isStoredPick = (given.tool_id || given.content_id) === STORED_PICK_TOOL_ID;
+  const type = (isStoredPick ? 'pick_value' : (given.type ?? 'tool')) as WorkflowStepType;
   if (!STEP_TYPES.includes(type)) throw createBadStepError(index, getRawLabel(given), `has the unknown type "${type}"`);
   const state = parseStepToolState(given.tool_state);
   if (state === undefined)
@@ -227,6 +230,7 @@ function readStep(given: StepFields, index: number, context: ParseContext, depth
     position: (given.position ?? null) as JsonValue,
     rest: without(given, STEP_FIELDS),
   };
+  if (type === 'pick_value') step.state = getPickState(step);
   if (type === 'tool') {
     const id = given.tool_id || given.content_id || given.tool_uuid;
     const isWritten = given.rest !== undefined || given.tool_representation !== undefined;

@@ -2,6 +2,7 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { WorkflowStepType } from './definition.js';
 import { formatInputChoices, WORKFLOW_PARAMETER_TYPES, type WorkflowParameterType } from './input-state.js';
+import { PICK_MODES } from './pick-value.js';
 
 const TYPE_LABELS: Record<WorkflowParameterType, string> = {
   text: 'Text',
@@ -48,6 +49,13 @@ export function buildInputStepForm(
     datalist: COLLECTIONS.map(([label, value]) => ({ label, value })),
   };
   return { title: 'Input dataset collection', inputs: [kind, ...shared] };
+}
+
+/** Builds the editor's form for a `pick_value` step. */
+export function buildPickStepForm({ mode, num_inputs: count }: { mode: string; num_inputs: number }): JsonObject {
+  const modes = Array.from(PICK_MODES, ([value, label]): [string, string] => [label, value]);
+  const number = { ...text('num_inputs', 'Number of inputs', count), type: 'integer', optional: false };
+  return { title: 'Pick Value', inputs: [choice('mode', 'What to pick', mode, modes), number] };
 }
 
 function definitionField(state: JsonObject): JsonObject {

@@ -3,6 +3,7 @@ import type { Toolbox } from '../toolbox/tool.js';
 import { parseShedToolId, stripToolIdVersion } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { resolveStepTool, type WorkflowEditorStepModelDeps } from './step-model.js';
+import { UNREADABLE_WORKFLOW_TOOL_ID } from './unsupported.js';
 
 type Deps = Pick<WorkflowEditorStepModelDeps, 'toolbox' | 'ownTool'>;
 
@@ -20,7 +21,7 @@ export function getStepToolIdIfNotInstalled(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
   toolbox: Pick<Toolbox, 'tool'>,
 ): string | undefined {
-  if (named === undefined || named.uuid !== undefined) return undefined;
+  if (named === undefined || named.uuid !== undefined || named.id === UNREADABLE_WORKFLOW_TOOL_ID) return undefined;
   const { tool, change } = resolveStepTool({ tool: named }, { toolbox, ownTool: () => undefined });
   const isOfShed = named.id.includes('/repos/');
   if (tool !== undefined && (!isOfShed || change === undefined || tool.bundled)) return undefined;

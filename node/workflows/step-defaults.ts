@@ -24,7 +24,7 @@ export function getStepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, 
  */
 export function applyStepDefaults(step: WorkflowStep): WorkflowStep {
   const defaults = getStepDefaults(step);
-  if (defaults.length === 0) return step;
+  if (defaults.length === 0 || step.type === 'pick_value') return step;
   const { in: _in, ...rest } = step.rest;
   const withDefault = (input: WorkflowStep, value: JsonValue) => ({
     ...input,

@@ -16,11 +16,13 @@ import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
 import { isInputStepType } from './check.js';
 import type { WorkflowDefinition, WorkflowStep, WorkflowStepType } from './definition.js';
 import { inferStepOutputTypes } from './editing/output-types.js';
-import { buildInputStepForm } from './input-form.js';
+import { buildInputStepForm, buildPickStepForm } from './input-form.js';
+import { getPickState, sortPickInputs } from './pick-value.js';
 import { getStepValueAtPath } from './step-defaults.js';
 import { findValuesWithoutToolParameter, isConnectedOrRuntimeValue, isEmptyValue } from './step-parameters.js';
 import { findSubstituteTool } from './substitute-tools.js';
 import { buildToolStepForm, type WorkflowEditorStepInput } from './tool-form.js';
+import { UNREADABLE_WORKFLOW_TOOL_ID } from './unsupported.js';
 
 export interface WorkflowEditorStepModelDeps {
   toolbox: Toolbox;
@@ -80,6 +82,7 @@ const NAMES: Record<Exclude<WorkflowStepType, 'tool' | 'subworkflow'>, string> =
   data_collection_input: 'Input dataset collection',
   parameter_input: 'Input parameter',
   pause: 'Pause for dataset review',
+  pick_value: 'Pick Value',
 };
 
 /** Returns the display name for a step that has no label. */
@@ -138,6 +141,7 @@ export function buildEditorStepModel(
     return { ...nested, state, form: { title: nested.name, inputs: [] } };
   }
   const name = NAMES[type];
+  if (type === 'pick_value') return { ...plain, name, ...pickModel(step) };
   if (type === 'pause') {
     const input: WorkflowEditorStepInput = {
       name: 'input',
@@ -158,6 +162,27 @@ export function buildEditorStepModel(
     inputs: [],
     outputs: [inputOutput(step)],
   };
+}
+
+function pickModel(
+  step: WorkflowStepFieldsForEditor,
+): Pick<WorkflowEditorStepModel, 'state' | 'form' | 'inputs' | 'outputs'> {
+  const state = getPickState(step);
+  // As in Galaxy, there is one spare input.
+  const declared = Array.from({ length: state.num_inputs + 1 }, (_, number) => `input_${number}`);
+  const inputs = sortPickInputs([...declared, ...step.connections.map(({ input }) => input)]).map(
+    (name): WorkflowEditorStepInput => ({
+      name,
+      label: name.replace('input_', 'Input '),
+      multiple: false,
+      optional: true,
+      input_type: 'dataset',
+      extensions: ['input'],
+    }),
+  );
+  const output = { name: 'output', label: 'Picked value', extensions: ['input'], optional: false };
+  const list = { ...output, label: 'Picked values', collection: true as const, collection_type: 'list' };
+  return { state, form: buildPickStepForm(state), inputs, outputs: [state.mode === 'all_non_null' ? list : output] };
 }
 
 function inputOutput({ type, label, state }: WorkflowStepFieldsForEditor): WorkflowEditorStepOutput {
@@ -202,7 +227,8 @@ function toolModel(step: WorkflowStepFieldsForEditor, deps: WorkflowEditorStepMo
   const { tool, change } = resolveStepTool(step, deps);
   if (tool === undefined) {
     const id = step.tool?.id ?? '';
-    const errors = 'Tool is not installed';
+    const errors =
+      id === UNREADABLE_WORKFLOW_TOOL_ID ? 'Cannot be read. Download the workflow.' : 'Tool is not installed';
     return { name: id, tool, state: step.state, form: {}, inputs: [], outputs: [], errors, changes: [] };
   }
   const connected = new Set(step.connections.map(({ input }) => input));
@@ -324,6 +350,7 @@ export function findMissingWorkflowTools(
     for (const one of subworkflow ? findMissingWorkflowTools(subworkflow, deps) : [])
       missing.set(JSON.stringify(one), one);
     if (step.type !== 'tool' || tool === undefined || resolveStepTool({ tool }, deps).tool) continue;
+    if (tool.id === UNREADABLE_WORKFLOW_TOOL_ID) continue;
     const one = { id: tool.id || (tool.uuid ?? UNNAMED_EMBEDDED_TOOL), version: tool.version };
     missing.set(JSON.stringify(one), one);
   }

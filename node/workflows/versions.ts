@@ -11,10 +11,11 @@ import {
 } from '../../protocol/account/kinds/workflow.js';
 import { listRecordGroup, type RecordGrouping } from '../../protocol/account/record-groups.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
-import type { WorkflowDefinition } from './definition.js';
+import { mapWorkflowSteps, type WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { migrateLegacyParamAndOutputNames } from './former-steps.js';
 import { parseGaWorkflow, serializeGaWorkflow } from './ga.js';
+import { STORED_PICK_TOOL_ID } from './pick-value.js';
 import { listStepsAllowingSubstituteTools, markStepsAllowingSubstituteTools } from './substitute-tools.js';
 import { withholdWorkflowLinks } from './withheld-links.js';
 
@@ -122,7 +123,17 @@ export function buildWorkflowVersionDrafts(
   definition: WorkflowDefinition,
   previous?: WorkflowDefinition,
 ): DraftLogEntry[] {
-  const json = Buffer.from(JSON.stringify(serializeGaWorkflow(definition)), 'utf8');
+  const stored = mapWorkflowSteps(definition, (step) =>
+    step.type === 'pick_value'
+      ? {
+          ...step,
+          type: 'tool',
+          tool: { id: STORED_PICK_TOOL_ID, version: '1' },
+          rest: { name: step.label ?? step.type, ...step.rest },
+        }
+      : step,
+  );
+  const json = Buffer.from(JSON.stringify(serializeGaWorkflow(stored)), 'utf8');
   if (json.length > WORKFLOW_BYTES_MAX) {
     throw workflowErrors('too-large', { bytes: json.length, max: WORKFLOW_BYTES_MAX });
   }

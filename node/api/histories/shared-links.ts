@@ -6,7 +6,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { SharingFields } from '../../../protocol/account/records.js';
 import { getSharingLinkKey } from '../../data/sharing/access.js';
-import { serializeGaWorkflow } from '../../workflows/ga.js';
+import { serializeWorkflowForDownload } from '../../workflows/unsupported.js';
 import { isAnonymousCaller, rememberSharingLink } from '../http/auth.js';
 import type { ApiCaller, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
@@ -79,6 +79,6 @@ export const sharedLinkRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   app.get('/u/:user/w/:slug/json', async (request) => {
     const { user, slug, found } = await open(request, deps.workflows.shown);
     if (found === undefined) throw apiErrors('not-found', { what: 'shared workflow', id: `/u/${user}/w/${slug}` });
-    return serializeGaWorkflow(deps.workflows.definition(found.view, found.record.id).definition);
+    return serializeWorkflowForDownload(deps.workflows.definition(found.view, found.record.id).definition);
   });
 };

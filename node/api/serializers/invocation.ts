@@ -199,6 +199,7 @@ export function serializeInvocationStep(
     return undefined;
   }
   if (step.type === 'pause' && !isReached(invocation, index)) return undefined;
+  if (step.type === 'pick_value' && getStepProgress(record, index) === undefined) return undefined;
   const implicit = getStepProgress(record, index)?.implicit;
   const ids = getExistingStepJobs(invocation, index);
   const first = view.get('job', ids[0] ?? '');

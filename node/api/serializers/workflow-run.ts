@@ -21,6 +21,7 @@ import {
   type WorkflowStepOutline,
 } from '../../workflows/step-model.js';
 import { isConnectedOrRuntimeValue } from '../../workflows/step-parameters.js';
+import { assertStepsSupported } from '../../workflows/unsupported.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { LazyJsonValue } from '../http/long-json.js';
 
@@ -38,6 +39,7 @@ export function* generateWorkflowRunForm(
   const { steps } = definition;
   const deps = { ...given, context: withSharedDataOffers(given.context) };
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
+  assertStepsSupported(definition);
   const missing = findMissingWorkflowTools(definition, deps);
   if (missing.length > 0) {
     const tools = missing.map(({ id, version: one }) => (one ? `${id} (${one})` : id)).join(', ');

@@ -30,6 +30,7 @@ import { findStepTool } from '../../workflows/invocations/step-tool.js';
 import { generateParameterValidation, getStepStatesBeforeRun } from '../../workflows/invocations/validate-steps.js';
 import { isFileOrCollectionDefault } from '../../workflows/step-defaults.js';
 import { UNNAMED_EMBEDDED_TOOL } from '../../workflows/step-model.js';
+import { assertStepsSupported } from '../../workflows/unsupported.js';
 import { buildWorkflowVersionDrafts, findVersionNumber, loadWorkflowDefinition } from '../../workflows/versions.js';
 import { prepareCompletionExports } from '../exports/export-requests.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -107,6 +108,7 @@ export async function prepareInvocations(
   if (!payload.batch && runs.length !== 1) {
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
   }
+  assertStepsSupported(definition);
   requireTools(deps, caller.view, definition, payload.require_exact_tool_versions ?? true);
   const replacements = replacementsIn(payload);
   const isTold = wantsNotice(payload);

@@ -15,7 +15,9 @@ import { createEditorStepModelDeps, loadRemoteChoices, type WorkflowDepKeys } fr
 
 const json = z.record(z.string(), z.json());
 const moduleBody = z.looseObject({
-  type: z.enum(['data_input', 'data_collection_input', 'parameter_input', 'tool', 'subworkflow', 'pause']).nullish(),
+  type: z
+    .enum(['data_input', 'data_collection_input', 'parameter_input', 'tool', 'subworkflow', 'pause', 'pick_value'])
+    .nullish(),
   content_id: z.string().max(1000).nullish(),
   tool_id: z.string().max(1000).nullish(),
   tool_version: z.string().max(255).nullish(),

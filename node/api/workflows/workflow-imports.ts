@@ -22,6 +22,7 @@ import {
   trsDescriptorSchema,
 } from '../../workflows/registries.js';
 import { findMissingWorkflowTools } from '../../workflows/step-model.js';
+import { listUnsupportedSteps } from '../../workflows/unsupported.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import { exceedsRecordLimits, type WorkflowWithVersions } from '../../workflows/workflows.js';
 import { createDisconnectSignal } from '../datasets/display.js';
@@ -358,6 +359,9 @@ function buildImportResponse(
     const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}. ${advice}`;
     return { id: record.id, status: 'error', message };
   }
+  const [problem] = listUnsupportedSteps(definition);
+  if (problem !== undefined)
+    return { id: record.id, status: 'error', message: `Workflow '${record.name}' was imported, but ${problem}.` };
   if (definition.steps.length === 0) {
     return { id: record.id, status: 'error', message: `Workflow '${record.name}' was imported, but it has no steps.` };
   }

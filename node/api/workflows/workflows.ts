@@ -13,7 +13,6 @@ import { markSourceInstitution, qualifySharedDefaults } from '../../workflows/de
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
-import { serializeGaWorkflow } from '../../workflows/ga.js';
 import { blankForeignTargets } from '../../workflows/invocations/export-targets.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
 import {
@@ -22,6 +21,7 @@ import {
   runFormsInSlices,
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
+import { serializeWorkflowForDownload } from '../../workflows/unsupported.js';
 import { findVersionNumber } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -178,7 +178,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
       default: {
         if (query.format === 'json-download') attach('ga').type('application/galaxy-archive');
         else reply.type('application/json; charset=utf-8');
-        const file = serializeGaWorkflow(exported());
+        const file = serializeWorkflowForDownload(exported());
         return reply.send(stringifyIndented({ ...file, version: found.version }));
       }
     }

@@ -247,6 +247,7 @@ const invocationFields = {
 export interface ModelStoreInvocationStep {
   order_index: number;
   action?: unknown;
+  outputs?: { dataset?: { encoded_id?: string | number | null | undefined } | null | undefined }[] | null | undefined;
   job?: { encoded_id?: string | number | null | undefined } | null | undefined;
   implicit_collection_jobs?: { encoded_id?: string | number | null | undefined } | null | undefined;
   output_collections?:
@@ -271,6 +272,10 @@ function runAttributes(depth: number): z.ZodType<ModelStoreInvocationWithSteps> 
   return run.extend({
     steps: ofSteps({
       action: z.unknown(),
+      outputs: z
+        .array(z.looseObject({ dataset: named }))
+        .nullish()
+        .catch(undefined),
       job: named,
       implicit_collection_jobs: named,
       output_collections: z

@@ -51,7 +51,7 @@ export interface OutputRenameTemplateValues {
   inputName(path: string, job?: JobSubmission): string | undefined;
 }
 
-interface Output {
+export interface ActionTarget {
   name: string;
   label: string;
   hidden: boolean;
@@ -76,7 +76,7 @@ export function applyPostJobActions(
   const { submissions, implicit } = isRemoving ? withOwnTags(planned) : planned;
   const applyForJob =
     (job?: JobSubmission) =>
-    <T extends Output>(output: T): T => {
+    <T extends ActionTarget>(output: T): T => {
       const own: OutputRenameTemplateValues = { ...names, inputName: (path) => names.inputName(path, job) };
       return actions.reduce((result, action) => applyAction(result, action, own), output);
     };
@@ -94,7 +94,7 @@ export function applyPostJobActions(
         extension: _,
         metadata: __,
         ...result
-      } = applyForJob()<Output & typeof one>({ ...one, name: output });
+      } = applyForJob()<ActionTarget & typeof one>({ ...one, name: output });
       return { ...one, ...result, output: name };
     }),
   };
@@ -116,7 +116,7 @@ function laterChanges(
     ...(job.collections ?? []),
   ]) {
     const own = actions.filter(({ output }) => output === '' || output === name);
-    const blank: Output = { name, label: '', hidden: false };
+    const blank: ActionTarget = { name, label: '', hidden: false };
     const {
       label,
       extension,
@@ -159,7 +159,16 @@ function withOwnTags({ submissions, implicit }: Planned): Planned {
   };
 }
 
-function applyAction<T extends Output>(output: T, action: PostJobAction, names: OutputRenameTemplateValues): T {
+/** Applies actions to the output of a step that has no job. */
+export function applyActionsToOutput(
+  output: ActionTarget,
+  actions: readonly PostJobAction[],
+  names: OutputRenameTemplateValues,
+): ActionTarget {
+  return actions.reduce((result, action) => applyAction(result, action, names), output);
+}
+
+function applyAction<T extends ActionTarget>(output: T, action: PostJobAction, names: OutputRenameTemplateValues): T {
   const isInherited = action.type === 'ChangeDatatypeAction' && action.output === output.element?.collection;
   if (action.output !== '' && action.output !== output.name && !isInherited) return output;
   const given = action.arguments;

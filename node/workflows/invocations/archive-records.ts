@@ -5,9 +5,9 @@ import {
   deriveInvocationStepId,
   flattenInvocations,
   getExistingStepJobs,
+  getProducedOutputs,
   getStepProgress,
   getSubworkflowInvocation,
-  getToolStepOutputs,
   type ResolvedWorkflowInvocation,
 } from './progress.js';
 
@@ -65,11 +65,11 @@ function serializeStep(
   times: JsonObject,
 ): JsonObject | undefined {
   const { record } = invocation;
-  const produced = getToolStepOutputs(invocation, index);
+  const produced = getProducedOutputs(invocation, index);
   const inner = getSubworkflowInvocation(invocation, index);
-  const isTool = invocation.definition.steps[index]?.type === 'tool';
-  if (isTool && produced === undefined) return undefined;
-  const outputs = [...(isTool ? (produced ?? []) : [])].flatMap(([name, value]) =>
+  const type = invocation.definition.steps[index]?.type;
+  if ((type === 'tool' || type === 'pick_value') && produced === undefined) return undefined;
+  const outputs = [...(produced ?? [])].flatMap(([name, value]) =>
     value.kind !== 'value' && has(value.id) ? [{ name, ...value }] : [],
   );
   const [job] = getExistingStepJobs(invocation, index);

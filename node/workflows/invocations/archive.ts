@@ -9,7 +9,7 @@ import { toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-reco
 import {
   flattenInvocations,
   getAllInvocationJobs,
-  getToolStepOutputs,
+  getProducedOutputs,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
@@ -31,8 +31,7 @@ export function listInvocationItems(invocation: ResolvedWorkflowInvocation): Inv
   for (const one of flattenInvocations(invocation)) {
     const isOuter = one.record.parent === undefined;
     for (const [index, step] of one.definition.steps.entries()) {
-      if (step.type === 'tool')
-        for (const produced of getToolStepOutputs(one, index)?.values() ?? []) add(produced, false);
+      for (const produced of getProducedOutputs(one, index)?.values() ?? []) add(produced, false);
       const named = isInputStepType(step.type) ? ['output'] : step.outputs.map(({ output }) => output);
       for (const output of named) {
         const given = resolveStepOutput(one, index, output);

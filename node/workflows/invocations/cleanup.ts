@@ -10,7 +10,7 @@ import { flattenWorkflowSteps, type WorkflowDefinition } from '../definition.js'
 import {
   flattenInvocations,
   getAllInvocationJobs,
-  getToolStepOutputs,
+  getProducedOutputs,
   type ResolvedWorkflowInvocation,
   resolveStepOutput,
 } from './progress.js';
@@ -60,9 +60,8 @@ function intermediates(invocation: ResolvedWorkflowInvocation): string[] {
       }),
     ),
   );
-  return steps.flatMap(({ type }, index) => {
-    if (type !== 'tool') return [];
-    return [...(getToolStepOutputs(invocation, index) ?? [])].flatMap(([name, value]) =>
+  return steps.flatMap((_, index) => {
+    return [...(getProducedOutputs(invocation, index) ?? [])].flatMap(([name, value]) =>
       value.kind === 'value' || marked.has(value.id) || !consumed.has(`${index}/${name}`) ? [] : [value.id],
     );
   });

@@ -6,7 +6,7 @@
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import type { InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
-import type { ModelStoreInvocationWithSteps } from '../../data/model-store/attributes.js';
+import type { ModelStoreInvocationStep, ModelStoreInvocationWithSteps } from '../../data/model-store/attributes.js';
 import {
   buildItemImportDrafts,
   type ModelStoreImportTarget,
@@ -29,6 +29,8 @@ interface Run {
   attributes: ModelStoreInvocationWithSteps;
   stored: Pick<WorkflowVersionRefWithDrafts, 'workflow' | 'version'>;
   steps: LogEntryPayload<'invocation.advanced'>['steps'];
+  /** The `pick_value` steps, which name their outputs instead. */
+  picks: ModelStoreInvocationStep[];
   parent?: { invocation: string; step: number };
 }
 
@@ -47,10 +49,11 @@ export function buildInvocationImportDrafts(
   const collections = new Set(store.collections.map((one) => String(one.encoded_id)));
   const implicit = new Map(store.implicit.map((one) => [String(one.encoded_id), one.jobs ?? []]));
   const runs: Run[] = [];
-  const plan = (run: Omit<Run, 'steps'>, definition: WorkflowDefinition) => {
+  const plan = (run: Omit<Run, 'steps' | 'picks'>, definition: WorkflowDefinition) => {
     const { id, attributes, stored } = run;
     const steps: Run['steps'] = {};
-    runs.push({ ...run, steps });
+    const picks = (attributes.steps ?? []).filter((one) => definition.steps[one.order_index]?.type === 'pick_value');
+    runs.push({ ...run, steps, picks });
     for (const one of attributes.steps ?? []) {
       const index = one.order_index;
       const step = definition.steps[index];
@@ -105,13 +108,20 @@ export function buildInvocationImportDrafts(
 }
 
 function draftsOf(
-  { id, attributes, stored, steps, parent }: Run,
+  { id, attributes, stored, steps, picks, parent }: Run,
   { history, now }: Pick<ModelStoreImportTarget, 'history' | 'now'>,
   ids: ReturnType<typeof buildItemImportDrafts>['ids'],
 ): DraftLogEntry[] {
   const { reviews, ...request } = readInvocationChoices(attributes, (kind, key) => ids[`${kind}s`].get(String(key)));
   const createdAt = parseTimeOrDefault(attributes.create_time, now);
   const { workflow, version } = stored;
+  for (const { order_index: index, outputs, output_collections: lists } of picks) {
+    const [kind, link] = lists?.[0]
+      ? ['collection' as const, lists[0].dataset_collection]
+      : ['dataset' as const, outputs?.[0]?.dataset];
+    const item = ids[`${kind}s`].get(String(link?.encoded_id));
+    steps[index] = link ? { jobs: 0, outputs: item === undefined ? {} : { output: { kind, id: item } } } : {};
+  }
   return [
     createDraftEntry('invocation.created', {
       id,

@@ -5,6 +5,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.js';
 import { formatStepName } from '../check.js';
 import type { WorkflowDefinition } from '../definition.js';
+import { listUnsupportedSteps } from '../unsupported.js';
 import type { InvocationMessage } from './progress.js';
 import { findStepTool, findUnknownOutput } from './step-tool.js';
 import { generateParameterValidation } from './validate-steps.js';
@@ -26,7 +27,7 @@ export function* generateWorkflowObstacles(
   options: { inputs?: { [step: string]: JsonValue }; isCorrected?: boolean },
 ): Generator<void, string[]> {
   const { toolbox, view, context } = deps;
-  const obstacles: string[] = [];
+  const obstacles = listUnsupportedSteps(definition);
   try {
     yield* generateParameterValidation(toolbox, view, context, definition, {}, options);
   } catch (error) {

@@ -10,6 +10,8 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getSubworkflowOutputs } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { migrateLegacyStepOutputName } from '../former-steps.js';
+import { sortPickInputs } from '../pick-value.js';
+import { getStepDefaults, isFileOrCollectionDefault } from '../step-defaults.js';
 import { getInputConstraints } from './input-rules.js';
 
 /** An invocation's record, with its workflow definition and its owner's account view. */
@@ -136,6 +138,8 @@ export function resolveStepOutput(
         ? resolveStepOutput(invocation, from.from.step, from.from.output)
         : { is: 'known', value: NULL_INPUT };
     }
+    case 'pick_value':
+      return output === 'output' ? resolvePickedOutput(invocation, step) : { is: 'missing' };
     case 'subworkflow': {
       const inner = getSubworkflowInvocation(invocation, step);
       if (inner === undefined) return { is: 'open' };
@@ -156,6 +160,36 @@ export function resolveStepOutput(
         : { is: 'missing' };
     }
   }
+}
+
+/** A `pick_value` step that has run without recording an output has picked the first of its plain values. */
+function resolvePickedOutput(invocation: ResolvedWorkflowInvocation, step: number): WorkflowStepOutputStatus {
+  const { record, definition } = invocation;
+  const progress = getStepProgress(record, step);
+  if (progress === undefined) return { is: 'open' };
+  if (progress.outputs) return { is: 'known', value: progress.outputs.output ?? NULL_INPUT };
+  const sources = getStepInputConnections(definition, step);
+  const defaults = new Map(getStepDefaults(definition.steps[step] as WorkflowStep));
+  for (const name of sortPickInputs([...sources.keys(), ...defaults.keys()])) {
+    const [from] = sources.get(name) ?? [];
+    if (from === undefined && isFileOrCollectionDefault(defaults.get(name))) continue;
+    const given: WorkflowStepOutputStatus = from
+      ? resolveStepOutput(invocation, from.step, from.output)
+      : { is: 'known', value: { kind: 'value', value: defaults.get(name) ?? null } };
+    if (given.is !== 'known' || (given.value.kind === 'value' && given.value.value !== null)) return given;
+  }
+  return { is: 'missing' };
+}
+
+/** Returns the datasets and collections that a tool or `pick_value` step has produced. Undefined for any other step. */
+export function getProducedOutputs(
+  invocation: ResolvedWorkflowInvocation,
+  step: number,
+): Map<string, InvocationInput> | undefined {
+  const type = invocation.definition.steps[step]?.type;
+  if (type === 'tool') return getToolStepOutputs(invocation, step);
+  const progress = type === 'pick_value' ? getStepProgress(invocation.record, step) : undefined;
+  return progress && new Map(Object.entries(progress.outputs ?? {}));
 }
 
 /**

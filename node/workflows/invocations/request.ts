@@ -149,6 +149,8 @@ function parametersByStep(
     }
     if (step.type === 'pause' && Object.keys(params).length > 0)
       throw cannotRun(`step ${index + 1} is a pause, which has no parameters`);
+    if (step.type === 'pick_value' && Object.keys(params).length > 0)
+      throw cannotRun(`step ${index + 1} picks a value, and has no parameters`);
     // Accept the legacy form for a single parameter, `{param, value}`.
     if (typeof params.param === 'string' && Object.hasOwn(params, 'value')) {
       const { param, value, ...rest } = params;

@@ -317,7 +317,9 @@ export class InvocationScheduler implements LifecycleService {
   ): Promise<boolean> {
     const { steps, logger } = this.deps;
     try {
-      if (invocation.definition.steps[step]?.type === 'tool') await steps.tool(invocation, step, connected, signal);
+      const type = invocation.definition.steps[step]?.type;
+      if (type === 'tool') await steps.tool(invocation, step, connected, signal);
+      else if (type === 'pick_value') await steps.pick(invocation, step, connected, signal);
       else this.look(one.account, await steps.subworkflow(invocation, step, connected, signal));
       return true;
     } catch (error) {

@@ -19,6 +19,7 @@ import {
   getAllInvocationJobs,
   getStepInputConnections,
   getStepJobsIfAllSubmitted,
+  getStepProgress,
   getSubworkflowInvocation,
   type InvocationMessage,
   type ResolvedWorkflowInvocation,
@@ -66,6 +67,9 @@ export function getStepReadiness(
       if (getSubworkflowInvocation(invocation, step) !== undefined) return { is: 'waiting', jobs: [] };
       break;
     }
+    case 'pick_value':
+      if (getStepProgress(record, step) !== undefined) return { is: 'done' };
+      break;
     case 'pause': {
       const review = record.reviews[step];
       if (review === true) return { is: 'done' };
@@ -83,6 +87,8 @@ export function getStepReadiness(
     if (known.jobs.length > 0) return { is: 'waiting', jobs: known.jobs };
   }
   const needsSuccess = findCollectionOperation(found.tool?.id ?? '')?.needs === 'success';
+  // A picked dataset is read again for its new datatype. The failure of another one does not matter.
+  const isAwaited = found.type === 'pick_value' && found.actions.some(({ type }) => type === 'ChangeDatatypeAction');
   const connected: WorkflowStepInputsByPath = new Map();
   const jobs: string[] = [];
   let isOpen = false;
@@ -108,6 +114,7 @@ export function getStepReadiness(
         step,
         source,
         isRead: needsSuccess || takesValue(path),
+        isAwaited,
       });
       if (known.is === 'failed') return known;
       jobs.push(...known.jobs);
@@ -184,6 +191,7 @@ function checkStepFinished(
   const type = definition.steps[source]?.type;
   if ((type === 'subworkflow' && !inner?.record.ended) || (type === 'pause' && !record.reviews[source]))
     return undefined;
+  if (type === 'pick_value' && getStepProgress(record, source) === undefined) return undefined;
   const jobs =
     type === 'tool' ? getStepJobsIfAllSubmitted(invocation, source) : inner ? getAllInvocationJobs(inner) : [];
   if (jobs === undefined) return undefined;
@@ -208,7 +216,7 @@ export function selectAwaitedJobs(view: AccountView, jobs: readonly string[]): s
 function checkInputKnown(
   { view }: ResolvedWorkflowInvocation,
   value: InvocationInput,
-  { step, source, isRead }: { step: number; source: number; isRead: boolean },
+  { step, source, isRead, isAwaited = false }: { step: number; source: number; isRead: boolean; isAwaited?: boolean },
 ): DependencyStatus {
   if (value.kind === 'value') return { is: 'known', jobs: [] };
   const steps = { workflow_step_id: step, dependent_workflow_step_id: source };
@@ -221,7 +229,7 @@ function checkInputKnown(
   const isHopeless = cannotSucceed(view);
   let awaited: string[] = [];
   for (const dataset of collection ? iterateCollectionDatasets(view, collection) : [view.get('dataset', value.id)]) {
-    if (dataset === undefined || !(isRead || isProvisional(view, dataset))) continue;
+    if (dataset === undefined || !(isRead || isAwaited || isProvisional(view, dataset))) continue;
     const state = getDatasetContent(view, dataset)?.state;
     // Waiting for one job is enough: all must finish anyway, and the scheduler checks again after any failure.
     if (state === undefined && dataset.job !== undefined && !isHopeless(dataset.job)) awaited = [dataset.job];

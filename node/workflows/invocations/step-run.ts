@@ -25,6 +25,7 @@ import type { Tool, Toolbox, ToolParameterDataLookup } from '../../toolbox/tool.
 import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { isInputStepType } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { isPickInput } from '../pick-value.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
 import { buildEmptyOutputCollectionDrafts } from './empty-run.js';
 import { invocationErrors } from './errors.js';
@@ -37,6 +38,7 @@ import {
 import { checkSheetColumns, getInputConstraints } from './input-rules.js';
 import { validateWorkflowInputValue } from './input-value.js';
 import { mapStepOverCollections } from './mapping.js';
+import { type PickStepDeps, runPickStep } from './pick-run.js';
 import {
   deriveStepJobId,
   deriveSubInvocationId,
@@ -79,6 +81,7 @@ export interface WorkflowStepRunnerDeps {
   /** JavaScript sandbox for evaluating `when` conditions. */
   isolate: JavaScriptIsolate;
   bringBlob: (account: string, blob: string, signal: AbortSignal, onComing?: undefined, size?: number) => Promise<void>;
+  inspection: PickStepDeps['inspection'];
   tables: Pick<DataTables, 'table'>;
   clock: Pick<Clock, 'now'>;
   /** Registers e-mail notifications for steps that send one when their jobs finish. */
@@ -176,6 +179,17 @@ export class WorkflowStepRunner {
       drafts,
       waitsForPrograms: pinned?.hasMoved,
     });
+  }
+
+  /** Runs a `pick_value` step, and resolves once its output is fsynced. */
+  pick(
+    invocation: ResolvedWorkflowInvocation,
+    step: number,
+    connected: WorkflowStepInputsByPath,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const chooseBase = (plan: unknown) => this.baseFor(invocation, { step, connected, outputs: [], plan });
+    return runPickStep({ ...this.deps, ...this.reader(invocation, signal), chooseBase }, invocation, step, connected);
   }
 
   private baseFor(invocation: ResolvedWorkflowInvocation, planned: WorkflowStepWithJobPlan): string {
@@ -339,7 +353,8 @@ export class WorkflowStepRunner {
   /** Whether the connection at a path feeds a plain value, so that its dataset must be finished and is read. */
   takesValue(invocation: ResolvedWorkflowInvocation, step: number): (path: string) => boolean {
     const { record, definition } = invocation;
-    const { subworkflow, connections, state } = definition.steps[step] as WorkflowStep;
+    const { type, subworkflow, connections, state } = definition.steps[step] as WorkflowStep;
+    if (type === 'pick_value') return (path) => !isPickInput(path);
     let finder: ParameterFinder | undefined;
     return (path) => {
       if (subworkflow) {

@@ -35,6 +35,8 @@ export function findUnknownOutput(
   for (const [step, { connections, subworkflow }] of steps.entries()) {
     for (const { from } of connections) {
       if (from.output === ORDER_ONLY_CONNECTION) continue;
+      if (steps[from.step]?.type === 'pick_value' && from.output !== 'output')
+        return createOutputNotFoundMessage(step, from);
       const named = steps[from.step]?.tool;
       const tool = named && findStepTool(toolbox, view, named);
       const [name] = from.output.split('|__part__|');

@@ -88,13 +88,7 @@ export class WorkflowStepDatasetValueReader {
       throw invocationErrors('cannot-run', { reason });
     }
     if (!this.cache.has(file.id)) {
-      if (!(await hasIntactBlob(this.blobs, file.id))) {
-        await Promise.all([this.bringBlob(file.id, file.size), this.fetchGroupOf(id)]).catch((error: unknown) => {
-          if (explainFetchFailure(error)?.is !== 'lost') throw error;
-          const reason = `the dataset "${dataset?.record.name ?? id}" is lost, because no node has an intact copy`;
-          throw invocationErrors('cannot-run', { reason }, { cause: error });
-        });
-      }
+      await this.fetch(id, file);
       const chunks: Uint8Array[] = [];
       for await (const chunk of this.blobs.read(file.id)) chunks.push(chunk);
       this.cache.set(file.id, Buffer.concat(chunks).toString('utf8').trimEnd());
@@ -103,6 +97,19 @@ export class WorkflowStepDatasetValueReader {
     const value = tryParseToolParameterJson(text);
     if (isText && typeof value === 'number') return text.trim();
     return value === undefined ? text : value;
+  }
+
+  /**
+   * Fetches a dataset's file unless this node has it.
+   * @throws `invocations/cannot-run` if it is lost
+   */
+  async fetch(id: string, file: { id: string; size: number }): Promise<void> {
+    if (await hasIntactBlob(this.blobs, file.id)) return;
+    await Promise.all([this.bringBlob(file.id, file.size), this.fetchGroupOf(id)]).catch((error: unknown) => {
+      if (explainFetchFailure(error)?.is !== 'lost') throw error;
+      const reason = `the dataset "${this.context.dataset(id)?.record.name ?? id}" is lost, because no node has an intact copy`;
+      throw invocationErrors('cannot-run', { reason }, { cause: error });
+    });
   }
 
   /**

@@ -84,6 +84,7 @@ const stepProgress = z.object({
   /** The ids of an imported step, its subworkflow invocation and its outputs. They replace the derived ones. */
   id: entityId.optional(),
   invocation: entityId.optional(),
+  /** Also set by a `pick_value` step, which has no job to name its output. */
   outputs: z.record(z.string().max(255), historyItem).optional(),
 });
 export type InvocationStepProgress = z.output<typeof stepProgress>;

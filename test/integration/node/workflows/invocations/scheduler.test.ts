@@ -613,3 +613,23 @@ it('submits only the jobs of a step that are not yet in the log', async () => {
   expect(collections).toHaveLength(1);
   expect(view.get('dataset', only?.outputs.out ?? '')).toMatchObject({ visible: false });
 });
+
+it('joins conditional branches, and deletes neither the input nor what a result has picked', async () => {
+  const input = await upload('a\n');
+  const pick = (mode: string, from: Parameters<typeof buildStepConnections>[0]) =>
+    buildWorkflowStep('pick_value', { state: { mode }, connections: buildStepConnections(from) });
+  const workflow = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }, { state: { label: 'no' }, when: '$(false)' }),
+    pick('the_only_non_null', { input_0: [1, 'out'], input_1: [0, 'output'] }),
+    buildToolStep('double', { one: [2, 'output'] }, { state: { label: 'yes' } }),
+    pick('all_non_null', { input_0: [1, 'out'], input_1: [3, 'out'] }),
+  );
+  const id = await engine.run(workflow, { inputs: { 0: buildDatasetInput(input) }, isTidy: true });
+  await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
+  const view = await fixture.view();
+  const elements = view.get('collection', (await getStepOutput(id, 4, 'output')).id)?.elements ?? [];
+  expect((await fixture.bytes(elements[0]?.id ?? '')).toString()).toBe(await text(id, 3));
+  const items = [{ id: input }, await getStepOutput(id, 2, 'output'), await getStepOutput(id, 3), ...elements];
+  expect(items.map((one) => view.get('dataset', one.id)?.deleted === true)).toEqual([false, true, true, false]);
+});
