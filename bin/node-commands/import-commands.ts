@@ -28,6 +28,7 @@ interface ImportFlags extends CommonCliFlags {
   rehearsal?: boolean;
   only: string[];
   acceptOlder?: boolean;
+  acceptUnknownSchema?: boolean;
   acceptOpenRegistration?: boolean;
   yes?: boolean;
   inPlace?: boolean;
@@ -65,6 +66,7 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     )
     .option('--accept-differences', 'with --finish: finish even if data is missing or the old server is still in use')
     .option('--accept-older', "import a database that is older than the last run's, and withdraw what is newer")
+    .option('--accept-unknown-schema', 'import a database of an unknown revision, if it has the required columns')
     .option('--yes', 'do not ask for confirmation')
     .option('--accept-open-registration', 'import a server that required a sign-in, although anybody can register here')
     .option('--root <folder>', "Galaxy's root folder, if it is not found")
@@ -163,6 +165,7 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
   const variables = Object.entries(process.env).filter(([name]) => PASSED_VARIABLES.test(name));
   const request: Omit<ImportRequest, 'mode'> = {
     ...{ file: resolve(file), finish, acceptDifferences, acceptOlder, inPlace, paths: flags.path, hosts: flags.host },
+    acceptUnknownSchema: flags.acceptUnknownSchema ?? false,
     acceptOpenRegistration: flags.acceptOpenRegistration ?? false,
     ...{ accept: flags.accept ?? {}, rehearsal: flags.rehearsal ?? false, only: flags.only },
     root: flags.root && resolve(flags.root),

@@ -16,7 +16,7 @@ import {
 import type { GalaxyImportDeps, ImportRequest } from './request.js';
 import type { GalaxyDatabase } from './source/database.js';
 import { openGalaxyDatabase } from './source/open-database.js';
-import { identifyGalaxySchema } from './source/schema.js';
+import { checkGalaxySchema } from './source/schema.js';
 import type { GalaxyServerSettings } from './source/server.js';
 import { readGalaxyServerSettings } from './source/server-settings.js';
 import { IMPORT_SCRATCH_FOLDER, type ImportedServerState, listImportStates } from './state.js';
@@ -31,6 +31,8 @@ export interface PreparedImport {
   /** Opens a database until the run ends. With SQLite, only a new one shows the latest changes. */
   open(url: string): Promise<GalaxyDatabase>;
   schema: string;
+  /** How the tables of an unknown revision differ. */
+  schemaWarnings: string[];
   ids: GalaxyServerIds;
   /** The state as it is once this run has begun. It is not saved yet. */
   state: ImportedServerState;
@@ -62,7 +64,7 @@ export async function withPreparedImport<T>(
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   try {
     const database = await open(settings.databaseUrl);
-    const schema = (await identifyGalaxySchema(database)).name;
+    const { name: schema, warnings: schemaWarnings } = await checkGalaxySchema(database, request);
     const { idCheck, ...ids } = await identifyGalaxyServer(database, settings);
     if (deps.isInNetwork) await assertNetworkReady(deps, signal);
     const before = (await listImportStates(deps.store)).find(({ server }) => server === ids.server);
@@ -84,7 +86,7 @@ export async function withPreparedImport<T>(
     };
     const isLimited = request.rehearsal && request.only.length > 0;
     const decisions = isLimited ? await skipOtherUsers(database, request.only, mapping) : mapping;
-    return await work({ settings, environment, database, open, schema, ids, state, mapping: decisions });
+    return await work({ settings, environment, database, open, schema, schemaWarnings, ids, state, mapping: decisions });
   } finally {
     await Promise.allSettled(opened.map((database) => database.close()));
     await rm(scratch, { recursive: true, force: true });

@@ -26,6 +26,7 @@ export const importRequestSchema = z.object({
   /** The addresses or public names to which a rehearsal is limited. */
   only: z.array(path).max(1000).default([]),
   acceptOlder: z.boolean().default(false),
+  acceptUnknownSchema: z.boolean().default(false),
   acceptOpenRegistration: z.boolean().default(false),
   inPlace: z.boolean().default(false),
   root: path.optional(),

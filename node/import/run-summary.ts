@@ -72,6 +72,7 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
       `There are more differences than --accept allows: ${unaccepted.join(', ')}.`,
   ];
   const warnings = [
+    ...run.schemaWarnings,
     ...probe.warnings,
     isDryRun && missing,
     files.totals().missing > 0 &&

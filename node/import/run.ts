@@ -212,6 +212,7 @@ class GalaxyImportRun {
     const [histories, datasets] = [marks.history?.rows ?? 0, marks.history_dataset_association?.rows ?? 0];
     return [
       `${state.file} (${schema}) has ${pluralise(plan.users.size, 'user')} to import, ${pluralise(histories, 'history', 'histories')} and ${pluralise(datasets, 'dataset')}.`,
+      ...this.inputs.schemaWarnings.map((text) => `Warning: ${text}`),
       ...warnings.map((text) => `Warning: ${text}`),
       ...(this.deps.isInNetwork
         ? ["The coordinator gets the users' addresses, names and password hashes. --dry-run says more."]

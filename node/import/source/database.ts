@@ -15,6 +15,8 @@ export type GalaxyRowFilter = Record<string, GalaxyColumnValue | readonly (strin
 export interface GalaxyDatabase {
   /** Whether the table exists, and has the column if one is given. */
   has(table: string, column?: string): boolean;
+  /** Returns the names of a table's columns, or none if the table does not exist. */
+  listColumns(table: string): string[];
   /** Returns the matching rows in the order of their ids, or none if the table does not exist. */
   select(table: string, filter: GalaxyRowFilter, columns?: readonly string[]): Promise<GalaxyRow[]>;
   /** Like `select`, but reads at most `pageRows` rows at a time. */

@@ -33,6 +33,7 @@ export const galaxySourceErrors = defineErrors('galaxy-source', {
     mend: 'Repair or remove those rows, and run the command again.',
   },
   'unknown-schema': {
+    isList: true,
     kind: 'not-implemented',
     say: "The schema of Galaxy's database is unknown to this version: {schema}.",
     mend: '{remedy}',

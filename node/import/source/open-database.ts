@@ -53,6 +53,10 @@ class ConnectedGalaxyDatabase implements GalaxyDatabase {
     return columns !== undefined && (column === undefined || columns.has(column));
   }
 
+  listColumns(table: string): string[] {
+    return [...(this.connection.tables.get(table)?.keys() ?? [])];
+  }
+
   async select(table: string, filter: GalaxyRowFilter, columns?: readonly string[]): Promise<GalaxyRow[]> {
     const where = this.buildCondition(table, filter);
     // Sorting here keeps the planner from walking the whole primary key instead of the filter's index.

@@ -1,6 +1,7 @@
 /** Recognises the release that a Galaxy database belongs to. An unknown schema may restrict access in unknown ways. */
 import type { GalaxyDatabase } from './database.js';
 import { galaxySourceErrors } from './errors.js';
+import { compareGalaxyColumns } from './known-columns.js';
 
 /** The numbers in `migrate_version` that each release added. The last is the release's own. */
 const NUMBERED_VERSIONS = {
@@ -26,18 +27,25 @@ const ALEMBIC_REVISIONS = {
   '25.1': `fb16d09348db c44ae5f3dcf1 338d0e5deb03 3af58c192752 c0959ad462b2 81362686fd64 e382f8eb5e12 c8c9bd29810d
     cd26484899fb 63dc6cca023f`,
   '26.0': 'a5c5455b849a 1d1d7bf6ac02 724237cc4cf0 98621a25ab75 75b461a2b24a 312602e3191d 9930b68c85af',
-  '26.1': '566b691307a5 f5e9e4bca542 b8d5e2f9a1c7 b75f0f4dbcd4 6925fe4c8a17',
+  '26.1': '566b691307a5 f5e9e4bca542 b8d5e2f9a1c7 b75f0f4dbcd4 6925fe4c8a17 fac9c76612f9',
+  '26.2': '28885b317f78 fb8621b7c075 e96dd6fd5863 a4c3f2e1b790 64d49ad328d4 8d1f0c7a4b2e',
 };
 
 /** The only revision of the `tsi` branch, which has the tables of installed tools. */
 const INSTALLED_TOOLS_REVISION = 'd4a650f47a3c';
 
+/** Galaxy tags this revision as 26.1, although the release's branch got one more. */
+const TAGGED_REVISIONS = ['6925fe4c8a17'];
+
 const REMEDIES = {
   none: 'Check that database_connection in galaxy.yml names the database that Galaxy uses.',
   older: 'Upgrade Galaxy to release 21.01 or later first.',
   other:
-    "Releases 21.01 to 26.1 can be imported. Upgrade galaxy-node, or import a copy of the database that Galaxy's " +
+    "Releases 21.01 to 26.2 can be imported. Upgrade galaxy-node, or import a copy of the database that Galaxy's " +
     '`manage_db.sh downgrade` has taken back to one of them.',
+  accept:
+    'Upgrade galaxy-node if you can. Otherwise check that the further migrations neither restrict access nor move data, ' +
+    'and give --accept-unknown-schema, first with --dry-run, which lists the tables that are not read.',
 };
 
 export interface GalaxySchema {
@@ -53,10 +61,9 @@ export async function identifyGalaxySchema(database: Pick<GalaxyDatabase, 'has' 
   if (!database.has('galaxy_user')) throw reject('it has no table of users', REMEDIES.none);
 
   // An upgraded database keeps its last `migrate_version`, so Alembic's table comes first.
-  const heads = database.has('alembic_version') ? await database.query('SELECT version_num FROM alembic_version') : [];
-  const revisions = heads.map((row) => String(row.version_num)).filter((head) => head !== INSTALLED_TOOLS_REVISION);
+  const revisions = await readRevisions(database);
   if (revisions.length > 0) {
-    const unknown = revisions.filter((revision) => findSchema(ALEMBIC_REVISIONS, [revision]) === undefined);
+    const unknown = revisions.filter(isUnknownRevision);
     const schema = findSchema(ALEMBIC_REVISIONS, revisions);
     if (unknown.length > 0 || schema === undefined) throw reject(`revision ${unknown.join(' and ')}`, REMEDIES.other);
     return schema;
@@ -71,12 +78,48 @@ export async function identifyGalaxySchema(database: Pick<GalaxyDatabase, 'has' 
   throw reject(`version ${row.version}`, isOlder ? REMEDIES.older : REMEDIES.other);
 }
 
+/**
+ * Names the database's release. For an unknown revision, `warnings` says how its tables differ from the known ones.
+ * @throws `galaxy-source/unknown-schema` unless the revision is known, or is accepted and has all required columns
+ */
+export async function checkGalaxySchema(
+  database: Pick<GalaxyDatabase, 'has' | 'query' | 'listColumns'>,
+  { acceptUnknownSchema }: { acceptUnknownSchema: boolean },
+): Promise<{ name: string; warnings: string[] }> {
+  const unknown = database.has('galaxy_user') ? (await readRevisions(database)).filter(isUnknownRevision) : [];
+  if (unknown.length === 0) return { name: (await identifyGalaxySchema(database)).name, warnings: [] };
+  const found = compareGalaxyColumns(database);
+  const differences = Object.entries({
+    'Missing, and required': found.missingRequired,
+    'Unknown, and not read': found.unknown,
+    'Missing, as in earlier releases': found.missingLater,
+  }).flatMap(([kind, names]) => (names.length > 0 ? `${kind}: ${names.join(', ')}` : []));
+  const name = `revision ${unknown.join(' and ')}`;
+  const schema = `${name}. ${differences.join('. ') || 'The tables that the import reads have the expected columns'}`;
+  if (found.missingRequired.length > 0) throw galaxySourceErrors('unknown-schema', { schema, remedy: REMEDIES.other });
+  if (!acceptUnknownSchema) throw galaxySourceErrors('unknown-schema', { schema, remedy: REMEDIES.accept });
+  return { name: `unknown ${name}`, warnings: [`The database has the unknown ${schema}.`] };
+}
+
+async function readRevisions(database: Pick<GalaxyDatabase, 'has' | 'query'>): Promise<string[]> {
+  const heads = database.has('alembic_version') ? await database.query('SELECT version_num FROM alembic_version') : [];
+  return heads.map((row) => String(row.version_num)).filter((head) => head !== INSTALLED_TOOLS_REVISION);
+}
+
+function isUnknownRevision(revision: string): boolean {
+  return findSchema(ALEMBIC_REVISIONS, [revision]) === undefined;
+}
+
 /** There are several heads between two branches of migrations and their merge. The newest counts. */
 function findSchema(releases: Record<string, string>, heads: readonly string[]): GalaxySchema | undefined {
   for (const [release, listed] of Object.entries(releases).reverse()) {
     const added = listed.split(/\s+/);
     const head = added.findLast((one) => heads.includes(one));
-    if (head !== undefined) return { release, name: head === added.at(-1) ? release : `before ${release} (${head})` };
+    if (head !== undefined)
+      return {
+        release,
+        name: head === added.at(-1) || TAGGED_REVISIONS.includes(head) ? release : `before ${release} (${head})`,
+      };
   }
   return undefined;
 }

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { eventually } from '../../../bin/demo/waits.js';
 import type { GalaxyRow } from '../../../node/import/source/database.js';
 import { openGalaxyDatabase } from '../../../node/import/source/open-database.js';
-import { identifyGalaxySchema } from '../../../node/import/source/schema.js';
+import { checkGalaxySchema, identifyGalaxySchema } from '../../../node/import/source/schema.js';
 import {
   createGalaxyServerFixture,
   type GalaxyServerFixture,
@@ -111,6 +111,22 @@ for (const system of ['sqlite', 'postgres'] as const) {
       for (const sql of ['DELETE FROM tag', 'DELETE FROM tag RETURNING id'])
         await expect(database.query(sql)).rejects.toMatchObject({ code: 'galaxy-source/query-failed' });
       expect(await database.select('tag', {})).toHaveLength(1);
+    });
+
+    it('of an unknown revision is read only with consent, and never without its permissions', async () => {
+      const check = async (acceptUnknownSchema: boolean) =>
+        checkGalaxySchema(await galaxy.open(), { acceptUnknownSchema });
+      await galaxy.execute(`INSERT INTO alembic_version VALUES ('0123456789ab'); ALTER TABLE dataset ADD embargo TEXT`);
+      const difference = expect.stringMatching(
+        /0123456789ab. Unknown, and not read: dataset.embargo. Missing, as in .*page.history_id/,
+      );
+      await expect(check(false)).rejects.toMatchObject({
+        message: difference,
+        mend: expect.stringContaining('--accept-unknown-schema'),
+      });
+      expect(await check(true)).toEqual({ name: 'unknown revision 0123456789ab', warnings: [difference] });
+      await galaxy.execute('DROP TABLE dataset_permissions; ALTER TABLE history RENAME COLUMN purged TO erased');
+      await expect(check(true)).rejects.toThrow('Missing, and required: dataset_permissions, history.purged.');
     });
 
     it('is recognised by either table of versions', async () => {

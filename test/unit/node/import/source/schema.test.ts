@@ -23,6 +23,9 @@ it.each([
   [{ version: 180, heads: ['d4a650f47a3c', '186d4835587b'] }, '22.05'],
   [{ heads: ['04288b6a5b25', '570bce1e82f9'] }, 'before 24.2 (570bce1e82f9)'],
   [{ heads: ['6925fe4c8a17', 'd4a650f47a3c'] }, '26.1'],
+  [{ heads: ['fac9c76612f9'] }, '26.1'],
+  [{ heads: ['e96dd6fd5863'] }, 'before 26.2 (e96dd6fd5863)'],
+  [{ heads: ['8d1f0c7a4b2e'] }, '26.2'],
 ])('recognises %j as %s', async (stated, name) => {
   expect((await identify(stated)).name).toBe(name);
 });
