@@ -1,4 +1,7 @@
 /** Resolves dataset attributes for which the user, the wrapper and the content may give different values. */
+
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { getMergedMetadata } from '../../protocol/account/records.js';
 import type { ToolInputDataset } from './tool.js';
 
 /**
@@ -17,4 +20,17 @@ export function getEffectiveGenomeBuild({ record, content }: Pick<ToolInputDatas
   const known = record.genomeBuild ?? content?.metadata.dbkey;
   const build = Array.isArray(known) ? known[0] : known;
   return typeof build === 'string' && build !== '' ? build : '?';
+}
+
+/** Returns the metadata that a tool sees, with the values that are stored in a file and the user's edits. */
+export function getEffectiveMetadata({ record, content, readLargeMetadata }: ToolInputDataset): JsonObject {
+  const large = content && readLargeMetadata?.();
+  return getMergedMetadata(large ? { ...content, metadata: { ...content.metadata, ...large } } : content, record);
+}
+
+/** Returns one value of `getEffectiveMetadata`, without reading the file for a number or text that the log has. */
+export function getEffectiveMetadatum(dataset: ToolInputDataset, name: string): JsonValue | undefined {
+  const value = getMergedMetadata(dataset.content, dataset.record)[name];
+  const mayBeLarge = dataset.readLargeMetadata && (value === undefined || typeof value === 'object');
+  return mayBeLarge ? getEffectiveMetadata(dataset)[name] : value;
 }

@@ -217,6 +217,8 @@ export interface ToolInputDataset {
   record: DatasetRecord;
   content: DatasetContent | undefined;
   hid: number;
+  /** Reads the metadata that is too large for `content`, if the dataset has any. */
+  readLargeMetadata?(): JsonObject;
 }
 
 /** A collection element: a dataset or a nested collection. */

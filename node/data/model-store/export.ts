@@ -19,6 +19,7 @@ import {
 import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
+import { isLargeMetadataFile } from '../datasets/large-metadata.js';
 import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
@@ -218,7 +219,7 @@ function filesOf({
   const main = getPrimaryFile(content);
   if (purged || content === undefined || main === undefined || state === 'error' || staysAt !== undefined) return [];
   const stem = `datasets/${sanitizePathSegment(record.name).slice(0, 60)}_${id}`;
-  const extra = content.files.filter(({ role }) => role !== 'primary');
+  const extra = content.files.filter((file) => file.role !== 'primary' && !isLargeMetadataFile(file));
   return [
     { path: `${stem}.${sanitizePathSegment(extension)}`, size: main.size, dataset: id },
     ...extra.map(({ role, path, size }) => ({

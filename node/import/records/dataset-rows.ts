@@ -1,8 +1,14 @@
 /** Turns the rows of datasets in histories and libraries into entries, with the builder of the archive importer. */
 import { createDraftEntry, type DatasetContent, type LogEntryPayload } from '../../../protocol/account/entries.js';
-import type { DraftLogEntry, JsonObject } from '../../../protocol/account/entry.js';
+import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, getOriginalDatasetContent } from '../../../protocol/account/records.js';
 import { splitLongFileLists } from '../../data/datasets/content-files.js';
+import {
+  formatLargeMetadata,
+  isLargeMetadataFile,
+  LARGE_METADATA_BYTES_MAX,
+  LARGE_METADATA_FILE,
+} from '../../data/datasets/large-metadata.js';
 import { clipText, clipTextToBytes, getJsonByteLength } from '../../data/datasets/outcome-size.js';
 import type { ModelStoreDataset } from '../../data/model-store/attributes.js';
 import { dropLargestValues } from '../../data/model-store/clipped-fields.js';
@@ -34,7 +40,7 @@ export const DATASET_IMPORT_RULES = {
     "A dataset's history is purged, so it arrives as purged and counts against no quota. One that a collection in another of the user's histories needs keeps its file.",
   'dataset-damaged': "A dataset's row is incomplete, or its metadata cannot be read. The rest of it arrives.",
   'dataset-clipped':
-    'A dataset keeps 24 KiB of metadata, without the largest values, and 8 KiB of its peek. Its files are complete.',
+    'A dataset keeps 8 MiB of metadata, without the largest values, and 8 KiB of its peek. Its files are complete.',
   'dataset-source-dropped':
     "A dataset's source URL has a password or over 1024 characters, and is left out. A deferred dataset is then discarded.",
 };
@@ -230,7 +236,8 @@ export async function buildDatasetDrafts(
   const requests = wanted.map(({ item }) => ({ dataset: item.dataset as GalaxyRow, indexes: item.indexes }));
   const results = requests.length > 0 ? await context.files.bring(requests) : [];
   const brought = new Map(wanted.map((one, index) => [one, results[index]]));
-  return datasets.flatMap((placed) => {
+  const drafts: DraftLogEntry[] = [];
+  for (const placed of datasets) {
     const { table, row, notes } = placed.item;
     const note: Note = (rule, detail, isTemporary, kind) =>
       report({
@@ -246,8 +253,16 @@ export async function buildDatasetDrafts(
     const record = view.get('dataset', placed.fields.id);
     const earlier = (record && getOriginalDatasetContent(record, () => undefined))?.files ?? [];
     const held = decideContent(placed, brought.get(placed) ?? NO_FILES, earlier, context.isFinal, note);
-    return toDrafts(placed, held, note);
-  });
+    const fitted = fitMetadata(placed, note);
+    held.files = held.files.filter((file) => !isLargeMetadataFile(file));
+    if (held.files.length > 0 && Object.keys(fitted.large).length > 0) {
+      const text = formatLargeMetadata(getText(row.extension) ?? '', fitted.large);
+      const blob = await context.files.storeText(text);
+      held.files.push({ role: 'metadata', path: LARGE_METADATA_FILE, blob, size: Buffer.byteLength(text) });
+    }
+    drafts.push(...toDrafts(placed, held, fitted, note));
+  }
+  return drafts;
 }
 
 type Note = (rule: keyof typeof DATASET_IMPORT_RULES, detail?: string, isTemporary?: true, kind?: string) => void;
@@ -298,14 +313,16 @@ function addEarlierFiles(files: DatasetContent['files'], earlier: DatasetContent
   return [...new Map([...earlier, ...files].map((file) => [`${file.role}/${file.path}`, file])).values()];
 }
 
-function toDrafts(placed: PlacedGalaxyDataset, { notice, ...held }: HeldContent, note: Note): DraftLogEntry[] {
+function toDrafts(
+  placed: PlacedGalaxyDataset,
+  { notice, ...held }: HeldContent,
+  { dbkey, metadata }: FittedMetadata,
+  note: Note,
+): DraftLogEntry[] {
   const { item, fields, isUnreadable } = placed;
   const { row, dataset, notes } = item;
   const { id, history, hid } = fields;
   const createdAt = getTime(row.create_time, dataset?.create_time, row.update_time);
-  const parsed = isUnreadable ? {} : parseMetadata(row);
-  if (parsed === undefined) note('dataset-damaged', 'Its metadata is not JSON.');
-  const { dbkey = null, ...metadata } = parsed ?? {};
   const attributes: ModelStoreDataset = {
     name: getText(row.name),
     extension: getText(row.extension),
@@ -316,7 +333,7 @@ function toDrafts(placed: PlacedGalaxyDataset, { notice, ...held }: HeldContent,
   const into = { history, now: createdAt };
   const { content, ...built } = buildImportedDatasetPayload(attributes, held, { id, hid, into, mayDefer: isDeferred });
   if (attributes.file_metadata?.sources?.[0]?.source_uri && !content.origin?.uri) note('dataset-source-dropped');
-  content.metadata = fitMetadata(metadata, item.indexes, note);
+  content.metadata = metadata;
   const validity = (['ok', 'invalid'] as const).find((state) => state === row.validated_state);
   if (validity && !isUnreadable) {
     const message = clipText(getText(row.validated_state_message) ?? '', 255);
@@ -373,9 +390,22 @@ function describeContent({ row, dataset, sources, hashes }: GalaxyDatasetItem, n
   };
 }
 
-function fitMetadata(given: JsonObject, indexes: GalaxyDatasetItem['indexes'], note: Note): JsonObject {
-  const entries = Object.entries(given).filter(([name, value]) => value !== null && !Object.hasOwn(indexes, name));
-  const { kept: metadata, dropped } = dropLargestValues(Object.fromEntries(entries), METADATA_BYTES_MAX);
+interface FittedMetadata {
+  dbkey: JsonValue;
+  metadata: JsonObject;
+  /** The values that do not fit into the entry. */
+  large: JsonObject;
+}
+
+function fitMetadata({ item, isUnreadable }: PlacedGalaxyDataset, note: Note): FittedMetadata {
+  const parsed = isUnreadable ? {} : parseMetadata(item.row);
+  if (parsed === undefined) note('dataset-damaged', 'Its metadata is not JSON.');
+  const { dbkey = null, ...given } = parsed ?? {};
+  const entries = Object.entries(given).filter(([name, value]) => value !== null && !Object.hasOwn(item.indexes, name));
+  const { kept: metadata } = dropLargestValues(Object.fromEntries(entries), METADATA_BYTES_MAX);
+  const rest = Object.fromEntries(entries.filter(([name]) => !Object.hasOwn(metadata, name)));
+  // The file also names the datatype.
+  const { kept: large, dropped } = dropLargestValues(rest, LARGE_METADATA_BYTES_MAX - 2048);
   if (dropped.length > 0) note('dataset-clipped', clipText(`metadata: ${dropped.join(', ')}`, 255));
-  return metadata;
+  return { dbkey, metadata, large };
 }

@@ -2,6 +2,7 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { parseEmbeddedJsonString } from '../../../protocol/runtime/input/json.js';
 import type { GalaxyColumnValue, GalaxyRow } from '../source/database.js';
+import { quoteNonFiniteNumbers } from './row-values.js';
 
 export function sortByOrderIndex(rows: readonly GalaxyRow[]): GalaxyRow[] {
   return rows.toSorted((a, b) => Number(a.order_index ?? 0) - Number(b.order_index ?? 0) || a.id - b.id);
@@ -24,7 +25,7 @@ export function readUuid(value: GalaxyColumnValue | undefined): string | undefin
  */
 export function readUserJson(value: GalaxyColumnValue | undefined): JsonValue {
   if (typeof value !== 'string') return value ?? null;
-  const parsed = value === '' ? null : parseEmbeddedJsonString(value, 'The column');
+  const parsed = value === '' ? null : parseEmbeddedJsonString(quoteNonFiniteNumbers(value), 'The column');
   if (parsed === undefined) throw new SyntaxError('the column is not JSON');
   return parsed as JsonValue;
 }

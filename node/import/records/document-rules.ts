@@ -13,7 +13,9 @@ export const DOCUMENT_IMPORT_RULES = {
   'document-current-revision':
     'The current version or revision was not the newest. It is repeated as the newest, so that it stays current.',
   'workflow-unreadable':
-    'A workflow version cannot be read. A version without steps takes its place, so that the others keep their numbers.',
+    'A workflow version is damaged, or has a step of an unknown type. It cannot be run or edited, but its download has the whole definition, to correct and import again.',
+  'workflow-lost':
+    'A workflow version is too large or too deeply nested to store. A version without steps takes its place, so that the others keep their numbers. Download it from Galaxy before you finish.',
   'workflow-repaired':
     'A repeated label in a workflow version gets a number, and a connection that cannot work is removed.',
   'workflow-fixed-data':
@@ -44,7 +46,14 @@ export type FindingReporter = (finding: ImportFinding) => void;
 export type DocumentReporter = (rule: keyof typeof DOCUMENT_IMPORT_RULES | NotesRule, detail?: string) => void;
 
 export function createRowReporter(report: FindingReporter, table: string, row: number): DocumentReporter {
-  return (rule, detail) => report({ rule, table, row, ...(detail === undefined ? {} : { detail }) });
+  return (rule, detail) =>
+    report({
+      rule,
+      table,
+      row,
+      ...(detail === undefined ? {} : { detail }),
+      ...(rule === 'workflow-lost' && { isTemporary: true }),
+    });
 }
 
 /** Returns the drafts if all of them are valid. Otherwise it reports why not, and returns undefined. */

@@ -32,7 +32,7 @@ export const HISTORY_IMPORT_RULES = {
   'history-without-owner':
     'A history belongs to an anonymous session, so nobody could sign in to open it. It is left out, with its items and jobs.',
   'item-without-history':
-    "A dataset, collection or job belongs to no history, as a library's upload job does. It is left out, but a collection gets copies of its elements.",
+    "A dataset, collection, job or invocation belongs to no history, as a library's upload job does. It is left out, but a collection gets copies of its elements.",
   'item-renumbered':
     "An item has no number, or that of another item, as a conversion has. It gets a number after the history's last.",
   ...NOTES_IMPORT_RULES,
@@ -84,9 +84,14 @@ export async function* findHistoriesWithoutOwner(database: Pick<GalaxyDatabase, 
     for (const { id, purged } of rows) if (!purged) yield { rule: 'history-without-owner', table: 'history', row: id };
 }
 
-/** Yields a finding for each dataset, collection and job that is in no history. */
+/** Yields a finding for each dataset, collection, job and invocation that is in no history. */
 export async function* findItemsWithoutHistory(database: Pick<GalaxyDatabase, 'scan'>): AsyncIterable<ImportFinding> {
-  for (const table of ['history_dataset_association', 'history_dataset_collection_association', 'job'])
+  for (const table of [
+    'history_dataset_association',
+    'history_dataset_collection_association',
+    'job',
+    'workflow_invocation',
+  ])
     for await (const rows of database.scan(table, { history_id: null }, 1000, ['id', 'purged']))
       for (const { id, purged } of rows) if (!purged) yield { rule: 'item-without-history', table, row: id };
 }

@@ -27,7 +27,7 @@ export const COLLECTION_IMPORT_RULES = {
   'collection-incomplete':
     'A collection was not populated, had failed or lacks elements. It arrives as failed, so that no tool takes it for complete, until a later run finds it complete.',
   'collection-damaged':
-    "An element's name is missing or repeated, and gets a number; or a sample sheet is invalid or too large, and is left out.",
+    "An element's name is missing or repeated, and gets a number; or a sample sheet is invalid or too large, and is left out. A record keeps its elements, but not the types of its fields.",
 };
 
 const COLLECTIONS_PER_PAGE = 100;
@@ -152,6 +152,7 @@ class CollectionWalk {
       return { type };
     }
     this.failure ||= describeFailure(collection);
+    if (tryReadJsonColumn(collection.fields)) this.damages.add('field definitions');
     const { idOf } = this.group.context;
     this.aliases.push([idOf('dataset_collection', row), id]);
     const originals = type.includes(':') ? (structure.elements.get(Number(original)) ?? []) : [];

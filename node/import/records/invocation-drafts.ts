@@ -237,14 +237,33 @@ export class InvocationDraftBuilder {
         const entry = claim(chunk);
         entry.jobIds = { ...entry.jobIds, [`${index}.${part}`]: chunk };
       }
+      const type = run.definition.steps[index]?.type;
+      if (type === 'pick_value' && first?.state !== 'scheduled') continue;
       const progress: InvocationStepProgress = {
         ...(first && { id: ids.idOf('workflow_invocation_step', first.id) }),
         ...(child && { invocation: child.id }),
-        ...(first && run.definition.steps[index]?.type === 'tool' && this.describeResults(first, jobs.length)),
+        ...(first && type === 'tool' && this.describeResults(first, jobs.length)),
+        ...(first && type === 'pick_value' && this.describePick(first)),
       };
       if (first || child) claim(progress).steps[index] = progress;
     }
     return entries.map((payload) => createDraftEntry('invocation.advanced', payload));
+  }
+
+  /** A step that picked a plain value has no output. */
+  private describePick(step: GalaxyRow): InvocationStepProgress {
+    const { outputs } = this.describeResults(step, 0);
+    return outputs?.output ? { jobs: 0, outputs } : {};
+  }
+
+  /** Since Galaxy 26.0, a message can name a step of a subworkflow. `path` has the subworkflow steps that lead to it. */
+  private findRunOfStep(run: Run, step: unknown, path: number[] = []): (Run & { path: number[] }) | undefined {
+    if (step == null || run.indexes.has(step)) return { ...run, path };
+    for (const [index, child] of this.listChildren({ ...run, report: () => {} })) {
+      const found = this.findRunOfStep(child, step, [...path, index]);
+      if (found) return found;
+    }
+    return undefined;
   }
 
   private describeResults(step: GalaxyRow, jobs: number): InvocationStepProgress {
@@ -266,7 +285,8 @@ export class InvocationDraftBuilder {
     };
   }
 
-  private buildEnd({ row, id, indexes, report }: Run, isOutermost: boolean): DraftLogEntry {
+  private buildEnd(run: Run, isOutermost: boolean): DraftLogEntry {
+    const { row, id, report } = run;
     const { ids } = this.deps;
     // Invocations had no state while Galaxy scheduled them within the request.
     const state = readText(row.state) ?? 'scheduled';
@@ -274,11 +294,13 @@ export class InvocationDraftBuilder {
     const messages = this.find.messages(row.id).map((message): JsonObject => {
       const translate = (column: string, table: Parameters<IdTranslator['idOf']>[0]) =>
         typeof message[column] === 'number' ? ids.idOf(table, message[column]) : undefined;
+      const { indexes, path } = this.findRunOfStep(run, message.workflow_step_id) ?? { ...run, path: [] };
       const fields = {
         reason: readText(message.reason) ?? 'unexpected_failure',
         details: readText(message.details),
         output_name: readText(message.output_name),
         workflow_step_id: indexes.get(message.workflow_step_id),
+        workflow_step_index_path: path.length > 0 ? path : undefined,
         dependent_workflow_step_id: indexes.get(message.dependent_workflow_step_id),
         job_id: translate('job_id', 'job'),
         hda_id: translate('hda_id', DATASET_TABLE),

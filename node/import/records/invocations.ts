@@ -85,7 +85,9 @@ async function findInvokedVersion(
   const workflow = stored ? context.idOf('stored_workflow', stored.id) : original;
   const isOwn = stored?.user_id === user.row.id;
   const version = isOwn ? original : deriveEntityId(user.account, original);
-  if (view.get('workflowVersion', version))
+  const known = view.get('workflowVersion', version);
+  // Release 0.4.0 stored a version that it could not read without its steps.
+  if (known && (isOwn || known.steps > 0))
     return { workflow, version, definition: loadWorkflowDefinition(view, version), drafts: [] };
   const content = await readWorkflowRows(context.database, [invoked.id], Number(stored?.user_id ?? user.row.id));
   const [full = invoked] = content.workflows(invoked.id);

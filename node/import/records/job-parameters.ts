@@ -49,12 +49,18 @@ export function decodeJobParameters(
 
   const visit = (value: JsonValue, path: string, depth: number): JsonValue => {
     if (value === null || depth > DEPTH_MAX) return null;
+    // Releases up to 2016 wrapped a value that was validated only when its job started.
+    if (isObject(value) && value.__class__ === 'UnvalidatedValue') return visit(value.value ?? null, path, depth + 1);
+    if (isObject(value) && value.__class__ === 'NoReplacement') return null;
+    if (isCollectionAdapter(value)) return visit({ values: [value] }, path, depth + 1);
     if (isObject(value) && typeof value.src === 'string' && 'id' in value)
       return { ...value, ...toReference(value.src, toRow(value.id)) };
     if (isObject(value)) return visitFields(value, `${path}|`, depth + 1);
     const old = upgrade(value, path);
     if (old || !Array.isArray(value)) return old ?? value;
-    return value.map((one, index) => visit(one, `${path}_${index}`, depth + 1));
+    return value
+      .flatMap((one) => (isCollectionAdapter(one) ? [one.adapting ?? null].flat() : [one]))
+      .map((one, index) => visit(one, `${path}_${index}`, depth + 1));
   };
   const visitFields = (fields: JsonObject, prefix: string, depth: number): JsonObject =>
     Object.fromEntries(Object.entries(fields).map(([name, one]) => [name, visit(one, prefix + name, depth)]));
@@ -62,9 +68,16 @@ export function decodeJobParameters(
   return visitFields(Object.fromEntries(rows.map(({ name, value }) => [String(name), decodeValue(value)])), '', 0);
 }
 
+/** Since Galaxy 25.0, datasets can stand for a collection. The job's inputs are then those datasets. */
+function isCollectionAdapter(value: JsonValue): value is JsonObject & { src: 'CollectionAdapter' } {
+  return isObject(value) && value.src === 'CollectionAdapter';
+}
+
 /** A value is JSON, except in the oldest rows. A number that would change, such as 1.10, stays text. */
 function decodeValue(text: GalaxyRow[string]): JsonValue {
-  const value = text === '' ? undefined : (tryReadJsonColumn(text) as JsonValue | undefined);
+  const value = /^(?:NaN|-?Infinity)?$/.test(String(text))
+    ? undefined
+    : (tryReadJsonColumn(text) as JsonValue | undefined);
   return value === undefined || (typeof value === 'number' && String(value) !== text) ? String(text) : value;
 }
 

@@ -19,10 +19,22 @@ export function getTime(...values: (GalaxyColumnValue | undefined)[]): number {
   return Math.max(0, Math.floor(values.find((value) => typeof value === 'number') ?? 0));
 }
 
+const NON_FINITE_NUMBERS: Record<string, string> = { NaN: '"nan"', Infinity: '"inf"', '-Infinity': '"-inf"' };
+
+/** Python writes `NaN` and `Infinity` into JSON, which has neither. They become the texts that Python prints for them. */
+export function quoteNonFiniteNumbers(json: string): string {
+  if (!/NaN|Infinity/.test(json)) return json;
+  let isInString = false;
+  return json.replace(/\\.|"|NaN|-?Infinity/g, (token) => {
+    if (token === '"') isInString = !isInString;
+    return isInString ? token : (NON_FINITE_NUMBERS[token] ?? token);
+  });
+}
+
 /** Parses a JSON column. Returns undefined if it is damaged, and null if it is empty. */
 export function tryReadJsonColumn(value: GalaxyColumnValue | undefined): unknown {
   try {
-    return readJsonColumn(value);
+    return readJsonColumn(typeof value === 'string' ? quoteNonFiniteNumbers(value) : value);
   } catch {
     return undefined;
   }

@@ -14,11 +14,14 @@ import { groupRows, listNumbers } from './row-values.js';
 
 export type WorkflowRows = Awaited<ReturnType<typeof readWorkflowRows>>;
 
+const DOWNLOADED_STEPS_MAX = 10 * WORKFLOW_STEPS_MAX;
+
 const DEFAULT_STEP_NAMES = new Map([
   ['data_input', 'Input dataset'],
   ['data_collection_input', 'Input dataset collection'],
   ['parameter_input', 'Input parameter'],
   ['pause', 'Pause for dataset review'],
+  ['pick_value', 'Pick Value'],
 ]);
 
 /** Reads `workflow` rows with their subworkflows. Notes on steps are personal, so only those of `author` are read. */
@@ -74,14 +77,30 @@ export function describeWorkflowVersion(ids: IdTranslator, row: GalaxyRow): { na
 export class WorkflowFileBuilder {
   private stepCount = 0;
 
-  constructor(private readonly deps: { ids: IdTranslator; rows: WorkflowRows; report: DocumentReporter }) {}
+  /** With `isLenient`, the file is only for downloading: it has damaged columns as text, and may have more steps. */
+  constructor(
+    private readonly deps: { ids: IdTranslator; rows: WorkflowRows; report: DocumentReporter },
+    private readonly options = { isLenient: false },
+  ) {}
+
+  private readonly readJson = (column: GalaxyRow[string]): JsonValue => {
+    try {
+      return readUserJson(column);
+    } catch (error) {
+      if (!this.options.isLenient) throw error;
+      return column ?? null;
+    }
+  };
 
   /** @throws SyntaxError or RangeError for damaged rows */
   build(version: GalaxyRow, depth = 0): JsonObject {
     const { ids, rows } = this.deps;
     const steps = rows.steps(version.id);
     this.stepCount += steps.length;
-    if (this.stepCount > WORKFLOW_STEPS_MAX || depth > SUBWORKFLOW_DEPTH_MAX)
+    if (
+      this.stepCount > (this.options.isLenient ? DOWNLOADED_STEPS_MAX : WORKFLOW_STEPS_MAX) ||
+      depth > SUBWORKFLOW_DEPTH_MAX
+    )
       throw new RangeError('the workflow has too many steps or levels of subworkflows');
     const uuids = assignStepUuids(ids, steps);
     const positions = new Map(steps.map((step, index) => [step.id, index]));
@@ -102,8 +121,8 @@ export class WorkflowFileBuilder {
         uuid: uuids.get(step.id) ?? null,
         label,
         annotation: annotation ?? '',
-        when: readUserJson(step.when_expression),
-        position: readUserJson(step.position),
+        when: this.readJson(step.when_expression),
+        position: this.readJson(step.position),
         input_connections: this.buildConnections(version, step, positions),
         workflow_outputs: this.buildOutputs(step, uuids.get(step.id), labels.outputs),
         ...(given.length > 0 ? { in: Object.fromEntries(given) } : {}),
@@ -111,20 +130,20 @@ export class WorkflowFileBuilder {
       };
     });
     const optional = Object.entries({
-      report: readUserJson(version.reports_config),
-      creator: readUserJson(version.creator_metadata),
+      report: this.readJson(version.reports_config),
+      creator: this.readJson(version.creator_metadata),
       license: version.license,
-      source_metadata: mapSelectedTexts(readUserJson(version.source_metadata), true, removeUrlSecrets),
+      source_metadata: mapSelectedTexts(this.readJson(version.source_metadata), true, removeUrlSecrets),
       readme: version.readme,
       help: version.help,
       logo_url: version.logo_url,
-      doi: readUserJson(version.doi),
+      doi: this.readJson(version.doi),
     }).filter(([, value]) => value && (typeof value !== 'object' || Object.keys(value).length > 0));
     return {
       a_galaxy_workflow: 'true',
       ...describeWorkflowVersion(ids, version),
       ...(Object.fromEntries(optional) as JsonObject),
-      comments: buildComments(rows.comments(version.id), steps),
+      comments: buildComments(rows.comments(version.id), steps, this.readJson),
       steps: Object.fromEntries(written.entries()),
     };
   }
@@ -134,14 +153,15 @@ export class WorkflowFileBuilder {
     const actions = rows.actions(step.id).map((action) => ({
       action_type: action.action_type ?? '',
       output_name: action.output_name ?? '',
-      action_arguments: readUserJson(action.action_arguments),
+      action_arguments: this.readJson(action.action_arguments),
     }));
     if (step.type === 'subworkflow') {
       const [inner] = rows.workflows(step.subworkflow_id);
       return { name: inner?.name ?? '', subworkflow: inner ? this.build(inner, depth + 1) : null };
     }
     const state = this.translate(step.tool_inputs);
-    if ((step.type ?? 'tool') !== 'tool') return { tool_state: state };
+    if (isInputStepType(step.type as WorkflowStepType) || step.type === 'pause') return { tool_state: state };
+    if (step.type === 'pick_value') return { tool_state: state, post_job_actions: actions };
     const [tool] = rows.tools(step.dynamic_tool_id);
     return {
       name: step.tool_id ?? '',
@@ -149,7 +169,7 @@ export class WorkflowFileBuilder {
       tool_version: step.tool_version ?? null,
       tool_state: state,
       post_job_actions: actions,
-      ...(tool && { tool_uuid: readUuid(tool.uuid) ?? null, tool_representation: readUserJson(tool.value) }),
+      ...(tool && { tool_uuid: readUuid(tool.uuid) ?? null, tool_representation: this.readJson(tool.value) }),
     };
   }
 
@@ -159,7 +179,7 @@ export class WorkflowFileBuilder {
       report('workflow-fixed-data', `${table} ${row}`);
       return ids.idOf(table, row);
     };
-    return translateDataReferences({ idOf, decodeId: (id) => ids.decodeId(id) }, readUserJson(column));
+    return translateDataReferences({ idOf, decodeId: (id) => ids.decodeId(id) }, this.readJson(column));
   }
 
   private buildConnections(version: GalaxyRow, step: GalaxyRow, positions: ReadonlyMap<unknown, number>): JsonObject {
@@ -219,7 +239,11 @@ function findFormerLabel(type: string, state: JsonValue | undefined): string | u
   return isInputStepType(type as WorkflowStepType) ? getFormerInputLabel(parseStepToolState(state) ?? {}) : undefined;
 }
 
-function buildComments(comments: readonly GalaxyRow[], steps: readonly GalaxyRow[]): JsonObject[] {
+function buildComments(
+  comments: readonly GalaxyRow[],
+  steps: readonly GalaxyRow[],
+  readJson: typeof readUserJson,
+): JsonObject[] {
   const innerSteps = groupRows(steps, 'parent_comment_id');
   const innerComments = groupRows(comments, 'parent_comment_id');
   return comments.map((comment) => {
@@ -229,9 +253,9 @@ function buildComments(comments: readonly GalaxyRow[], steps: readonly GalaxyRow
       id: comment.order_index ?? null,
       type: comment.type ?? null,
       color: comment.color ?? null,
-      position: readUserJson(comment.position),
-      size: readUserJson(comment.size),
-      data: readUserJson(comment.data),
+      position: readJson(comment.position),
+      size: readJson(comment.size),
+      data: readJson(comment.data),
       ...(childSteps.length > 0 ? { child_steps: childSteps } : {}),
       ...(childComments.length > 0 ? { child_comments: childComments } : {}),
     };

@@ -4,7 +4,9 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { markAsForeign } from '../../workflows/authorship.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { parseGaWorkflow } from '../../workflows/ga.js';
 import { readWorkflow } from '../../workflows/read.js';
+import { buildUnreadableWorkflowStep } from '../../workflows/unsupported.js';
 import { buildWorkflowVersionDrafts } from '../../workflows/versions.js';
 import type { UserImportPart } from '../context.js';
 import type { GalaxyRow } from '../source/database.js';
@@ -59,7 +61,7 @@ export const importWorkflows: UserImportPart = async function* (context, user) {
   };
 };
 
-/** Builds a version, or one without steps if its rows are damaged. `adapt` changes it before it is stored. */
+/** Builds a version, or one that only holds its file if that cannot be read. `adapt` changes it before it is stored. */
 export function buildImportedVersion(
   ids: IdTranslator,
   rows: WorkflowRows,
@@ -69,17 +71,31 @@ export function buildImportedVersion(
   adapt = (definition: WorkflowDefinition) => definition,
 ): { definition: WorkflowDefinition; drafts: DraftLogEntry[] } {
   const version = { ...place, createdAt: getTime(row.create_time) };
-  let definition = readWorkflow({ ...describeWorkflowVersion(ids, row), steps: {} });
-  const empty = definition;
-  const drafts = tryBuildDrafts(
-    () => {
+  const header = describeWorkflowVersion(ids, row);
+  let reason = '';
+  const tryStore = (read: () => WorkflowDefinition) => {
+    let definition: WorkflowDefinition | undefined;
+    const build = () => {
       // Galaxy does not record whether a workflow is a copy, so its fixed ids may be another author's.
-      definition = adapt(markAsForeign(readWorkflow(new WorkflowFileBuilder({ ids, rows, report }).build(row))));
+      definition = adapt(markAsForeign(read()));
       return buildWorkflowVersionDrafts(version, definition);
-    },
-    (reason) => report('workflow-unreadable', reason),
-  );
-  return drafts ? { definition, drafts } : { definition: empty, drafts: buildWorkflowVersionDrafts(version, empty) };
+    };
+    const drafts = tryBuildDrafts(build, (cause) => {
+      reason ||= cause.replace(/^The workflow cannot be saved: (.*)\. Correct that step.*/s, '$1');
+    });
+    return drafts && definition && { definition, drafts };
+  };
+  const whole = tryStore(() => readWorkflow(new WorkflowFileBuilder({ ids, rows, report }).build(row)));
+  if (whole) return whole;
+  const wrapped = tryStore(() => {
+    const file = new WorkflowFileBuilder({ ids, rows, report: () => {} }, { isLenient: true }).build(row);
+    const step = buildUnreadableWorkflowStep(file, reason);
+    // As text, the state must pass the limits that apply when the stored version is read.
+    return parseGaWorkflow({ ...header, steps: [{ ...step, tool_state: JSON.stringify(step.tool_state) }] });
+  });
+  report(wrapped ? 'workflow-unreadable' : 'workflow-lost', reason);
+  const empty = readWorkflow({ ...header, steps: {} });
+  return wrapped ?? { definition: empty, drafts: buildWorkflowVersionDrafts(version, empty) };
 }
 
 /** Returns the address from which a version was imported into Galaxy, in the form of a workflow's `source`. */

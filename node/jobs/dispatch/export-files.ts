@@ -2,6 +2,7 @@
 import { type DatasetPrimaryFile, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getMetadataFileSuffix } from '../../data/datasets/archive-paths.js';
+import { isLargeMetadataFile } from '../../data/datasets/large-metadata.js';
 import { exportErrors } from '../../data/exports/errors.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
@@ -102,7 +103,7 @@ function filesOf({ stem, ending, dataset }: NamedDataset, hasIndexes: boolean): 
   const primary = getPrimaryFile(dataset.content);
   if (primary === undefined) throw exportErrors('no-data', { what: `"${name}"`, reason: 'it has no content' });
   const others = (dataset.content?.files ?? []).filter(
-    ({ role }) => role === 'extra' || (role === 'metadata' && hasIndexes),
+    (file) => file.role === 'extra' || (file.role === 'metadata' && hasIndexes && !isLargeMetadataFile(file)),
   );
   return [
     { path: stem + ending, name, file: primary },

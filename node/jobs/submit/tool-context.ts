@@ -20,6 +20,7 @@ import type { HistoryContentsPage, HistoryContentsQuery } from '../../data/datas
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { getChromosomeLengthsPath, listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import { NO_LIVE_JOB_STATES } from '../../data/datasets/item-info.js';
+import { isLargeMetadataFile, readLargeMetadata } from '../../data/datasets/large-metadata.js';
 import { listHistoryItems } from '../../data/datasets/listing.js';
 import { type LazyHistoryContentsPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
@@ -86,11 +87,12 @@ export function createToolParameterDataLookup(
   }: { pausesOnFailedInputs?: boolean } & Pick<ToolParameterDataLookup, 'markIncomplete'> = {},
 ): ToolParameterDataLookup {
   const { blobs, tables } = deps;
-  const describe = (record: DatasetRecord): ToolInputDataset => ({
-    record,
-    content: getDatasetContent(view, record),
-    hid: getHistoryItemNumber(record),
-  });
+  const describe = (record: DatasetRecord): ToolInputDataset => {
+    const content = getDatasetContent(view, record);
+    const dataset = { record, content, hid: getHistoryItemNumber(record) };
+    if (record.purged || !content?.files.some(isLargeMetadataFile)) return dataset;
+    return { ...dataset, readLargeMetadata: () => readLargeMetadata(blobs, content, record.extension) };
+  };
   const elementAt = (place: CollectionElementAtPosition, depth: number): ToolInputCollectionElement | undefined => {
     const { identifier, dataset, collection } = place;
     if (dataset) {

@@ -1,9 +1,8 @@
 /** `<validator>` elements of data parameters. Unfinished and deferred datasets are not validated. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { getMetadataFields, isMetadataSet } from '../../formats/datatypes/metadata-names.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
 import { invalidWrapperError } from '../errors.js';
 import type { ToolInputDataset, ToolParameterDataLookup } from '../tool.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
@@ -89,7 +88,7 @@ function storedMetadatum(dataset: ToolInputDataset, name: string): JsonValue | u
   // Some metadata, such as an index, is stored as a file.
   const file = dataset.content?.files.find(({ role, path }) => role === 'metadata' && path === name);
   if (file) return file.path;
-  const value = getMergedMetadata(dataset.content, dataset.record)[name];
+  const value = getEffectiveMetadatum(dataset, name);
   return value === undefined || value === null ? undefined : value;
 }
 

@@ -1,9 +1,8 @@
 /** Computes dynamic select options from a data table, a dataset's lines or other parameters. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadatum } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolInputDataset, ToolParameterDataLookup, ToolSelectOption } from '../tool.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
@@ -229,7 +228,7 @@ export function getDatasetAttributeValues(dataset: ToolInputDataset, attributes:
     case 'metadata': {
       if (second === undefined) return [];
       if (second === 'dbkey') return [getEffectiveGenomeBuild(dataset)];
-      const value = getMergedMetadata(dataset.content, dataset.record)[second];
+      const value = getEffectiveMetadatum(dataset, second);
       if (value === undefined || value === null) return [];
       return Array.isArray(value) ? value.map(textOf) : isObject(value) ? Object.keys(value) : [textOf(value)];
     }

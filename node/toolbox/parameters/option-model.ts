@@ -105,8 +105,11 @@ export function buildColumnSelectModel(
   };
 }
 
-function columnNames({ record, content }: ToolInputDataset, { context }: DynamicOptionsContext): string[] {
-  const known = content?.metadata.column_names;
+function columnNames(
+  { record, content, readLargeMetadata }: ToolInputDataset,
+  { context }: DynamicOptionsContext,
+): string[] {
+  const known = content?.metadata.column_names ?? readLargeMetadata?.().column_names;
   if (Array.isArray(known) && known.length > 0) return known.map((name) => String(name ?? ''));
   const [first] = context?.lines?.(record.id) ?? [];
   return first === undefined ? [] : first.replace(/^#/, '').split('\t');

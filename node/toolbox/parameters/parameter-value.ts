@@ -69,8 +69,8 @@ function firstColumn({ attributes }: LoadedToolParameter, { scope, context }: Dy
   return String((dataset ? listSelectableColumns(dataset, isNumerical)[0] : undefined) ?? 1);
 }
 
-export function listSelectableColumns({ content }: ToolInputDataset, numerical: boolean): number[] {
-  const { columns, column_types: given } = content?.metadata ?? {};
+export function listSelectableColumns({ content, readLargeMetadata }: ToolInputDataset, numerical: boolean): number[] {
+  const { columns, column_types: given } = { ...content?.metadata, ...(numerical && readLargeMetadata?.()) };
   const count = typeof columns === 'number' ? columns : 0;
   const types = Array.isArray(given) ? given : [];
   return Array.from({ length: Math.min(count, COLUMNS_MAX) }, (_, index) => index + 1).filter(

@@ -1,13 +1,8 @@
-/**
- * Runs the hooks in a wrapper's `<code>`, with stubs of the few Galaxy server objects that they commonly use. Accessing
- * anything else raises an uncatchable error.
- */
-import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { createUnsupportedCheetahError } from '../cheetah/errors.js';
 import { callPyValue, defineBuiltin } from '../cheetah/functions.js';
 import { str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import { PyDict, PyObject, type PyValue } from '../cheetah/values.js';
-import { getEffectiveExtension } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveMetadata } from '../dataset-attributes.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
@@ -129,7 +124,7 @@ function valuesOf(tool: LoadedTool, job: ExpandedJobParameters, deps: ToolTempla
       const datatype = Object.assign(new HookObject('datatype', { file_ext: extension }), {
         is: (type: string) => deps.accepts([type], extension),
       });
-      const known = getMergedMetadata(dataset.content, dataset.record);
+      const known = getEffectiveMetadata(dataset);
       const metadata = new HookObject('metadata', {}, (key) => {
         const one = Object.hasOwn(known, key) ? known[key] : null;
         return Array.isArray(one) ? one.map(String) : typeof one === 'object' ? null : one;

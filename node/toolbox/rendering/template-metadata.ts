@@ -1,7 +1,6 @@
 /** The template value of `$input.metadata`. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { getMergedMetadata } from '../../../protocol/account/records.js';
 import {
   getMetadataFields,
   isMetadataSet,
@@ -11,7 +10,7 @@ import {
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
 import { PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
-import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
+import { getEffectiveExtension, getEffectiveGenomeBuild, getEffectiveMetadata } from '../dataset-attributes.js';
 import { passThroughParameterSanitizer, type ToolParameterSanitizer } from '../parameters/sanitizer.js';
 import type { ToolInputDataset } from '../tool.js';
 
@@ -125,6 +124,6 @@ export function createInputMetadata(
   clean: ToolParameterSanitizer,
   file: (name: string) => string | undefined,
 ): TemplateMetadata {
-  const values = { ...getMergedMetadata(dataset.content, dataset.record), dbkey: getEffectiveGenomeBuild(dataset) };
+  const values = { ...getEffectiveMetadata(dataset), dbkey: getEffectiveGenomeBuild(dataset) };
   return new TemplateMetadata(values, clean, getEffectiveExtension(dataset), file);
 }

@@ -4,6 +4,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { readDatasetItems } from '../../../../node/import/records/dataset-rows.js';
 import { findHistoriesWithoutOwner } from '../../../../node/import/records/histories.js';
 import { GalaxyIdCipher } from '../../../../node/import/source/id-cipher.js';
+import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
+import { getEffectiveMetadata } from '../../../../node/toolbox/dataset-attributes.js';
+import { listSelectableColumns } from '../../../../node/toolbox/parameters/parameter-value.js';
+import type { ToolInputDataset } from '../../../../node/toolbox/tool.js';
 import { buildImportedAccountDraft, buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import {
@@ -120,9 +124,28 @@ describe('histories', () => {
 });
 
 describe('datasets', () => {
+  it("give tools their large metadata, and Python's NaN", async () => {
+    const { galaxy, ada, history, run, harness, id } = await open();
+    const types = ['str', 'int', ...Array(5998).fill('str')];
+    const fields = { dbkey: ['hg19'], columns: 6000, column_types: types, note: '\\" NaN' };
+    const metadata = JSON.stringify(fields).replace('{', '{"range": [NaN, -Infinity], ');
+    const table = id(HDA, (await galaxy.addDataset(history, { extension: 'tabular', metadata })).id);
+    expect((await run()).findings).toEqual([]);
+    expect((await run({ rebuilds: true })).entries).toEqual([]);
+    const deps = { blobs: harness.api.core.blobs, tables: { table: () => undefined } };
+    const read = async () =>
+      createToolParameterDataLookup(await harness.view(ada.id), '', deps).dataset(table) as ToolInputDataset;
+    const dataset = await read();
+    expect(dataset.record.genomeBuild).toBe('hg19');
+    expect(getEffectiveMetadata(dataset)).toEqual({ ...fields, dbkey: undefined, range: ['nan', '-inf'] });
+    expect(listSelectableColumns(dataset, true)).toEqual([2]);
+    await server.as(ada).put(`/api/datasets/${table}`, { datatype: 'txt' });
+    expect(getEffectiveMetadata(await read()).column_types).toBeUndefined();
+  });
+
   it('keep their fields and bytes, and report what does not fit', async () => {
     const { galaxy, ada, history, run } = await open({ without: ['history.archived'] });
-    const metadata = { dbkey: ['hg38'], columns: 2, column_names: ['x'.repeat(30_000)], header: { version: 1 } };
+    const metadata = { dbkey: ['hg38'], columns: 2, column_names: ['x'.repeat(9_000_000)], header: { version: 1 } };
     const table = await galaxy.addDataset(history, {
       ...{ name: 'Counts', extension: 'tabular', content: 'a\t1\n', info: 'uploaded', blurb: '1 line', hid: 4 },
       ...{ peek: 'a\t1\n', metadata, visible: false, dataset: { created_from_basename: 'counts.tsv' } },

@@ -1,6 +1,7 @@
 /** Checks how the jobs of a Galaxy server arrive: their details, reruns and workflow extraction. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
+import { findItemsWithoutHistory } from '../../../../node/import/records/histories.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import {
   HDA,
@@ -244,4 +245,30 @@ it('a parameter that is too large is reported, and a rerun does not fall back on
   expect((await as(ada).post('/api/tools', request)).status).toBe(400);
   const form = await get(job, '/build_for_rerun');
   expect(form.body).toMatchObject({ errors: { label: expect.any(String) } });
+});
+
+it('parameters lose the wrappers of old and new releases', async () => {
+  const adapter = {
+    src: 'CollectionAdapter',
+    adapter_type: 'PromoteDatasetToCollection',
+    adapting: { src: 'hda', id: input.id },
+  };
+  const params = {
+    first: { values: [adapter] },
+    lines: { __class__: 'UnvalidatedValue', value: '7' },
+    label: { __class__: 'NoReplacement' },
+  };
+  const job = await server.addJob(history, { params, inputs: { first: input.id }, outputs: { out: output.id } });
+  await server.run();
+  expect((await recordOf(job))?.params).toMatchObject({ lines: '7', label: null });
+  expect((await get(job, '/build_for_rerun')).body.state_inputs).toMatchObject({
+    first: { values: [reference(input.id)] },
+  });
+});
+
+it('an invocation without a history is reported', async () => {
+  const row = await server.galaxy.insert('workflow_invocation');
+  const findings = [];
+  for await (const finding of findItemsWithoutHistory(await server.galaxy.open())) findings.push(finding);
+  expect(findings).toEqual([{ rule: 'item-without-history', table: 'workflow_invocation', row }]);
 });

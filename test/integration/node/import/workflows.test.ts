@@ -126,7 +126,9 @@ describe('an imported workflow', () => {
     expect(JSON.stringify(result.findings)).not.toContain('hunter2');
     const download = async (query: string) =>
       (await owner.get(`/api/workflows/${idOf('stored_workflow', stored)}/download${query}`)).body;
-    expect((await download('?version=0')).steps).toEqual({});
+    expect((await download('?version=0')).steps).toMatchObject({
+      0: { tool_id: 'cat1', tool_state: '{"password": "hunter2' },
+    });
     expect(await download('?version=2')).toHaveProperty('steps.1.input_connections', {});
     for (const file of [await download('?version=1'), await download('')]) {
       expect(file).toMatchObject({
@@ -138,6 +140,78 @@ describe('an imported workflow', () => {
         lines: '5',
       });
     }
+  });
+
+  it('with an unknown type of step can be downloaded whole, but neither runs nor shows its secrets', async () => {
+    const { owner, other, idOf, addWorkflow, addVersion, run } = await openDocumentServer();
+    const stored = await addWorkflow({ importable: true, published: true });
+    const state = { url: 'https://data.example.org/reads?token=hunter2' };
+    const inner = await addVersion(null, [INPUT, { type: 'loop', tool_inputs: state, from: { input: [0, 'output'] } }]);
+    await addVersion(stored, [INPUT, CAT, { type: 'subworkflow', subworkflow_id: inner.id }]);
+    const { findings, entries } = await run();
+    expect(findings).toMatchObject([{ rule: 'workflow-unreadable', detail: 'step 2 has the unknown type "loop"' }]);
+    expect(entries.find(({ type }) => type === 'workflow.revised')?.payload.hasSecrets).toBe(true);
+    const url = `/api/workflows/${idOf('stored_workflow', stored)}`;
+    expect((await owner.get(`${url}/download`)).body.steps).toMatchObject({
+      1: { tool_id: 'cat1' },
+      2: { subworkflow: { steps: { 1: { type: 'loop', tool_state: JSON.stringify(state) } } } },
+    });
+    const shared = await other.get(`${url}/download`);
+    expect([shared.status, shared.text.includes('hunter2')]).toEqual([200, false]);
+    expect((await owner.post(`${url}/invocations`, {})).text).toMatch(/cannot be run.*unknown type/);
+  });
+
+  it('counts as missing data if not even its file can be stored', async () => {
+    const { addWorkflow, addVersion, run } = await openDocumentServer();
+    await addVersion(await addWorkflow(), [{ type: 'subworkflow', subworkflow_id: 1 }]);
+    expect((await run()).findings).toMatchObject([{ rule: 'workflow-lost', isTemporary: true }]);
+  });
+
+  it('has its pick_value steps, and its runs have what they picked and where they failed', async () => {
+    const { galaxy, ana, owner, idOf, addWorkflow, addVersion, run } = await openDocumentServer();
+    const pick: StepRow = {
+      type: 'pick_value',
+      tool_inputs: { mode: 'first_or_skip', num_inputs: 2 },
+      from: { input_0: [0, 'output'] },
+    };
+    const inner = await addVersion(null, [INPUT, pick]);
+    const outer = await addVersion(await addWorkflow(), [
+      INPUT,
+      pick,
+      { type: 'subworkflow', subworkflow_id: inner.id },
+    ]);
+    const step = { workflow_step_id: outer.steps[1] };
+    await galaxy.insert('post_job_action', { ...step, action_type: 'HideDatasetAction', output_name: 'output' });
+    await galaxy.insert('workflow_output', { ...step, output_name: 'output', label: 'best' });
+    const history = await galaxy.addHistory(ana.id);
+    const { id } = await galaxy.addDataset(history);
+    const invoke = (version: number) =>
+      galaxy.insert('workflow_invocation', { workflow_id: version, history_id: history, state: 'failed' });
+    const root = { workflow_invocation_id: await invoke(outer.id) };
+    await galaxy.insert('workflow_invocation_to_subworkflow_invocation_association', {
+      ...root,
+      workflow_step_id: outer.steps[2],
+      subworkflow_invocation_id: await invoke(inner.id),
+    });
+    await galaxy.insert('workflow_invocation_message', {
+      ...root,
+      workflow_step_id: inner.steps[1],
+      reason: 'expression_evaluation_failed',
+    });
+    await galaxy.insert('workflow_invocation_step_output_dataset_association', {
+      workflow_invocation_step_id: await galaxy.insert('workflow_invocation_step', { ...root, ...step }),
+      dataset_id: id,
+      output_name: 'output',
+    });
+    expect((await run()).findings).toEqual([]);
+    expect((await owner.get(`/api/workflows/${idOf('stored_workflow', 1)}/download`)).body.steps).toMatchObject({
+      1: { type: 'pick_value', post_job_actions: { HideDatasetActionoutput: {} } },
+      2: { subworkflow: { steps: { 1: { tool_state: JSON.stringify(pick.tool_inputs) } } } },
+    });
+    expect((await owner.get(`/api/invocations/${idOf('workflow_invocation', 1)}`)).body).toMatchObject({
+      outputs: { best: { id: idOf(HDA, id) } },
+      messages: [{ workflow_step_id: 1, workflow_step_index_path: [2] }],
+    });
   });
 
   it('stores no secret of a URL in plain text', async () => {
