@@ -145,7 +145,7 @@ describe('an imported workflow', () => {
   it('with an unknown type of step can be downloaded whole, but neither runs nor shows its secrets', async () => {
     const { owner, other, idOf, addWorkflow, addVersion, run } = await openDocumentServer();
     const stored = await addWorkflow({ importable: true, published: true });
-    const state = { url: 'https://data.example.org/reads?token=hunter2' };
+    const state = { default: { class: 'File', location: 'https://data.example.org/reads?token=hunter2' } };
     const inner = await addVersion(null, [INPUT, { type: 'loop', tool_inputs: state, from: { input: [0, 'output'] } }]);
     await addVersion(stored, [INPUT, CAT, { type: 'subworkflow', subworkflow_id: inner.id }]);
     const { findings, entries } = await run();
