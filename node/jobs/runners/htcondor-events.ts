@@ -35,7 +35,12 @@ export function describeHold(reason: string, code: number): TerminatedJobRunStat
   if (DURATION_EXCEEDED.includes(code)) failure = 'walltime_reached';
   else if (code === OUT_OF_RESOURCES && !/\bdisk\b/i.test(reason)) failure = 'memory_limit_reached';
   else if (BY_POLICY.includes(code)) failure = classifyPolicy(reason);
-  return { is: 'gone', why: `HTCondor held the job (${shorten(reason)})`, failure };
+  return { is: 'gone', why: `HTCondor held the job (${shortenReason(reason)})`, failure };
+}
+
+/** A job that has not started has no partial files. A hold for a limit is left to the rules for resubmitting. */
+export function awaitsRelease(hold: TerminatedJobRunState, starts: number): boolean {
+  return starts === 0 && hold.failure === 'unknown_error';
 }
 
 export function describeRemoval(reason: string): TerminatedJobRunState {
@@ -43,7 +48,7 @@ export function describeRemoval(reason: string): TerminatedJobRunState {
     return { is: 'gone', why: 'the node removed the job from HTCondor', isInterrupted: true };
   // A reason that a person wrote, such as "memory upgrade", does not describe the job.
   const failure = /\(by user /.test(reason) ? 'unknown_error' : classifyPolicy(reason);
-  return { is: 'gone', why: `it was removed from HTCondor (${shorten(reason)})`, failure };
+  return { is: 'gone', why: `it was removed from HTCondor (${shortenReason(reason)})`, failure };
 }
 
 /** Returns the id of the first job in an event log. */
@@ -67,12 +72,15 @@ export function readLoggedEnd(log: string, id: string): TerminatedJobRunState | 
     else if (number === EVENT.terminated) exited = describeExit(first);
     isEvicted ||= starts > 1 || (starts > 0 && INTERRUPTIONS.includes(number));
   }
+  // The node has withdrawn a job that was only waiting.
+  if (held && removed?.isInterrupted && awaitsRelease(held, starts)) return removed;
   return held ?? (removed?.failure && removed) ?? (isEvicted ? EVICTED : (removed ?? exited));
 }
 
 function describeExit(termination: string): TerminatedJobRunState {
   const code = /\(return value (\d+)\)/.exec(termination)?.[1];
-  if (code === undefined) return { is: 'gone', why: `HTCondor reported: ${shorten(termination)}`, isInterrupted: true };
+  if (code === undefined)
+    return { is: 'gone', why: `HTCondor reported: ${shortenReason(termination)}`, isInterrupted: true };
   // The code is usually the tool's own, which its wrapper may accept.
   return { is: 'gone', why: `HTCondor reported the exit code ${code}`, isUnsuccessful: code !== '0' };
 }
@@ -99,6 +107,6 @@ function listEvents(log: string): JobEvent[] {
     });
 }
 
-function shorten(reason: string): string {
+export function shortenReason(reason: string): string {
   return reason.slice(0, REASON_CHARS_MAX).replace(/[.\s]+$/, '') || 'no reason was given';
 }

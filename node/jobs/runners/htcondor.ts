@@ -8,12 +8,14 @@ import { tryParseJsonWithSchema } from '../run-folder/run-state.js';
 import type { BatchSystem, BatchSystemJobSpec, BatchSystemJobStatus, TerminatedJobRunState } from './batch.js';
 import { quoteForShell } from './enclosed.js';
 import {
+  awaitsRelease,
   describeHold,
   describeRemoval,
   EVICTED,
   findSubmittedId,
   OWN_REMOVAL_REASON,
   readLoggedEnd,
+  shortenReason,
 } from './htcondor-events.js';
 import type { ExecCommand } from './local.js';
 import type { JobProcessState } from './runner.js';
@@ -40,8 +42,10 @@ const ERROR_CHARS_MAX = 500;
 
 /** Orders a borrowed job behind the other jobs of its submitter. */
 const BORROWED_JOB_PRIORITY = -1_000_000_000;
-/** Makes HTCondor remove a held job by itself, in case the node is down or no longer tracks the job. */
-const HELD_TOO_LONG = `JobStatus == ${STATUS.held} && time() - EnteredCurrentStatus > 600`;
+/** How long a job that has not started waits for its release, unless its environment sets `+GalaxyHoldSeconds`. */
+const HOLD_SECONDS = 24 * 3600;
+/** Ends that wait. It also removes a job that has started, in case the node is down or no longer tracks the job. */
+const HELD_TOO_LONG = `JobStatus == ${STATUS.held} && time() - EnteredCurrentStatus > ((NumJobStarts ?: 0) > 0 ? 600 : (GalaxyHoldSeconds ?: ${HOLD_SECONDS}))`;
 const NO_FOLDER_MESSAGE = "cannot write to the job's folder";
 
 /**
@@ -147,7 +151,10 @@ export function buildSubmitArguments(job: BatchSystemJobSpec): string[] {
 }
 
 function stateOf(ad: JobAd): JobProcessState {
-  if (ad.JobStatus === STATUS.held) return describeHold(ad.HoldReason, ad.HoldReasonCode);
+  if (ad.JobStatus === STATUS.held) {
+    const hold = describeHold(ad.HoldReason, ad.HoldReasonCode);
+    return awaitsRelease(hold, ad.NumJobStarts) ? { is: 'queued', why: `held: ${shortenReason(ad.HoldReason)}` } : hold;
+  }
   if (ad.JobStatus === STATUS.removed) return describeRemoval(ad.RemoveReason);
   if (ad.JobStatus === STATUS.completed) return { is: 'gone', why: 'HTCondor reported that the job has completed' };
   // HTCondor starts an evicted job again. Its supervisor then refuses the used folder, so the node starts a new run.

@@ -144,8 +144,8 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
     expect(await node.text(output)).toBe('here 2 384 1\n');
   });
 
-  it('can be cancelled while running or idle, and ends with the reason if it is held or removed', async () => {
-    await start({ request_cpus: 4 });
+  it('can be cancelled while running or idle, and ends with the reason if it is held too long or removed', async () => {
+    await start({ request_cpus: 4, '+GalaxyHoldSeconds': 1 });
     const running = [await fixture.submit(node.held), await fixture.submit(node.held)].map(({ job }) => job);
     const pids = [await node.started(1), await node.started(2)];
     const idle = [await fixture.submit('true'), await fixture.submit('true')].map(({ job }) => job);
@@ -163,6 +163,19 @@ describe.skipIf(process.env.CI !== 'true' && !canRunHtcondor())('a job in HTCond
     ]);
     for (const pid of pids) await waitForPidExit(pid);
     await untilQueueIsEmpty();
+  });
+
+  it('waits for its release if it is held before its start', async () => {
+    await start({ request_cpus: 8 });
+    const first = await fixture.submit(node.held);
+    await node.started(1);
+    const { job } = await fixture.submit('echo done > $out_out');
+    await untilReason(job, /^waiting in HTCondor as job \d+/);
+    pool.ask('condor_hold', '-reason', 'maintenance', ...ofJob(job));
+    await untilReason(job, /held: maintenance/);
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, first.job);
+    pool.ask('condor_release', ...ofJob(job));
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
   });
 
   it('finishes during a drain, and leaves the queue if it is abandoned or its account is erased', async () => {

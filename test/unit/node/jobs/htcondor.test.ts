@@ -58,6 +58,7 @@ describe('HtcondorBatchSystem', () => {
       held('wait', 1) + RELEASED + event('007') + EXECUTING + SUCCEEDED,
       false,
     ],
+    ['a withdrawal while it was held', held('wait', 1) + event('009', 'no longer needed by Galaxy'), true],
     ['a second start', EXECUTING + EXECUTING + SUCCEEDED, true],
     ['a lost machine', EXECUTING + event('024'), true],
     ['a signal', EXECUTING + event('005', '(0) Abnormal termination (signal 9)'), true],
@@ -74,6 +75,16 @@ describe('HtcondorBatchSystem', () => {
       { state: { is: 'gone', isInterrupted: true }, needsRemoval: true },
     ]);
     await expect(createDriver({ condor_q: '[{"ClusterId": 1' }).list()).rejects.toThrow('unreadable');
+  });
+
+  it('lets a held job wait, unless it has started or exceeds a limit', async () => {
+    const ad = { ClusterId: 1, GalaxyRun: 'n', JobStatus: 5, HoldReason: 'more memory', HoldReasonCode: 1 };
+    const ads = [ad, { ...ad, NumJobStarts: 1 }, { ...ad, HoldReasonCode: 26 }];
+    expect((await createDriver({ condor_q: JSON.stringify(ads) }).list()).map(({ state }) => state)).toMatchObject([
+      { is: 'queued', why: 'held: more memory' },
+      { is: 'gone', failure: 'unknown_error' },
+      { is: 'gone', failure: 'memory_limit_reached' },
+    ]);
   });
 
   it('takes an unknown error for a rejection only if the schedd responds and lacks the job', async () => {
