@@ -30,6 +30,8 @@ const INVALID_CREDENTIALS = 49;
 const USER_REJECTED = [INVALID_CREDENTIALS, 32, 34, 48, 19];
 const WHO_AM_I = '1.3.6.1.4.1.4203.1.11.3';
 const REASON_CHARS_MAX = 200;
+const RANGED_ATTRIBUTE = /^(.+);range=\d+-(\d+|\*)$/;
+const RANGES_MAX = 100;
 
 export class LdapConnection {
   private readonly client: Client;
@@ -95,7 +97,13 @@ export class LdapConnection {
   }
 
   /** Returns at most two entries, which is enough to tell that a search is ambiguous. Referrals are not followed. */
-  search({ base, scope, filter: text, attributes, id }: LdapQuery): Promise<LdapEntry[]> {
+  async search(query: LdapQuery): Promise<LdapEntry[]> {
+    const readRange = async (base: string, attribute: string) =>
+      (await this.searchOnce({ base, scope: 'base', filter: '(objectClass=*)', attributes: [attribute] }))[0];
+    return Promise.all((await this.searchOnce(query)).map((entry) => completeRanges(entry, readRange)));
+  }
+
+  private searchOnce({ base, scope, filter: text, attributes, id }: LdapQuery): Promise<LdapEntry[]> {
     return this.request('searching', async () => {
       const filters = [FilterParser.parseString(decodeEscapedText(text))];
       if (id !== undefined) {
@@ -126,6 +134,29 @@ export class LdapConnection {
       throw ldapErrors('away', { reason: `${step} failed, because ${describeFailure(cause)}` }, { cause });
     }
   }
+}
+
+/**
+ * Fetches the rest of each attribute that has arrived in part. Active Directory sends more than 1,500 values under names
+ * such as `memberOf;range=0-1499`, and ends the name of the last part with an asterisk.
+ * @throws `ldap/away`, because an incomplete list would take groups from a user
+ */
+export async function completeRanges(
+  { dn, values: received }: LdapEntry,
+  readRange: (dn: string, attribute: string) => Promise<LdapEntry | undefined>,
+): Promise<LdapEntry> {
+  const values = new Map<string, readonly string[]>();
+  const parts = [...received];
+  for (const [key, texts] of parts) {
+    const [, name = key, last = '*'] = RANGED_ATTRIBUTE.exec(key) ?? [];
+    values.set(name, [...(values.get(name) ?? []), ...texts]);
+    if (last === '*') continue;
+    const rest = await readRange(dn, `${name};range=${Number(last) + 1}-*`);
+    const next = [...(rest?.values ?? [])].find(([other]) => other.startsWith(`${name};range=`));
+    if (next === undefined || parts.push(next) > received.size + RANGES_MAX)
+      throw ldapErrors('away', { reason: 'searching failed, because it sent only a part of a long attribute' });
+  }
+  return { dn, values };
 }
 
 /** Whether a search filter is well-formed. */
