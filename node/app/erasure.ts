@@ -12,6 +12,7 @@ import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/wait
 import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import { LOGIN_NAME_DB_NAMESPACES } from '../accounts/local-directory.js';
 import { createUserEraseHandler } from '../commands/user-erase.js';
+import { forgetSourceLogins } from '../data/file-sources/source-logins.js';
 import { eraseHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
 import { createSingleNodeErasureAuthority } from '../network/erasure/authority.js';
@@ -118,7 +119,9 @@ async function eraseLocalState(
   await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, (limit) =>
     raceWithAbortSignal(core.fileSourceCatalog.erase(account), limit),
   );
-  await eraseHostKeys(getFileSourceDeps({ clock: core.runtime.clock, options: core.options }), account);
+  const sourceDeps = getFileSourceDeps({ clock: core.runtime.clock, options: core.options });
+  await eraseHostKeys(sourceDeps, account);
+  await forgetSourceLogins(sourceDeps, account);
   await domain.landings.erase(account);
   await domain.volunteers.erase(account);
   await domain.suspects.erase(account);

@@ -8,6 +8,8 @@ import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../da
 import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
 import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
 import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
+import { getFileSourceDeps } from '../data/file-sources/source-access.js';
+import { forgetSourceLogins } from '../data/file-sources/source-logins.js';
 import { SourcePlaces } from '../data/file-sources/source-places.js';
 import type { AdminFiles } from '../formats/admin-files.js';
 import { logConfigProblems } from '../formats/config-problems.js';
@@ -89,7 +91,12 @@ export async function readFileSourceConf(
 /** Reads the configuration now, and again whenever it may have changed. */
 export async function followFileSourceConf(core: NodeCore): Promise<void> {
   const { options, live, log, fileSourceCatalog: catalog } = core;
-  const { logger, sources } = core.runtime;
+  const { clock, logger, sources } = core.runtime;
+  const forgetLogins = () =>
+    forgetSourceLogins(getFileSourceDeps({ clock, options })).catch((error: unknown) =>
+      logger.warn({ err: error }, 'failed to end the connections to file sources'),
+    );
+  core.lifecycle.add('connections to file sources', { stop: forgetLogins });
   const prepare = (next: NodeOptions) =>
     core.adminFiles.prepareChange(async (adminFiles) => {
       const conf =
@@ -99,11 +106,12 @@ export async function followFileSourceConf(core: NodeCore): Promise<void> {
         catalog.conf = conf;
         live.recompute();
         logConfigProblems(logger, conf.problems);
-        return registerKnownUsers(core);
+        return Promise.all([registerKnownUsers(core), forgetLogins()]);
       };
     });
   await (await prepare(options))();
   live.prepare(CONF_OPTIONS, prepare);
+  live.onChange(['uploads.fileSourceTemplates', 'uploads.privateHosts'], forgetLogins);
   // A name must be registered before its account gives it up, even if the user has never opened a source.
   log.onApplied(({ entries }) => {
     for (const { account, type, payload } of entries) {

@@ -3,6 +3,7 @@
 import { InstitutionKeys } from '../accounts/institution/institution-keys.js';
 import { OfferedTemplates } from '../data/file-sources/own/offered-templates.js';
 import { UserSources } from '../data/file-sources/own/user-sources.js';
+import { endSourceConnections } from '../data/file-sources/source-logins.js';
 import { checkFileSource, forgetHostKeys, getFileSourceDeps } from '../data/file-sources/sources.js';
 import type { NodeOptions } from '../options.js';
 import type { NodeCore } from './core.js';
@@ -21,6 +22,7 @@ export async function createUserSourceServices(core: NodeCore) {
     ownFolders: () => listOwnFolders({ ...options, dataFolder: core.folder.path }),
     checkSource: (source) => checkFileSource(getFileSourceDeps({ clock, options }), source),
     forgetHostKeys: (id, owner) => forgetHostKeys(getFileSourceDeps({ clock, options }), id, owner),
+    endConnections: (id, owner) => endSourceConnections(getFileSourceDeps({ clock, options }), owner, id),
     ids,
     clock,
     random,

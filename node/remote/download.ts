@@ -108,6 +108,11 @@ function checkSize(bytes: number, { bytesMax }: UrlDownloadOptions): void {
   if (bytes > bytesMax) throw new Rejected('too large', { cause: downloadTooLargeError(bytesMax) });
 }
 
+/** Whether an error of `download` was caused by a server that may only be restarting. */
+export function isTransientDownloadFailure(error: unknown): boolean {
+  return error instanceof Error && error.cause instanceof Error && isTransient(error.cause);
+}
+
 function isTransient(error: unknown): boolean {
   if (error instanceof ForwardProxyError) return error.status === undefined || error.status >= 500;
   if (error instanceof TransientDownloadError || error instanceof IdleConnectionError) return true;

@@ -54,6 +54,11 @@ export const fileSourceErrors = defineErrors('file-sources', {
     say: 'There is not enough space for {uri}: {reason}.',
     mend: 'Free some space, or choose another file source.',
   },
+  'too-large': {
+    kind: 'too-large',
+    say: '{uri} is too large for its server: {reason}.',
+    mend: "Ask the server's operator to raise its limit for uploads, or choose another file source.",
+  },
   'credentials-rejected': {
     kind: 'forbidden',
     say: 'The server of {uri} rejected the credentials: {reason}.',

@@ -278,6 +278,10 @@ itWithPrograms('rclone', 'ssh-keygen')('FTP and SFTP work, and a changed host ke
   const key = ssh.connection.privateKey?.replaceAll('\n', ' ');
   const bySsh = await send('POST', PATH, describeNew('ssh', toAddress(ssh), { key }));
   for (const source of [byFtp, bySsh]) expect(await list(source)).toMatchObject([{ name: 'runs' }]);
+  const listPermits = () => readdirSync(join(folder, 'file-sources', 'connections'));
+  const before = listPermits().length;
+  await send('PUT', `${PATH}/${bySsh.uuid}`, { secret_name: 'key', secret_value: key });
+  expect(listPermits().length, 'a new secret ends the connection').toBeLessThan(before);
   await ssh.stop();
   for (const name of readdirSync(inScratch('keys'))) if (name.startsWith('host-')) rmSync(inScratch('keys', name));
   // A new home has not remembered any key.

@@ -21,6 +21,7 @@ import {
   USER_SOURCE_SCHEME,
 } from '../file-sources/file-sources.js';
 import { isBareUri } from '../file-sources/institution-uris.js';
+import { SOURCE_RETRY_DELAYS_MS } from '../file-sources/source-outage.js';
 import { getParentPath, joinSourcePath } from '../file-sources/source-paths.js';
 import {
   checkWritable,
@@ -54,7 +55,7 @@ export interface ExportTransfersOptions {
 export const EXPORT_TRANSFER_DEFAULTS: ExportTransfersOptions = {
   transfersMax: 8,
   transfersPerUserMax: 2,
-  retryDelaysMs: [2_000, 5_000, 15_000, 30_000, 60_000, 120_000],
+  retryDelaysMs: SOURCE_RETRY_DELAYS_MS,
 };
 
 export interface ExportedFile {

@@ -145,10 +145,11 @@ export class FileSourceCatalog {
     const configured = this.conf.sources.filter(({ identity }) => wanted.has(identity));
     const offers = await Promise.all(configured.map((source) => this.offer(source, account)));
     const hasOwn = account !== undefined && (roots === undefined || select([ALL_OWN_SOURCES]).length > 0);
-    return [
+    const sources = [
       ...offers.filter((source) => source !== undefined),
       ...select([...this.listPlainSources(account), ...(hasOwn ? await this.ownSources(account, roots) : [])]),
     ];
+    return sources.map((source) => ('connection' in source ? { ...source, account } : source));
   }
 
   /** Whether Galaxy's client should offer remote files to an account. */

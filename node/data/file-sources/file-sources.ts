@@ -46,6 +46,8 @@ interface FileSourceTraits {
   hasUserHost?: boolean | undefined;
   /** The account that added the source. All of its sources share one limit of rclone processes. */
   owner?: string | undefined;
+  /** The account that uses the source. Connections are reused only within one account. */
+  account?: string | undefined;
   /** Whether the source is left out of the dialogs. Its URIs still work. */
   isHidden?: boolean | undefined;
   /** Whether the same URI names a different file for each user, so that it must not be linked or deferred. */
@@ -179,7 +181,9 @@ export function listSourceUris(items: readonly UploadPart[]): string[] {
 
 export function formatFileSourceUri({ id, uriRoot }: Pick<FileSource, 'id' | 'uriRoot'>, path = ''): string {
   const root = uriRoot ?? `${SCHEME}${id}`;
-  return path === '' || root.endsWith('/') ? `${root}${path}` : `${root}/${path}`;
+  // Clients and requests trim a URI, so a slash protects a name that ends with a space.
+  const end = path === path.trimEnd() ? path : `${path}/`;
+  return path === '' || root.endsWith('/') ? `${root}${end}` : `${root}/${end}`;
 }
 
 /** Returns the source that a URI names, whether or not it is available. */

@@ -2,7 +2,7 @@
 import { join, resolve } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { UrlDownloadDeps } from '../../remote/download.js';
+import type { UrlDownloadDeps, UrlDownloadOptions } from '../../remote/download.js';
 
 export interface FileSourceDeps extends UrlDownloadDeps {
   /** This node's folder for host keys and transfer records. Writing and rclone need it. */
@@ -13,6 +13,11 @@ export interface FileSourceDeps extends UrlDownloadDeps {
   minFreeBytes?: number | undefined;
   /** How long a server may make no progress, instead of the default of each operation. */
   idleMs?: number | undefined;
+}
+
+export interface FileSourceReadOptions extends Omit<UrlDownloadOptions, 'privateHosts'> {
+  /** Waits for a remote server after a failure, or throws the error. The read then continues, if it can. */
+  awaitRetry?: (error: unknown) => Promise<void>;
 }
 
 /** A stream that is opened only when it is needed, and may be opened again. */

@@ -20,6 +20,7 @@ import {
   formatFileSourceUri,
 } from './file-sources.js';
 import { isListedName } from './listing-page.js';
+import { hasUndecodedName, missingPathError } from './source-paths.js';
 
 /** Maximum number of directory entries scanned by one request. */
 const SCANNED_MAX = 50_000;
@@ -38,6 +39,7 @@ export async function listFolder(
   const uri = formatFileSourceUri(location.source, location.path);
   const { root, real } = await resolveInside(location, 'folder');
   const found: string[] = [];
+  const undecoded = new Map<string, FileSourceEntry>();
   let scanned = 0;
   const visit = async (folder: string, path: string): Promise<void> => {
     const folders: string[] = [];
@@ -49,9 +51,16 @@ export async function listFolder(
       const isListed = isListedName(entry.name, entry.isDirectory(), options);
       if (isListed && (await isShown(root, join(folder, entry.name), entry))) {
         found.push(own);
+        // Such a name cannot be looked up. It is listed, so that no import of its folder omits it silently.
+        if (hasUndecodedName(own))
+          undecoded.set(own, { path: own, isFolder: entry.isDirectory(), size: 0, changedAt: new Date(0) });
       }
     }
-    for (const name of folders) await visit(join(folder, name), path === '' ? name : `${path}/${name}`);
+    for (const name of folders) {
+      const own = path === '' ? name : `${path}/${name}`;
+      if (hasUndecodedName(name)) await resolveInside({ ...location, path: own }, 'folder');
+      await visit(join(folder, name), own);
+    }
   };
   await visit(real, location.path).catch((error: unknown) => {
     throw toSourceError(error, uri, 'folder');
@@ -60,7 +69,9 @@ export async function listFolder(
   const page = found.slice(options.offset, options.offset + options.limit);
   const entries: FileSourceEntry[] = [];
   for (let first = 0; first < page.length; first += STATS_AT_ONCE) {
-    const batch = page.slice(first, first + STATS_AT_ONCE).map((path) => entryOf(root, path));
+    const batch = page
+      .slice(first, first + STATS_AT_ONCE)
+      .map(async (path) => (await entryOf(root, path)) ?? undecoded.get(path));
     entries.push(...(await Promise.all(batch)).flatMap((entry) => entry ?? []));
   }
   return { entries, total: found.length } satisfies FileSourceListing;
@@ -201,10 +212,10 @@ async function resolveInside(
     const real = await realpath(join(root, path));
     if (isInside(real, root)) return { root, real };
   } catch (error) {
-    throw toSourceError(error, uri, what);
+    if (!hasUndecodedName(path)) throw toSourceError(error, uri, what);
   }
   // Report a path outside the folder as missing, so that its existence is not revealed.
-  throw fileSourceErrors('not-there', { uri, what });
+  throw missingPathError({ source, path }, what);
 }
 
 async function isShown(root: string, path: string, entry: Dirent): Promise<boolean> {

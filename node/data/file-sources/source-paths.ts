@@ -5,6 +5,7 @@ import { fileSourceErrors } from '../../remote/errors.js';
 import { type FileSourceLocation, formatFileSourceUri } from './file-sources.js';
 
 const NAME_BYTES_MAX = 255;
+const RENAME_ADVICE = 'Rename the file or folder where it is stored';
 const PARTIAL_NAME = /^galaxy-[0-9a-f]{24}\.partial$/;
 /** Control characters, and the pictures of them that rclone converts back. */
 const CONTROL_CHARACTER = /[\p{Cc}\u2400-\u2421]/u;
@@ -44,7 +45,7 @@ export function hasParentSegment(path: string): boolean {
   return path
     .normalize('NFKC')
     .split(/[/\\]/)
-    .some((name) => /^\.\. *(;|$)/.test(name));
+    .some((name) => /^\.\.[ \t\u2409]*(;|$)/.test(name));
 }
 
 /**
@@ -54,16 +55,35 @@ export function hasParentSegment(path: string): boolean {
 export function checkSourcePath({ source, path }: FileSourceLocation, use: 'read' | 'write'): void {
   // A bucket has no folders, so only the URL of a request gives ".." a meaning.
   if (use === 'read' && 'bucket' in source && !path.split('/').includes('..')) return;
-  const reason = findPathProblem(path) ?? findNameProblem(path, use);
+  const reason = findPathProblem(path, use) ?? findNameProblem(path, use);
   if (reason !== undefined) throw fileSourceErrors('bad-path', { uri: formatFileSourceUri(source, path), reason });
 }
 
-function findPathProblem(path: string): string | undefined {
+/** A listing shows U+FFFD for bytes that are not UTF-8, and the path then names no file. */
+export function missingPathError({ source, path }: FileSourceLocation, what: string): Error {
+  const uri = formatFileSourceUri(source, path);
+  // Some FTP servers list such bytes as question marks.
+  if (what === 'file' && 'connection' in source && source.connection.type === 'ftp' && /\?| (\/|$)/.test(path)) {
+    const reason = `FTP finds no name that ends with a space or is not in UTF-8. ${RENAME_ADVICE}`;
+    return fileSourceErrors('bad-path', { uri, reason });
+  }
+  if (!hasUndecodedName(path)) return fileSourceErrors('not-there', { uri, what });
+  return fileSourceErrors('bad-path', { uri, reason: `a name in it is not in UTF-8. ${RENAME_ADVICE}` });
+}
+
+export function hasUndecodedName(path: string): boolean {
+  return path.includes('\ufffd');
+}
+
+function findPathProblem(path: string, use: 'read' | 'write'): string | undefined {
   if (path === '') return undefined;
   const isEscaping = hasParentSegment(path) || path.split('/').some((name) => name === '' || name === '.');
   if (isEscaping) return 'the path must stay inside the file source';
-  if (CONTROL_CHARACTER.test(path) || /\p{Cs}/u.test(path)) return 'it contains a control character';
-  return path.includes('\\') ? 'it contains a backslash' : undefined;
+  // An existing name may have a tab, or a backslash at which no absolute path can begin.
+  const rest = use === 'read' ? path.replace(/[\t\u2409]|(?<=[^/\\:])\\/g, '') : path;
+  const advice = use === 'read' ? `. ${RENAME_ADVICE}` : '';
+  if (CONTROL_CHARACTER.test(rest) || /\p{Cs}/u.test(path)) return `it contains a control character${advice}`;
+  return rest.includes('\\') ? `it contains a backslash${advice}` : undefined;
 }
 
 function findNameProblem(path: string, use: 'read' | 'write'): string | undefined {

@@ -7,7 +7,6 @@
 
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
-import type { UrlDownloadOptions } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import { BucketWriter, createBucketFolder, statBucketObject } from './bucket-writer.js';
 import {
@@ -20,7 +19,7 @@ import {
 import { createLocalFolder, FolderWriter } from './folder-writer.js';
 import { IdleDeadline } from './idle-deadline.js';
 import { selectListingPage } from './listing-page.js';
-import type { FileSourceContent, FileSourceDeps, FileSourceWriter } from './source-access.js';
+import type { FileSourceContent, FileSourceDeps, FileSourceReadOptions, FileSourceWriter } from './source-access.js';
 import { listFolder, statFileSourcePath, streamFileFromFolderSource } from './source-folder.js';
 import { checkSourcePath, createPartialName, getTransferKey } from './source-paths.js';
 import { listBucket, readFromBucket } from './source-store.js';
@@ -61,7 +60,7 @@ export async function listFileSource(
 export async function* readFromFileSource(
   deps: FileSourceDeps,
   { source, path }: FileSourceLocation,
-  options: Omit<UrlDownloadOptions, 'privateHosts'>,
+  options: FileSourceReadOptions,
 ): AsyncGenerator<Buffer> {
   if ('folder' in source) return yield* streamFileFromFolderSource({ source, path }, options, deps.clock);
   checkSourcePath({ source, path }, 'read');
@@ -73,7 +72,8 @@ export async function* readFromFileSource(
 /**
  * Writes a file, and creates missing folders above it. The file gets its name only when it is complete, and never
  * replaces another. A repeat with the same `transferId` removes its own leftover, or returns the file that it finished.
- * @throws `file-sources/read-only`, `file-sources/exists`, `file-sources/full`, and the errors of the content's stream
+ * @throws `file-sources/read-only`, `file-sources/exists`, `file-sources/full`, `file-sources/too-large`,
+ * and the errors of the content's stream
  */
 export async function writeToFileSource(
   deps: FileSourceDeps,

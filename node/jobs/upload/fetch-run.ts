@@ -7,12 +7,14 @@
  */
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
-import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { INLINE_BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
-import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
-import { isRetryableSourceError, readFromFileSource } from '../../data/file-sources/sources.js';
+import { getUriRoot, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { SourceOutage } from '../../data/file-sources/source-outage.js';
+import { readFromFileSource } from '../../data/file-sources/sources.js';
 import {
   type ExtractedArchiveFile,
   isArchive,
@@ -64,7 +66,6 @@ type Fetched = Pick<JobRunResult, 'state' | 'outputs' | 'found' | 'elements' | '
 const DOWNLOADS_MAX = 3;
 /** How long one download waits for a server that limits its request rate. The job keeps its slot meanwhile. */
 const WAIT_MAX_MS = 10 * 60_000;
-const SOURCE_PAUSE_MS = 2000;
 const PROGRESS_INTERVAL_MS = 2000;
 const MESSAGES_MAX = 20;
 
@@ -83,6 +84,8 @@ class UploadRun {
   /** Error messages by collection name. */
   private readonly problems = new Map<string, string[]>();
   private readonly limits: UploadSizeOptions;
+  /** By the root of the source's URIs. */
+  private readonly outages = new Map<string, SourceOutage>();
   private reportedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -232,23 +235,36 @@ class UploadRun {
       const needed = bytes + minFreeBytes;
       if (bytes > 0 && (await getFreeDiskBytes(this.spec.folder)) < needed) throw new InsufficientSpaceError(needed);
     };
+    const outage = isFileSourceUri(remote.url) ? this.getOutage(getUriRoot(remote.url)) : undefined;
     for (let tries = 1; ; tries++) {
       try {
         const options = { bytesMax, signal: this.signal, onProgress, onSize, onWait, waitMaxMs: WAIT_MAX_MS };
-        const bytes = isFileSourceUri(remote.url)
+        const bytes = outage
           ? readFromFileSource(
               { ...this.deps, stateFolder, privateHosts },
               parseFileSourceUri(fileSources, remote.url),
-              options,
+              { ...options, awaitRetry: (error) => outage.awaitRetry(error) },
             )
           : download(this.deps, remote, { ...options, ...more, privateHosts });
-        return await writeAndScan(bytes, target, this.limits);
+        const scan = await writeAndScan(bytes, target, this.limits);
+        outage?.end();
+        return scan;
       } catch (error) {
-        const isSourceFault = isRetryableSourceError(error);
-        if (!(isSourceFault || error instanceof UnresumableDownloadError) || tries >= DOWNLOADS_MAX) throw error;
-        if (isSourceFault) await sleep(this.deps.clock, tries * SOURCE_PAUSE_MS, this.signal);
+        if (error instanceof UnresumableDownloadError && tries < DOWNLOADS_MAX) continue;
+        if (outage === undefined) throw error;
+        await outage.awaitRetry(error);
       }
     }
+  }
+
+  private getOutage(root: string): SourceOutage {
+    const onWait = (cause: unknown) => {
+      this.reportedAt = Number.NEGATIVE_INFINITY;
+      this.deps.tell(`waiting to try again: ${getErrorMessage(cause).slice(0, 400).replace(/\.$/, '')}`);
+    };
+    const outage = this.outages.get(root) ?? new SourceOutage({ clock: this.deps.clock, signal: this.signal, onWait });
+    this.outages.set(root, outage);
+    return outage;
   }
 
   /** Returns the item with its archives of extra files replaced by their extracted contents. */

@@ -6,6 +6,7 @@ import { benchDownload } from '../bench-download.js';
 import { benchExport } from '../bench-export.js';
 import { benchIngest, type IngestBenchOptions } from '../bench-ingest.js';
 import { benchReplicationInterference } from '../bench-interfere.js';
+import { benchSmallFiles } from '../bench-small-files.js';
 import { benchTransfer } from '../bench-transfer.js';
 import { benchWan, WAN_BENCH_PARTS, type WanBenchOptions } from '../bench-wan.js';
 import { INGEST_FILE_KINDS } from '../ingest/files.js';
@@ -112,6 +113,18 @@ export function addDataBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const rows = await benchExport({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'export', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'small-files')
+    .description(
+      'Measure importing and exporting small files by SFTP; compare with rclone copy. Needs rclone and sshd.',
+    )
+    .option('--files <count>', 'number of files', parseCountUpTo(5000), 500)
+    .addHelpText('after', '\nExample:\n  npm run bench -- small-files --files 100')
+    .action(async (options: CommonOptions & { files: number }): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchSmallFiles({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'small-files', machine, rows }, options);
     });
 
   addBenchmark(program, 'wan')

@@ -3,7 +3,7 @@
  *
  * Each server shares `folder`, which a test can read and change directly. Pass an earlier server's `port` to restart it.
  */
-import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -54,7 +54,7 @@ export async function startOpenSshServer(
   folder: string,
   keyFolder: string,
   { port = takeOwnPort(), keyTypes = ['ed25519', 'ecdsa'] }: { port?: number; keyTypes?: string[] } = {},
-): Promise<FileServer<'sftp'> & { hostKeys: string[] }> {
+): Promise<FileServer<'sftp'> & { hostKeys: string[]; countLogins(): number }> {
   mkdirSync(folder, { recursive: true });
   const userKey = createSshKey(keyFolder, 'user', 'ed25519');
   const hostKeys = keyTypes.map((type) => createSshKey(keyFolder, `host-${type}`, type));
@@ -68,11 +68,18 @@ export async function startOpenSshServer(
   writeFileSync(config, `${settings.join('\n')}\n`);
   // Run by root, sshd needs this empty folder, which its service would create.
   if (process.getuid?.() === 0) mkdirSync('/run/sshd', { recursive: true, mode: 0o755 });
-  const server = await awaitPort(spawn(SSHD_PATH, ['-D', '-e', '-f', config]), /listening on \S+ port (\d+)/);
+  const child = spawn(SSHD_PATH, ['-D', '-e', '-f', config]);
+  const server = await awaitPort(child, /listening on \S+ port (\d+)/);
   const login = { user: userInfo().username, privateKey: readFileSync(userKey, 'utf8') };
   return {
     ...server,
     folder,
+    // Each connection has processes of its own, which would outlive the listener.
+    stop() {
+      if (child.exitCode === null && child.signalCode === null) killDescendants(child.pid);
+      return server.stop();
+    },
+    countLogins: () => server.output().match(/Accepted publickey/g)?.length ?? 0,
     connection: { type: 'sftp', host: HOST, port, ...login },
     hostKeys: hostKeys.map((file) => readFileSync(`${file}.pub`, 'utf8').trim()),
   };
@@ -99,6 +106,13 @@ async function serveWithRclone(protocol: string, folder: string, port: number, f
   const env = { PATH: process.env.PATH, HOME: folder, RCLONE_USER: user, RCLONE_PASS: password };
   const child = spawn('rclone', ['serve', protocol, folder, ...settings], { env });
   return { ...(await awaitPort(child, /(?:started|listening) on \D*127\.0\.0\.1:(\d+)/)), folder };
+}
+
+function killDescendants(parent: number | undefined): void {
+  for (const pid of String(spawnSync('pgrep', ['-P', String(parent)]).stdout).match(/\d+/g) ?? []) {
+    killDescendants(Number(pid));
+    spawnSync('kill', ['-KILL', pid]);
+  }
 }
 
 function createSshKey(folder: string, name: string, type: string): string {

@@ -35,6 +35,8 @@ export const SLOW_INTEGRATION_FILES = [
   'node/data/file-sources/bucket',
   // Each step of a transfer starts rclone.
   'node/data/file-sources/remote-servers',
+  'node/data/file-sources/remote-logins',
+  'node/data/file-sources/nextcloud',
   'node/data/file-sources/driver-compliance',
   'node/data/export-faults',
 ];

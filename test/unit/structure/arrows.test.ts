@@ -264,7 +264,7 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
       'node/data/file-sources/configured/name-registry.ts',
       // These parse rclone's output and the node's own records.
       'node/data/file-sources/rclone/rclone-process.ts',
-      'node/data/file-sources/rclone/rclone-reader.ts',
+      'node/data/file-sources/rclone/rclone-session.ts',
       'node/data/file-sources/transfer-record.ts',
       'node/formats/admin-files.ts',
       'node/formats/datatypes/sniffing/sample.ts',
@@ -346,6 +346,9 @@ const FOREGROUND_LOOPS = [
   'node/commands/user-erase.ts',
   'node/data/collections/collections.ts',
   'node/data/exports/transfers.ts',
+  // A transfer or a listing waits in these two loops, and gets their errors.
+  'node/data/file-sources/nextcloud-upload.ts',
+  'node/data/file-sources/rclone/token-file.ts',
   'node/data/uploads/upload-handover.ts',
   'node/data/uploads/upload-writer.ts',
   'node/jobs/dispatch/after-run.ts',
@@ -356,7 +359,6 @@ const FOREGROUND_LOOPS = [
   'node/jobs/run-folder/file-sizes.ts',
   'node/jobs/runners/batch.ts',
   'node/jobs/runners/local-runner.ts',
-  'node/jobs/upload/fetch-run.ts',
   'node/network/away/absence.ts',
   'node/network/away/absence.ts',
   'node/network/drain/bundles.ts',

@@ -35,6 +35,7 @@ export interface UserSourcesDeps extends UserSourceResolverDeps {
   accountLog: Pick<AccountLog, 'view' | 'append'>;
   checkSource(source: FileSource): Promise<{ hostKey?: string }>;
   forgetHostKeys(sourceId: string, owner: string): Promise<unknown>;
+  endConnections(sourceId: string, owner: string): Promise<void>;
   ids: { next(): string };
   random: Random;
 }
@@ -131,8 +132,13 @@ export class UserSources {
   }
 
   /** @throws the errors of `create` and `UserSourceResolver.open`, `user-sources/unknown`, `user-sources/impersonated` */
-  update(owner: UserSourceOwner, uuid: string, change: UserSourceChange, details: Partial<UserSourceDetails> = {}) {
-    return this.write(owner, uuid, async (view) => {
+  async update(
+    owner: UserSourceOwner,
+    uuid: string,
+    change: UserSourceChange,
+    details: Partial<UserSourceDetails> = {},
+  ) {
+    const updated = await this.write(owner, uuid, async (view) => {
       const record = requireUserSource(view, uuid);
       if (record.purged) throw userSourceErrors('purged');
       const { id } = record;
@@ -149,6 +155,8 @@ export class UserSources {
           : await this.seal(view, record, this.planChange(view, record, change).state);
       return [...drafts, createDraftEntry('file_source.configured', { id, ...settings })];
     });
+    await this.deps.endConnections(uuid, owner.account);
+    return updated;
   }
 
   /** @throws `user-sources/unknown` */
@@ -157,6 +165,7 @@ export class UserSources {
       const { id, purged } = requireUserSource(view, uuid);
       return purged ? [] : [createDraftEntry('file_source.purged', { id })];
     });
+    await this.deps.endConnections(uuid, owner.account);
     await this.deps.forgetHostKeys(uuid, owner.account);
     return record;
   }

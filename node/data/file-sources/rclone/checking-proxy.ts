@@ -39,7 +39,7 @@ export class CheckingProxy {
 
   constructor(
     private readonly deps: FileSourceDeps,
-    private readonly target: { source: RemoteFileSource; uri: string; url: URL },
+    private target: { source: RemoteFileSource; uri: string; url: URL },
   ) {}
 
   /** Returns `USER:PASSWORD@HOST:PORT`. The password keeps other programs on this machine out. */
@@ -48,6 +48,12 @@ export class CheckingProxy {
     await once(this.server.listen(0, '127.0.0.1'), 'listening');
     this.server.on('error', () => {});
     return `${USER}:${this.password}@127.0.0.1:${(this.server.address() as AddressInfo).port}`;
+  }
+
+  /** Starts another request of the same process, which further failures name. */
+  beginRequest(uri: string): void {
+    this.failure = undefined;
+    this.target = { ...this.target, uri };
   }
 
   stop(): void {

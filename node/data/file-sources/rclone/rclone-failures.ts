@@ -7,6 +7,7 @@ export interface RcloneFailure {
     | 'credentials-rejected'
     | 'access-denied'
     | 'full'
+    | 'too-large'
     | 'not-there'
     | 'slow'
     | 'down'
@@ -15,6 +16,8 @@ export interface RcloneFailure {
   reason: string;
 }
 
+export const BROKEN_UPLOAD =
+  'it broke off the upload, so the connection may be faulty, or its disk or quota may be full';
 const REASON_CHARS_MAX = 250;
 /** rclone's exit codes for a missing folder and a missing file. */
 const NOT_FOUND_CODES = [3, 4];
@@ -29,6 +32,8 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
     'credentials-rejected',
     'the user name, password or key is wrong',
   ],
+  // ProFTPD uses the code of a wrong password for its limits.
+  [/(^|: )530 .*(maximum number|too many (conn|users|clients))/im, 'down', 'it has too many connections'],
   [/(^|: )530 /m, 'credentials-rejected', 'the user name or password is wrong'],
   [/(parse|read) private key|pem key not formatted/, 'credentials-rejected', 'the key or its passphrase is invalid'],
   [/ssh-agent/, 'credentials-rejected', 'the file source has neither a password nor a key'],
@@ -39,11 +44,7 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   ],
   [/\b507 Insufficient|insufficient_space|quota ?(exceeded|limit)/i, 'full', 'the disk or quota on its server is full'],
   [/no space left|(^|: )[45]52 /im, 'full', 'the disk or quota on its server is full'],
-  [
-    /\b413 (Request Entity|Payload|Content) Too Large|file too large/i,
-    'full',
-    'its server accepts no file of this size',
-  ],
+  [/\b413 (Request Entity|Payload|Content) Too Large|file too large/i, 'too-large', 'it accepts no file of this size'],
   // SFTP has no status for a full disk, and vsftpd and WebDAV servers written in Go give these for any failure to write.
   [
     /Update .*SSH_FX_FAILURE|: 451 Failure writing/,
@@ -65,11 +66,7 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   [/connection refused/, 'down', 'it refused the connection'],
   [/no such host|server misbehaving/, 'down', 'its name could not be looked up'],
   [/no route to host|network is unreachable/, 'down'],
-  [
-    /(update stor|\bPut ").*(connection reset|broken pipe|: 426 )/,
-    'down',
-    'it broke off the upload, so its disk or quota may be full',
-  ],
+  [/(update stor|\bPut ").*(connection reset|broken pipe|: 426 )/, 'down', BROKEN_UPLOAD],
   [/connection (reset|lost)|broken pipe|\bEOF\b|closed network connection/, 'down', 'it closed the connection'],
   [/\b(423 Locked|429 Too Many Requests|502 Bad Gateway|503 Service Unavailable|504 Gateway Time-?out)/, 'down'],
   [/\b500 Internal Server Error|(^|: )42[156] [^\n]*/m, 'down'],

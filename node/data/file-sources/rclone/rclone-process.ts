@@ -11,14 +11,8 @@ const MESSAGES_MAX = 6;
 const LINE_CHARS_MAX = 64 * 1024;
 const POOL_PROCESSES_MAX = 8;
 const OWNER_PROCESSES_MAX = 3;
-/**
- * The statistics also tie rclone to this process: once nobody reads them, the next line ends rclone with SIGPIPE.
- * Repeating a whole transfer is the caller's decision, and repeating a rejected password can lock an account.
- */
-const COMMON_FLAGS = [
-  ...['--config=', '--use-json-log', '--stats=500ms', '--stats-log-level=NOTICE', '--stats-one-line'],
-  ...['--retries=1', '--low-level-retries=2', '--multi-thread-streams=0'],
-];
+/** Repeating a whole transfer is the caller's decision. */
+const COMMON_FLAGS = ['--use-json-log', '--retries=1', '--multi-thread-streams=0'];
 /** The flag that shows whether rclone can send all connections of a protocol through a proxy. */
 export const PROXY_FLAGS = { webdav: '--http-proxy', sftp: '--sftp-socks-proxy', ftp: '--ftp-socks-proxy' };
 
@@ -26,11 +20,18 @@ export const PROXY_FLAGS = { webdav: '--http-proxy', sftp: '--sftp-socks-proxy',
 const flagsByProgram = new Map<string, Promise<Set<string>>>();
 const pools = new Map<string, Semaphore>();
 
+export interface RcloneExit {
+  /** Null if a signal ended the process. */
+  code: number | null;
+  /** The last messages, which may contain secrets. */
+  messages: string[];
+}
+
 export interface RcloneProcess {
   stdin: Writable | null;
   stdout: Readable;
-  /** `code` is null if a signal ended the process. `messages` are its last ones, and may contain secrets. */
-  ended: Promise<{ code: number | null; messages: string[] }>;
+  ended: Promise<RcloneExit>;
+  forgetMessages(): void;
   kill(): void;
 }
 
@@ -104,6 +105,7 @@ export function startRclone(
     stdin: number | 'pipe' | 'ignore';
     /** Called when the number of transferred bytes has changed. */
     onBytes?: ((bytes: number) => void) | undefined;
+    onMessage?: (message: string) => void;
   },
 ): RcloneProcess {
   const { cwd, env, stdin, onBytes } = options;
@@ -115,6 +117,7 @@ export function startRclone(
     const { bytes, message } = parseLogLine(line);
     if (bytes !== undefined && bytes !== transferred) onBytes?.(bytes);
     transferred = bytes ?? transferred;
+    if (message) options.onMessage?.(message);
     if (message && messages.push(message) > MESSAGES_MAX) messages.shift();
   };
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -134,7 +137,7 @@ export function startRclone(
     child.kill('SIGKILL');
     stdout.destroy();
   };
-  return { stdin: child.stdin, stdout, ended, kill };
+  return { stdin: child.stdin, stdout, ended, kill, forgetMessages: () => void messages.splice(0) };
 }
 
 /** Old versions write fatal errors as plain text. */

@@ -2,11 +2,12 @@
 import { createCipheriv, randomBytes } from 'node:crypto';
 import type { RemoteConnection, RemoteFileSource } from '../file-sources.js';
 
-const REMOTE_NAME = 'source';
+export const REMOTE_NAME = 'source';
 /** rclone accepts passwords only when they are encrypted with this published key. It hides nothing. */
 const OBSCURING_KEY = Buffer.from('9c935b48730a554d6bfd7c63c886a92bd390198eb8128afbf4de162b8b95f638', 'hex');
-/** Nextcloud accepts uploads in chunks only at this endpoint. */
-const CHUNKING_ENDPOINT = /\/dav\/files\/[^/]+/;
+/** rclone's default would also replace tabs. It still replaces a final space, which many FTP servers would trim. */
+const FTP_ENCODING = 'Slash,Del,CrLf,RightSpace,Dot';
+const SESSION_FILE_BYTES_MAX = 8 * 2 ** 20;
 /** Without these, rclone runs `echo`, `md5sum` and `df` on an SFTP server. */
 export const NO_SHELL_VARIABLES = { RCLONE_SFTP_SHELL_TYPE: 'none', RCLONE_SFTP_DISABLE_HASHCHECK: 'true' };
 
@@ -18,11 +19,32 @@ export function formatRemotePath({ root }: RemoteFileSource, path: string): stri
   return `${REMOTE_NAME}:${root}${separator}${path}`;
 }
 
+/** Whether each connection begins with a login. Web servers instead get the credentials with each request. */
+export function hasLogins({ connection }: RemoteFileSource): boolean {
+  return ['sftp', 'ftp', 'smb'].includes(
+    connection.type === 'rclone' ? (connection.options.type ?? '') : connection.type,
+  );
+}
+
+/**
+ * Whether a session transfers a file of this size. It can tell a web server the size of an upload only by holding it in
+ * memory, so a large file gets a process of its own there.
+ */
+export function fitsSession(source: RemoteFileSource, size: number | undefined): boolean {
+  return hasLogins(source) || (size !== undefined && size <= SESSION_FILE_BYTES_MAX);
+}
+
+/** On a user's own server, a link leads only to what the user's credentials open anyway. */
+export function hidesLinks({ connection, hasUserHost, root }: RemoteFileSource): boolean {
+  return connection.type === 'sftp' && !hasUserHost && root !== '/';
+}
+
 export function buildRemoteSettings(connection: RemoteConnection): RemoteSettings {
   switch (connection.type) {
     case 'webdav': {
       const { url, vendor = 'other', user, password, bearerToken } = connection;
-      const chunking = CHUNKING_ENDPOINT.test(url) ? {} : { nextcloud_chunk_size: '0' };
+      // nextcloud-upload.ts sends the chunks.
+      const chunking = { nextcloud_chunk_size: '0' };
       return { type: 'webdav', url, vendor, user, pass: obscure(password), bearer_token: bearerToken, ...chunking };
     }
     case 'sftp': {
@@ -37,7 +59,7 @@ export function buildRemoteSettings(connection: RemoteConnection): RemoteSetting
     case 'ftp': {
       const { user, password, tls = false } = connection;
       const login = { user: user || 'anonymous', pass: obscure(password || (user ? '' : 'anonymous@'), true) };
-      return { type: 'ftp', ...getAddressSettings(connection), ...login, explicit_tls: String(tls) };
+      return { type: 'ftp', ...getAddressSettings(connection), ...login, explicit_tls: String(tls), encoding: FTP_ENCODING };
     }
     case 'rclone':
       return connection.options;

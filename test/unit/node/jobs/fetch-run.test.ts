@@ -62,7 +62,8 @@ async function run(
     collections?: UploadCollectionNameAndType[];
     limits?: Partial<JobRunSpec['limits']>;
     resolve?: (host: string) => Promise<string[]>;
-    onProgress?: () => void;
+    onProgress?: (text: string) => void;
+    clock?: typeof clock;
   } = {},
 ) {
   const paths = getJobRunFolderPaths(join(folder, 'run'));
@@ -97,11 +98,11 @@ async function run(
   const result = await runUploadJob(
     {
       datatypes,
-      clock,
+      clock: options.clock ?? clock,
       indexed: async (one) => one,
       tell: (text) => {
         progress.push(text);
-        options.onProgress?.();
+        options.onProgress?.(text);
       },
       ...(resolve ? { resolve } : {}),
     },
@@ -364,6 +365,23 @@ it('copies a file from a file source without changing the original', async () =>
   expect(result.outputs[1]?.info).toBe('The file gxfiles://runs/none was not found.');
   expect(readFileSync(join(shared, 'a b.txt'), 'utf8')).toBe('one\r\ntwo\r\n');
   expect(left).toEqual([]);
+});
+
+it('waits for the server of a file source as long as an export does, but only once for all files', async () => {
+  const source = { id: 's3', label: 'S3', doc: '', bucket: `${base}/b`, prefix: '', region: 'r', keyFile: null };
+  const hasty = { ...clock, after: (ms: number, run: () => void) => systemClock.after(ms <= 120_000 ? 0 : ms, run) };
+  const importAfter = async (waitsMax: number) => {
+    let waits = 0;
+    pages['/b/a'] = (_, response) => response.writeHead(waits < waitsMax ? 502 : 200).end('text\n');
+    const onProgress = (text: string) => {
+      if (text.startsWith('waiting to try again')) waits += 1;
+    };
+    const item = { url: 'gxfiles://s3/a' };
+    const { result } = await run([item, item], { limits: { fileSources: [source] }, clock: hasty, onProgress });
+    return [waits, ...result.outputs.map(({ state }) => state)];
+  };
+  expect(await importAfter(6)).toEqual([6, 'ok', 'ok']);
+  expect(await importAfter(7)).toEqual([6, 'error', 'error']);
 });
 
 it('links a file instead of copying it, unless its checksum does not match', async () => {

@@ -1,10 +1,14 @@
-/** What every driver of file sources must do with files that are still arriving, against real servers. */
+/** What every driver of file sources must do with unusual names and files that are still arriving, against real servers. */
 import { appendFileSync, chmodSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, vi } from 'vitest';
 import { listFileSourceFolder } from '../../../../../node/api/uploads/server-files.js';
 import { QUIET_PERIOD_MS } from '../../../../../node/data/file-sources/arriving-files.js';
-import type { FileSource } from '../../../../../node/data/file-sources/file-sources.js';
+import {
+  type FileSource,
+  formatFileSourceUri,
+  parseFileSourceUri,
+} from '../../../../../node/data/file-sources/file-sources.js';
 import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import {
   createTestFolder,
@@ -58,7 +62,7 @@ describe.each(Object.entries(ALL_DRIVERS))('%s', (_, start) => {
 const getChangeError = ({ source }: SourceClient): [code: string, text: string] =>
   'connection' in source ? ['unreadable', 'while being read'] : ['changed', 'while it was being read'];
 
-describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
+describe.each(Object.entries(FOLDER_DRIVERS))('%s', (driver, start) => {
   it('fails the read of a file that grows, shrinks or is rewritten, but not of one that gets another mode', async () => {
     const folder = createTestFolder();
     const client = new SourceClient(await start(folder));
@@ -83,6 +87,31 @@ describe.each(Object.entries(FOLDER_DRIVERS))('%s', (_, start) => {
       ...getChangeError(client),
     );
     expect(await readDuring('shared', (file) => chmodSync(file, 0o664))).toBe(true);
+  });
+
+  it('reads a listed name with a final space, a tab or a backslash', async () => {
+    const folder = createTestFolder();
+    const names = ['a', 'a ', 'b\tc', 'd\\e'];
+    for (const name of names) {
+      writeFileSync(join(folder, name), name);
+      utimesSync(join(folder, name), LONG_AGO, LONG_AGO);
+    }
+    const client = new SourceClient(await start(folder));
+    const texts: string[] = [];
+    for (const listed of await client.list()) {
+      const { path } = parseFileSourceUri([client.source], formatFileSourceUri(client.source, listed).trim());
+      if (driver === 'FTP' && path === 'a ') await expectFailure(client.read(path), 'bad-path', 'ends with a space');
+      else texts.push(String(await client.read(path)));
+    }
+    expect(texts).toEqual(names.filter((name) => driver !== 'FTP' || name !== 'a '));
+  });
+
+  it('lists a name that is not in UTF-8, and asks to rename it', async () => {
+    const folder = createTestFolder();
+    writeFileSync(Buffer.from(join(folder, 'größe'), 'latin1'), 'x');
+    const client = new SourceClient(await start(folder));
+    const [listed = ''] = await client.list();
+    await expectFailure(client.read(listed), 'bad-path', 'not in UTF-8. Rename');
   });
 
   it('fails the read of a small file that a slow upload continues a moment later', async () => {

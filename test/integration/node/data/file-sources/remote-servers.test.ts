@@ -13,9 +13,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, onTestFinished } from 'vitest';
+import { describe, expect, onTestFinished, vi } from 'vitest';
 import { eraseHostKeys } from '../../../../../node/data/file-sources/host-keys.js';
+import { RcloneRequestError, RcloneSession } from '../../../../../node/data/file-sources/rclone/rclone-session.js';
 import { buildRemoteSettings } from '../../../../../node/data/file-sources/rclone/rclone-settings.js';
+import { RcloneSetup } from '../../../../../node/data/file-sources/rclone/rclone-setup.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
 import {
@@ -309,8 +311,16 @@ describe('an SFTP server', () => {
 
   it('does not take a folder that another export has just created for a link', async () => {
     const server = await stopAfterTest(startOpenSshServer(createTestFolder(), createTestFolder()));
-    const { PATH } = recordRcloneCalls(`[ "$2" = --stat ] && /bin/mkdir -p '${server.folder}/run'`);
-    await new SourceClient(buildRemoteSource(server), { environment: { PATH } }).write('run/a', 'x');
+    const { call } = RcloneSession.prototype;
+    const spy = vi.spyOn(RcloneSession.prototype, 'call').mockImplementation(function (
+      this: RcloneSession,
+      ...request
+    ) {
+      if (request[0] === 'stat') mkdirSync(join(server.folder, 'run'), { recursive: true });
+      return call.apply(this, request);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await new SourceClient(buildRemoteSource(server)).write('run/a', 'x');
   });
 });
 
@@ -319,6 +329,26 @@ it('says that an FTP server which cannot store a file may be full', async () => 
   const write = new SourceClient(buildRemoteSource(server)).write('a', streamOf(Buffer.alloc(20_000_000)));
   await expectFailure(write, 'down', 'may be full');
   expect(readdirSync(server.folder)).toEqual([]);
+});
+
+it('repeats an upload without TLS 1.3 if an FTP server breaks it off, as vsftpd does, and remembers that', async () => {
+  const server = await stopAfterTest(startFtpServer(createTestFolder()));
+  const { prepare } = RcloneSetup.prototype;
+  onTestFinished(() => void vi.restoreAllMocks());
+  // The test's server has no TLS.
+  const starts = vi.spyOn(RcloneSetup.prototype, 'prepare').mockImplementation(function (
+    this: RcloneSetup,
+    more,
+    ...rest
+  ) {
+    return prepare.call(this, { ...more, explicit_tls: 'false' }, ...rest);
+  });
+  const broken = new RcloneRequestError({ code: 1, messages: ['update stor: 426 Failure reading network stream.'] });
+  const uploads = vi.spyOn(RcloneSession.prototype, 'upload').mockRejectedValueOnce(broken);
+  const client = new SourceClient(buildRemoteSource({ connection: { ...server.connection, tls: true } }));
+  for (const name of 'ab') await client.write(name, 'x');
+  expect(starts.mock.calls[1]?.[0]).toEqual({ disable_tls13: 'true' });
+  expect(uploads.mock.contexts[2] === uploads.mock.contexts[1]).toBe(true);
 });
 
 describe('a site with a forward proxy and a private authority', () => {
