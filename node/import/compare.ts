@@ -54,6 +54,7 @@ export class AccountComparer {
       log: Pick<AccountLog, 'ownerOf' | 'view'> | undefined;
       blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
       marks: GalaxyTableMarks;
+      checksFiles: boolean;
     },
     private readonly context: Pick<GalaxyImportContext, 'database' | 'idOf' | 'isFinal' | 'signal'>,
     private readonly account: string,
@@ -122,11 +123,11 @@ export class AccountComparer {
         const size = summary?.size ?? (view && record && getDatasetContent(view, record)?.size) ?? 0;
         const here = (summary?.traits.purged ?? record?.purged) ? 0 : size;
         // A dataset may have been purged since it was read, and Galaxy records some sizes only when they are needed.
-        const isUnknown = log !== undefined && (row.gone ? !this.context.isFinal : !row.size);
+        const isUnknown = log !== undefined && (row.gone ? here > 0 && !this.context.isFinal : !row.size);
         const old = isUnknown ? here : row.gone ? 0 : Number(row.size);
         this.add('bytes', old, here, `${isHere ? 'size' : 'absent'} ${table} ${row.id}`);
         // This reads the record, so earlier runs rely on the units, which check their own blobs.
-        if (view && this.context.isFinal) await this.checkFiles(view, id, { table, row: row.id });
+        if (view && this.deps.checksFiles) await this.checkFiles(view, id, { table, row: row.id });
       }
       await yieldToEventLoop();
     }

@@ -6,6 +6,10 @@ import type { AccountView } from '../../protocol/account/records.js';
 import type { GalaxyDatabase, GalaxyRow } from './source/database.js';
 import type { GalaxyServerSettings } from './source/server.js';
 
+/**
+ * All that the import of an account may depend on. Its use is recorded (account-inputs.ts), so a part caches nothing
+ * across users, and reads `run` and `isFinal` only for rows to which they matter.
+ */
 export interface GalaxyImportContext {
   /** The id that the old server has here. */
   server: string;
@@ -94,6 +98,8 @@ export interface ImportUnit {
    * a source is always built, and must create no record.
    */
   source?: unknown;
+  /** Set if the unit restores what earlier ones withdraw. It is then also built after an interrupted run. */
+  isRestoring?: true;
   /**
    * Returns the entries that create the unit's records as they should now be, with every field that can change stated.
    * The run appends only those that change something, and raises their ranks. `view` is the account before that. No two

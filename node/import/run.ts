@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { buildImportedServerDraft } from '../../protocol/account/kinds/imported.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { isSignUpOpenToAnyone } from '../accounts/admission/policy.js';
+import { AccountInputRecorder, digestResults, hasSameInputs } from './account-inputs.js';
 import { GalaxyAccountImporter } from './accounts/account-importer.js';
 import { importLibraries } from './accounts/libraries.js';
 import { importRights } from './accounts/rights.js';
@@ -42,7 +43,7 @@ import { summariseImportRun } from './run-summary.js';
 import { applyGalaxySetup, type GalaxySetupReport, planGalaxySetup } from './setup/galaxy-setup.js';
 import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
 import { formatImportSummary, type ImportSummary } from './summary.js';
-import { AccountUnitWriter, readIfIntact, type UnitTotals } from './units.js';
+import { AccountUnitWriter, digestConversion, readIfIntact, type UnitTotals } from './units.js';
 import type { RemovalOptions } from './vanished.js';
 
 /** Invocations need their workflows and jobs, and preferences the current history. */
@@ -117,12 +118,24 @@ interface RunInputs extends PreparedImport {
   signal: AbortSignal;
 }
 
+interface AccountWork {
+  account: string;
+  user: number;
+  email?: string;
+  /** Without any parts, everything that earlier runs brought is withdrawn. */
+  parts?: readonly (readonly [name: string, (context: GalaxyImportContext) => AsyncIterable<ImportUnit>])[];
+  /** What the parts use apart from their context, as JSON. */
+  source?: unknown;
+  removal?: RemovalOptions;
+}
+
 class GalaxyImportRun {
   private readonly isDryRun: boolean;
   private readonly files: GalaxyFileSource;
   private readonly context: GalaxyImportContext;
   private readonly units: UnitTotals = { built: 0, skipped: 0, entries: 0, entryBytes: 0 };
   private readonly amounts: AccountComparison = {};
+  private readonly digests: { conversion: string; catalogue: string };
   private differingUsers = 0;
 
   constructor(
@@ -132,6 +145,7 @@ class GalaxyImportRun {
     const { request, ids, settings, environment, database, plan, state, progress, signal } = inputs;
     const { clock, blobs, store, dataFolder, sharedFolder } = deps;
     this.isDryRun = request.mode !== 'import';
+    this.digests = { conversion: digestConversion(request), catalogue: database.digestCatalogue() };
     this.files = createDatasetFileSource(
       { clock, blobs, store, settings, environment, database, signal, onProgress: progress.addBytes },
       {
@@ -255,26 +269,28 @@ class GalaxyImportRun {
     const { context } = this;
     const { plan, report } = this.inputs;
     const libraryAccount = context.idOf('galaxy_user', LIBRARY_ACCOUNT_ROW);
-    const libraries = async function* (): AsyncIterable<ImportUnit> {
-      for await (const { unit } of importLibraries(context, plan)) yield unit;
+    const libraries = async function* (recorded: GalaxyImportContext): AsyncIterable<ImportUnit> {
+      for await (const { unit } of importLibraries(recorded, plan)) yield unit;
     };
+    const library = { account: libraryAccount, user: LIBRARY_ACCOUNT_ROW };
     // Histories refer to library datasets, so those come first.
     if (plan.libraryAccount !== undefined)
-      await this.bringAccount(libraryAccount, LIBRARY_ACCOUNT_ROW, 'the libraries', [['libraries', libraries()]]);
+      await this.bringAccount({ ...library, email: 'the libraries', parts: [['libraries', libraries]] });
     else if (context.run > 1 && this.deps.accounts.isHome(libraryAccount) && !this.deps.isErased(libraryAccount))
-      await this.bringAccount(libraryAccount, LIBRARY_ACCOUNT_ROW, '', []);
+      await this.bringAccount(library);
     for await (const rows of context.database.scan('galaxy_user', {}, USERS_PER_PAGE)) {
       for (const row of rows) {
         const { account, email = '', isMerged = false } = plan.users.get(row.id) ?? {};
         if (account === undefined) continue;
+        const source = { row, account, isMerged };
         const parts = Object.entries(USER_PARTS).map(
-          ([name, part]) => [name, part(context, { row, account, isMerged })] as const,
+          ([name, part]) => [name, (recorded: GalaxyImportContext) => part(recorded, source)] as const,
         );
-        await this.bringAccount(account, row.id, email, parts);
+        await this.bringAccount({ account, user: row.id, email, parts, source });
       }
     }
     for (const { account, row, isMerged, isPurged } of plan.closed)
-      await this.bringAccount(account, row, '', [], { keepsItems: isMerged || !isPurged });
+      await this.bringAccount({ account, user: row, removal: { keepsItems: isMerged || !isPurged } });
     for (const find of [findHistoriesWithoutOwner, findItemsWithoutHistory]) {
       await readIfIntact('rows without an owner', this.note, async () => {
         for await (const finding of find(context.database)) {
@@ -285,31 +301,26 @@ class GalaxyImportRun {
     }
   }
 
-  /** Without any parts, everything that earlier runs brought is withdrawn. */
-  private async bringAccount(
-    account: string,
-    user: number,
-    email: string,
-    parts: readonly (readonly [string, AsyncIterable<ImportUnit>])[],
-    removal: RemovalOptions = {},
-  ) {
+  private async bringAccount(work: AccountWork): Promise<void> {
+    const { account, user, email = '', parts = [] } = work;
     const { deps, context, isDryRun } = this;
     const { report, progress } = this.inputs;
     const writer = await AccountUnitWriter.open({ ...deps, onUnit: progress.addSteps }, context, {
       account,
       user,
       isDryRun,
+      conversion: this.digests.conversion,
       totals: this.units,
     });
+    let amounts: AccountComparison = {};
     try {
       if (!isDryRun && !deps.isErased(account)) await bringAccountHome(deps, account);
-      for (const [name, units] of parts) await writer.writeAll(name, units);
-      await writer.removeVanished(removal);
+      if (parts.length > 0) amounts = await this.updateAccount(work, writer);
+      else await writer.removeVanished(work.removal);
     } catch (error) {
       if (!deps.isErased(account)) throw error;
     }
     if (deps.isErased(account)) return this.note({ rule: 'user-erased', table: 'galaxy_user', row: user });
-    const amounts = parts.length > 0 ? await this.compareAccount(account, user, writer) : {};
     if (parts.length > 0) report.add({ type: 'user', account, row: user, email, amounts, isDryRun });
     for (const finding of writer.findings) report.add({ type: 'finding', account, ...finding });
     await report.flush();
@@ -323,20 +334,35 @@ class GalaxyImportRun {
     progress.settleUser(amounts);
   }
 
-  /** The last run relies on no earlier comparison, because the old server is about to go. */
-  private async compareAccount(account: string, user: number, writer: AccountUnitWriter): Promise<AccountComparison> {
+  /** Converts and compares an account, unless nothing that this depends on has changed since an earlier run. */
+  private async updateAccount(work: AccountWork, writer: AccountUnitWriter): Promise<AccountComparison> {
     const { deps, context, isDryRun } = this;
-    if (writer.comparison && !context.isFinal && !isDryRun) return writer.comparison;
+    const { account, user, parts = [] } = work;
+    const basis = digestResults(context, [this.digests, context.settings.requiresSignIn, work.source]);
+    const earlier = await writer.skipAll(
+      async (outcome) => !isDryRun && outcome.basis === basis && hasSameInputs(context, outcome.inputs),
+    );
+    if (earlier) return earlier;
+    const recorder = new AccountInputRecorder(context);
+    for (const [name, part] of parts) await writer.writeAll(name, recorder.follow(part(recorder.context)));
+    await writer.removeVanished();
     const comparer = new AccountComparer(
-      { log: isDryRun ? undefined : deps.log, blobs: deps.blobs, marks: this.inputs.marks },
-      context,
+      {
+        log: isDryRun ? undefined : deps.log,
+        blobs: deps.blobs,
+        marks: this.inputs.marks,
+        checksFiles: context.isFinal,
+      },
+      recorder.context,
       account,
       writer.findings,
     );
-    await writer.attempt('comparison', async () => {
+    const compare = async () => {
       await (user === LIBRARY_ACCOUNT_ROW ? comparer.compareLibraries() : comparer.compareUser(user));
-      if (!context.isFinal && !comparer.hasIgnoredRows) await writer.saveComparison(comparer.amounts);
-    });
+      const inputs = comparer.hasIgnoredRows ? undefined : recorder.finish();
+      return inputs && { basis, inputs, amounts: comparer.amounts };
+    };
+    await writer.attempt('comparison', () => writer.conclude(compare));
     return comparer.amounts;
   }
 

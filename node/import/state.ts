@@ -1,8 +1,8 @@
 /**
  * What this node remembers about its imports. Every node loads this file, so it imports nothing of the run.
  * - `import.servers`: server → JSON of an `ImportedServerState`.
- * - `import.units`: `ACCOUNT/SERVER/UNIT` → the unit's digest, findings and records, or the account's last
- *   comparison (units.ts).
+ * - `import.units`: `ACCOUNT/SERVER/UNIT` → the unit's digest, findings and records, and `ACCOUNT/SERVER` → the
+ *   account's checkpoint (units.ts).
  * - `import.held`: `SERVER/ACCOUNT` → the serial of the placement rule with which the import made it local-only.
  */
 

@@ -1,6 +1,7 @@
 /**
  * Writes the units of one account. A unit's digest is committed with its last entries, so a unit is either skipped
- * whole or built again, and a run can be killed at any moment.
+ * whole or built again, and a run can be killed at any moment. A checkpoint follows the last unit, and any further
+ * write deletes it. With a checkpoint whose inputs are unchanged, the whole account is skipped.
  */
 import { hash } from 'node:crypto';
 import { getReferencedBlobs } from '../../protocol/account/entries.js';
@@ -11,10 +12,13 @@ import { validateDraftEntry } from '../../protocol/log/draft-check.js';
 import { keyRangeUnder } from '../../protocol/log/namespaces.js';
 import { yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { type KeyValueStore, type KeyValueWriteOp, parseStoredJson } from '../../protocol/runtime/store/store.js';
+import type { InputPage } from './account-inputs.js';
 import type { AccountComparison } from './compare.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from './context.js';
 import { reconcileDrafts } from './reconcile.js';
+import type { ImportRequest } from './request.js';
 import { IMPORT_NAMESPACES } from './state.js';
 import { buildRemovalDrafts, hasRecord, listRemovableRecords, type RemovalOptions } from './vanished.js';
 
@@ -27,14 +31,38 @@ export const UNIT_IMPORT_RULES = {
 };
 
 /** Increase this when the same rows give other entries, so that an unfinished import converts them again. */
-const MAPPING_VERSION = 2;
+const MAPPING_VERSION = 3;
 /** An append blocks the event loop, and is one write of the store. */
 const ENTRIES_PER_APPEND = 250;
 const BYTES_PER_APPEND = 1024 * 1024;
 /** The findings that do not keep an import from finishing, but that the repair of a file can end. */
 const CONCERNS_FILE = /^(extra-)?file-/;
-/** The row among an account's units that holds its last comparison. */
+/** The row among an account's units in which version 0.4.0 stores its last comparison. */
 const COMPARISON_KEY = 'comparison';
+/** The arguments that change no entry, or do so only through the context. Any other one converts all rows again. */
+const NEUTRAL_ARGUMENT = /^(mode|finish|accept.*|file|databaseUrl|environment|hosts|mapping)$/;
+
+/** Returns a digest of what decides how rows are converted: this program and its flags. */
+export function digestConversion(request: ImportRequest): string {
+  const flags = Object.entries(request).filter(([name, value]) => value !== undefined && !NEUTRAL_ARGUMENT.test(name));
+  return hash('sha256', JSON.stringify([MAPPING_VERSION, packageVersion(), flags]));
+}
+
+/** The result of importing an account, and what it followed from. */
+export interface AccountOutcome {
+  /** A digest of what the context does not supply, such as the user's row. */
+  basis: string;
+  inputs: InputPage[];
+  amounts: AccountComparison;
+}
+
+/** Says that a run wrote all units of the account. */
+interface Checkpoint {
+  /** A digest of the log's version vector after those units. */
+  vector: string;
+  /** Absent if the next run must read the account in any case. */
+  outcome?: AccountOutcome & { findings: ImportFinding[] };
+}
 
 interface UnitRow {
   /** Empty if the unit must be built again. */
@@ -49,8 +77,8 @@ interface UnitRow {
 }
 
 export interface UnitWriterDeps {
-  log: Pick<AccountLog, 'append' | 'view'>;
-  store: Pick<KeyValueStore, 'iterate' | 'commit'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'vector'>;
+  store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
   isErased(account: string): boolean;
   /** Called for each unit with its number of datasets. */
@@ -67,8 +95,8 @@ export interface UnitTotals {
 
 export class AccountUnitWriter {
   readonly findings: ImportFinding[] = [];
-  /** The comparison that an earlier run saved, as long as every unit has been as it was then. */
-  comparison: AccountComparison | undefined;
+  /** The checkpoint that this run found, unless the log had changed since. */
+  private checkpoint: Checkpoint | undefined;
   private readonly rows = new Map<string, UnitRow>();
   private readonly seen = new Set<string>();
   private readonly prefix: string;
@@ -77,12 +105,18 @@ export class AccountUnitWriter {
   private constructor(
     private readonly deps: UnitWriterDeps,
     private readonly context: Pick<GalaxyImportContext, 'server' | 'settings' | 'run' | 'signal'>,
-    private readonly target: { account: string; user: number; isDryRun: boolean; totals: UnitTotals },
+    private readonly target: {
+      account: string;
+      user: number;
+      isDryRun: boolean;
+      conversion: string;
+      totals: UnitTotals;
+    },
   ) {
     this.prefix = `${target.account}/${context.server}/`;
   }
 
-  /** `target.user` is the `galaxy_user` row under which failures are reported. */
+  /** `target.user` is the `galaxy_user` row under which failures are reported. For `conversion`, see `digestConversion`. */
   static async open(
     deps: UnitWriterDeps,
     context: AccountUnitWriter['context'],
@@ -92,16 +126,35 @@ export class AccountUnitWriter {
     const { prefix } = writer;
     const range = keyRangeUnder(prefix.slice(0, -1));
     for await (const [key, value] of deps.store.iterate(IMPORT_NAMESPACES.units, range)) {
-      if (key === prefix + COMPARISON_KEY) writer.comparison = parseStoredJson<AccountComparison>(value);
-      else writer.rows.set(key.slice(prefix.length), parseStoredJson<UnitRow>(value) as UnitRow);
+      if (key !== prefix + COMPARISON_KEY)
+        writer.rows.set(key.slice(prefix.length), parseStoredJson<UnitRow>(value) as UnitRow);
     }
+    const checkpoint = parseStoredJson<Checkpoint>(await deps.store.get(IMPORT_NAMESPACES.units, prefix.slice(0, -1)));
+    if (checkpoint && checkpoint.vector === (await writer.digestVector())) writer.checkpoint = checkpoint;
     return writer;
   }
 
-  /** Saves later runs from loading an unchanged account. Does nothing if the account has a problem that may pass. */
-  async saveComparison(comparison: AccountComparison): Promise<void> {
-    if (this.target.isDryRun || this.findings.some(({ isTemporary }) => isTemporary)) return;
-    const also = [this.toOp(COMPARISON_KEY, comparison)];
+  /** Skips all units and returns the earlier comparison, if `isCurrent` accepts the outcome and no file is lost. */
+  async skipAll(isCurrent: (outcome: AccountOutcome) => Promise<boolean>): Promise<AccountComparison | undefined> {
+    const outcome = this.checkpoint?.outcome;
+    if (outcome === undefined || !(await isCurrent(outcome))) return undefined;
+    for (const row of this.rows.values()) {
+      if (row.digest === '' || !(await this.hasBlobs(row))) return undefined;
+      if (row.blobs.length > 0) await yieldToEventLoop();
+    }
+    this.target.totals.skipped += this.rows.size;
+    for (const finding of outcome.findings) this.findings.push(finding);
+    return outcome.amounts;
+  }
+
+  /** Runs `compare` after the last unit, and saves the checkpoint. An account with a problem is never skipped. */
+  async conclude(compare: () => Promise<AccountOutcome | undefined>): Promise<void> {
+    const checkpoint: Checkpoint = { vector: await this.digestVector() };
+    const outcome = await compare();
+    if (this.target.isDryRun || !this.isComplete) return;
+    if (outcome && !this.findings.some(({ isTemporary, rule }) => isTemporary || rule === 'entry-invalid'))
+      checkpoint.outcome = { ...outcome, findings: this.findings.filter(({ rule }) => rule !== 'row-vanished') };
+    const also = [this.toCheckpointOp(checkpoint)];
     // Through the log, which rejects the write if the account has been erased.
     await this.deps.log.append(this.target.account, () => ({ drafts: [], also }), { ignoresReadOnly: true });
   }
@@ -144,14 +197,23 @@ export class AccountUnitWriter {
     );
   }
 
+  private async digestVector(): Promise<string> {
+    return hash('sha256', JSON.stringify(await this.deps.log.vector(this.target.account)));
+  }
+
+  private async hasBlobs({ blobs }: UnitRow): Promise<boolean> {
+    await this.deps.blobs.checkFiles?.(blobs);
+    return blobs.every((blob) => this.deps.blobs.has(blob));
+  }
+
   private async write(unit: ImportUnit): Promise<void> {
     const { key } = unit;
-    const { totals } = this.target;
+    const { totals, conversion } = this.target;
     const before = this.rows.get(key);
-    const digest = hash('sha256', JSON.stringify([MAPPING_VERSION, this.context.settings.requiresSignIn, unit.source]));
+    const digest = hash('sha256', JSON.stringify([conversion, this.context.settings.requiresSignIn, unit.source]));
     this.seen.add(key);
-    if (before !== undefined) await this.deps.blobs.checkFiles?.(before.blobs);
-    if (before?.digest === digest && before.blobs.every((blob) => this.deps.blobs.has(blob))) {
+    const mustRestore = unit.isRestoring && this.checkpoint === undefined;
+    if (before && (await this.hasBlobs(before)) && before.digest === digest && !mustRestore) {
       totals.skipped += 1;
       for (const finding of before.findings) this.findings.push(finding);
       this.deps.onUnit(countDatasets(before.records));
@@ -202,13 +264,12 @@ export class AccountUnitWriter {
     const { account, totals, isDryRun } = this.target;
     totals.entries += drafts.length;
     for (const { bytes } of drafts) totals.entryBytes += bytes;
-    this.comparison = undefined;
     if (isDryRun) return;
     const slices = sliceDrafts(drafts);
     for (const [index, slice] of slices.entries()) {
       this.context.signal.throwIfAborted();
       const own = index === slices.length - 1 ? atLast : index === 0 ? atFirst : [];
-      const also = [...own, this.toOp(COMPARISON_KEY, undefined)];
+      const also = [...own, this.toCheckpointOp(undefined), this.toOp(COMPARISON_KEY, undefined)];
       await this.deps.log.append(account, () => ({ drafts: slice, also }), { ignoresReadOnly: true });
     }
   }
@@ -221,7 +282,6 @@ export class AccountUnitWriter {
       this.context.signal.throwIfAborted();
       if (isFatalForImport(error) || this.deps.isErased(this.target.account)) throw error;
       this.isComplete = false;
-      this.comparison = undefined;
       // A parser's message quotes the row's text, which may contain a secret.
       const reason = error instanceof SyntaxError ? 'A column does not contain valid JSON.' : describeError(error);
       this.report('unit-failed', `${subject}: ${reason}`, true);
@@ -238,11 +298,20 @@ export class AccountUnitWriter {
     });
   }
 
-  /** Without a row, the key is deleted. */
-  private toOp(key: string, row: UnitRow | AccountComparison | undefined): KeyValueWriteOp {
-    const target = { ns: IMPORT_NAMESPACES.units, key: this.prefix + key };
-    return row === undefined ? { ...target, delete: true } : { ...target, value: JSON.stringify(row) };
+  private toOp(key: string, row: UnitRow | undefined): KeyValueWriteOp {
+    return buildRowOp(this.prefix + key, row);
   }
+
+  /** The key is outside the range that version 0.4.0 reads as units, but inside those that it deletes. */
+  private toCheckpointOp(checkpoint: Checkpoint | undefined): KeyValueWriteOp {
+    return buildRowOp(this.prefix.slice(0, -1), checkpoint);
+  }
+}
+
+/** Without a row, the key is deleted. */
+function buildRowOp(key: string, row: UnitRow | Checkpoint | undefined): KeyValueWriteOp {
+  const target = { ns: IMPORT_NAMESPACES.units, key };
+  return row === undefined ? { ...target, delete: true } : { ...target, value: JSON.stringify(row) };
 }
 
 interface SizedDraft {

@@ -1,6 +1,6 @@
 /**
  * Measures `galaxy-node import galaxy` on a stopped node: files against copying and hashing them, ten times as many
- * datasets, and a second run against the first. The old servers are generated in a real database.
+ * datasets, and later runs against the first. The old servers are generated in a real database.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream, createWriteStream, mkdirSync } from 'node:fs';
@@ -50,33 +50,38 @@ export async function benchImport(options: ImportBenchOptions): Promise<BenchRes
       const paths = await addFiles(galaxy, options.megabytes);
       const baseMs = await time(() => copyAndHash(paths, join(folder, 'copies')));
       addTime('copying and hashing', baseMs);
-      addTime('importing the files', (await importOnce()).elapsedMs, baseMs);
+      addTime('importing the files', (await importOnce()).runMs, baseMs);
     });
-    let smallMs: number | undefined;
+    let small: Awaited<ReturnType<ImportOnce>> | undefined;
     for (const datasets of [options.datasets, 10 * options.datasets]) {
       await withServer(options, async (galaxy, importOnce) => {
         options.say(`run ${run}: ${datasets} datasets`);
         await galaxy.batch(() => addDatasetsWithJobs(galaxy, datasets));
         const first = await importOnce();
         const name = `${datasets} datasets`;
-        addTime(name, first.elapsedMs, smallMs);
+        addTime(name, first.elapsedMs, small?.elapsedMs);
         add(name, 'per_dataset', first.elapsedMs / datasets, 'ms');
         add(name, 'memory', first.megabytes, 'MB');
-        smallMs ??= first.elapsedMs;
+        if (small) add(name, 'memory_ratio', first.megabytes / small.megabytes, '×');
+        small ??= first;
         if (datasets === options.datasets) return;
         addTime('reading the tables', await time(() => readTables(galaxy)), first.elapsedMs);
+        await changeOnePercentOfUsers(galaxy, 1);
+        addTime('a further run, 1 % of the users changed', (await importOnce()).elapsedMs, first.elapsedMs);
         await galaxy.execute(`UPDATE ${HDA} SET name = 'Renamed' WHERE history_id % 100 = 1`);
         addTime('1 % of the histories changed', (await importOnce()).elapsedMs, first.elapsedMs);
         await galaxy.execute(`UPDATE ${HDA} SET name = 'Renamed again' WHERE hid = 1`);
         addTime('1 % of each history changed', (await importOnce()).elapsedMs, first.elapsedMs);
-        addTime('the last run, without changes', (await importOnce('--finish')).elapsedMs, first.elapsedMs);
+        await changeOnePercentOfUsers(galaxy, 2);
+        addTime('the last run, 1 % of the users changed', (await importOnce('--finish')).elapsedMs, first.elapsedMs);
       });
     }
   }
   return figures.medians();
 }
 
-type ImportOnce = (...flags: string[]) => Promise<ImportSummary & { megabytes: number }>;
+/** `elapsedMs` is for the whole command. `runMs` leaves out its start, and making the accounts writable. */
+type ImportOnce = (...flags: string[]) => Promise<{ elapsedMs: number; runMs: number; megabytes: number }>;
 
 async function withServer(
   { database, signal }: ImportBenchOptions,
@@ -88,12 +93,17 @@ async function withServer(
   const importOnce: ImportOnce = async (...flags) => {
     signal.throwIfAborted();
     const command = ['import', 'galaxy', galaxy.file, '--yes', '--json', ...flags, ...data];
+    const start = performance.now();
     const { code, stdout, stderr } = await runProgramToExit('galaxy-node', command, {
       nodeFlags: ['--import', REPORT_MEMORY],
       environment: { GALAXY_NODE_STORAGE_MEMORY_BYTES: String(ACCOUNT_CACHE_BYTES) },
     });
     if (code !== 0) throw new Error(`the import did not match: ${stdout}\n${stderr}`);
-    return { ...(JSON.parse(stdout) as ImportSummary), megabytes: Number(stderr.split('\n').at(-1)) / 1024 };
+    return {
+      elapsedMs: performance.now() - start,
+      runMs: (JSON.parse(stdout) as ImportSummary).elapsedMs,
+      megabytes: Number(stderr.split('\n').at(-1)) / 1024,
+    };
   };
   try {
     await runProgramToExit('galaxy-node', ['init', ...data]);
@@ -163,6 +173,21 @@ async function addDatasetsWithJobs(galaxy: GalaxyServerFixture, count: number): 
       await galaxy.insert('job_to_input_dataset', { job_id: job, name: 'input1', dataset_id: input });
     }
     input = id;
+  }
+}
+
+/** Every hundredth user renames a dataset in each history, restricts another, and uploads one into a new history. */
+async function changeOnePercentOfUsers(galaxy: GalaxyServerFixture, round: number): Promise<void> {
+  const users = await (await galaxy.open()).select('user_role_association', {});
+  for (const { user_id: user, role_id: role } of users.filter((_, index) => index % 100 === 0)) {
+    const isOwn = `history_id IN (SELECT id FROM history WHERE user_id = ${user})`;
+    await galaxy.execute(`UPDATE ${HDA} SET name = 'Round ${round}' WHERE hid = 2 AND ${isOwn}`);
+    const dataset = (Number(user) - 1) * DATASETS_PER_HISTORY * HISTORIES_PER_USER + round;
+    await galaxy.insert('dataset_permissions', { dataset_id: dataset, action: 'access', role_id: role });
+    await galaxy.addDataset(await galaxy.addHistory(Number(user)), {
+      content: `${user} ${round}\n`,
+      owner: Number(user),
+    });
   }
 }
 

@@ -204,14 +204,14 @@ function getGalaxyState({ row, dataset }: GalaxyDatasetItem): string {
 
 /** Returns what the items' entries depend on apart from their rows. It must be part of their unit's `source`. */
 export function describeRunDependence(
-  { isFinal, run }: Pick<GalaxyImportContext, 'isFinal' | 'run'>,
+  context: Pick<GalaxyImportContext, 'isFinal' | 'run'>,
   items: readonly GalaxyDatasetItem[],
 ): { isFinal: boolean; run: number } {
   // A linked file can be edited without any change to its row.
   const hasLinks = items.some(({ dataset }) => dataset?.external_filename && !dataset.purged);
   return {
-    isFinal: isFinal && items.some((item) => !FINISHED_STATES.has(getGalaxyState(item))),
-    run: hasLinks ? run : 0,
+    isFinal: items.some((item) => !FINISHED_STATES.has(getGalaxyState(item))) && context.isFinal,
+    run: hasLinks ? context.run : 0,
   };
 }
 

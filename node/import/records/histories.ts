@@ -60,7 +60,7 @@ export const importHistories: UserImportPart = async function* (context, user) {
   for (const block of splitIntoPages(ids, HISTORIES_PER_BLOCK)) {
     const key = `histories/${block[0]}`;
     const histories = await context.database.snapshot(() => readHistories(context, owner, block));
-    let hasChanged = context.isFinal;
+    let hasChanged = false;
     for await (const unit of generateBlockUnits(context, owner, key, histories)) {
       context.signal.throwIfAborted();
       yield {
@@ -71,7 +71,7 @@ export const importHistories: UserImportPart = async function* (context, user) {
         },
       };
     }
-    // Any change hides the old update times. The final run also restores those that a crash kept from being written.
+    // Any change hides the old update times.
     if (!hasChanged) continue;
     const build = async (view: AccountView) => histories.flatMap((one) => buildUpdateTime(context, view, one));
     yield { key: `${key}/times`, build };
@@ -180,8 +180,16 @@ async function* generateBlockUnits(
   }
   yield {
     key: `${blockKey}/sharing`,
-    // The final run restores what an interrupted one withdrew, if Galaxy has shared it again since.
-    source: [rows, nextHids, shares, recipients, context.settings.requiresSignIn, context.isFinal && context.run],
+    // An update time is written as at most the start of the run, so the next run corrects a later one.
+    source: [
+      rows,
+      nextHids,
+      shares,
+      recipients,
+      context.settings.requiresSignIn,
+      histories.some(({ updatedAt }) => updatedAt > context.now) && context.run,
+    ],
+    isRestoring: true,
     build: async (view, report) =>
       rows.flatMap((row) => {
         const id = idOf('history', row.id);

@@ -55,7 +55,7 @@ interface PlacedJob {
 type Note = (rule: keyof typeof JOB_IMPORT_RULES, detail?: string) => void;
 
 export async function* generateJobUnits(group: HistoryGroup): AsyncIterable<ImportUnit> {
-  const { database, isFinal } = group.context;
+  const { database } = group.context;
   const { outline, origins, key } = group.parts;
   const own = await database.select('job', { history_id: listNumbers(outline.histories, 'id') }, ['id', 'history_id']);
   const lists: [string, (Omit<JobCopy, 'id'> & { id?: string })[]][] = [
@@ -75,7 +75,12 @@ export async function* generateJobUnits(group: HistoryGroup): AsyncIterable<Impo
       const items = name === 'jobs' ? 0 : outline.datasets.length + outline.collections.length;
       yield {
         key: `${key}/${name}/${number}`,
-        source: [jobs, items, outline.elementCopies.size, isFinal && jobs.some(({ job }) => !isFinishedJob(job.row))],
+        source: [
+          jobs,
+          items,
+          outline.elementCopies.size,
+          jobs.some(({ job }) => !isFinishedJob(job.row)) && group.context.isFinal,
+        ],
         build: (_view, report) => buildDrafts(group, jobs, copiesIn, report),
       };
     }

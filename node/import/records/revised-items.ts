@@ -117,8 +117,8 @@ async function readUnits<Details>(
   };
   const shared: ImportUnit = {
     key: `${kind.table}-sharing/${page[0]?.id}`,
-    // The final run restores what an interrupted one withdrew, if Galaxy has shared it again since.
-    source: [source, context.isFinal && context.run],
+    source,
+    isRestoring: true,
     build: async (view, report) =>
       items.flatMap((item) => {
         const sharing = limitSharing(

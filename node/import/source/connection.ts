@@ -1,5 +1,5 @@
 /** What differs between PostgreSQL and SQLite, and the conversions of values that both need. */
-import type { GalaxyColumnValue, GalaxyRow } from './database.js';
+import type { GalaxyColumnValue, GalaxyQuery, GalaxyQueryListener, GalaxyRow } from './database.js';
 
 export interface GalaxyConnection {
   /** The columns of each table, with whether they contain integers. */
@@ -7,8 +7,31 @@ export interface GalaxyConnection {
   /** Returns a condition that `column` has one of `values`, and its only parameter. */
   matchAny(column: string, values: readonly (string | number)[]): [sql: string, parameter: string];
   query(sql: string, parameters: readonly GalaxyColumnValue[]): Promise<GalaxyRow[]>;
+  /** The digest is of exactly the returned rows, even while Galaxy writes. */
+  queryWithDigest(query: GalaxyQuery): Promise<{ rows: GalaxyRow[]; digest: string }>;
+  digest(queries: readonly GalaxyQuery[]): Promise<string[]>;
   snapshot<T>(read: () => Promise<T>): Promise<T>;
   close(): Promise<void>;
+}
+
+export function observeConnection(connection: GalaxyConnection, listener: GalaxyQueryListener): GalaxyConnection {
+  const queryWithDigest: GalaxyConnection['queryWithDigest'] = async (query) => {
+    const result = await connection.queryWithDigest(query).catch((error: unknown) => {
+      listener(query, undefined);
+      throw error;
+    });
+    listener(query, result.digest);
+    return result;
+  };
+  return {
+    tables: connection.tables,
+    matchAny: (column, values) => connection.matchAny(column, values),
+    query: async (sql, parameters) => (await queryWithDigest({ sql, parameters })).rows,
+    queryWithDigest,
+    digest: (queries) => connection.digest(queries),
+    snapshot: (read) => connection.snapshot(read),
+    close: () => connection.close(),
+  };
 }
 
 /** Converts a time without a zone, which Galaxy writes in UTC. Text that is no time gives null. */

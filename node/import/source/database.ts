@@ -12,6 +12,14 @@ export type GalaxyRow = { readonly id: number } & { readonly [column: string]: G
 /** Selects rows by equality. A list matches any of its values and may have any length; null matches NULL. */
 export type GalaxyRowFilter = Record<string, GalaxyColumnValue | readonly (string | number)[]>;
 
+export interface GalaxyQuery {
+  sql: string;
+  parameters: readonly GalaxyColumnValue[];
+}
+
+/** Receives a query with the digest of its rows, or without one if it failed. */
+export type GalaxyQueryListener = (query: GalaxyQuery, digest: string | undefined) => void;
+
 export interface GalaxyDatabase {
   /** Whether the table exists, and has the column if one is given. */
   has(table: string, column?: string): boolean;
@@ -30,6 +38,12 @@ export interface GalaxyDatabase {
   query(sql: string, parameters?: readonly GalaxyColumnValue[]): Promise<GalaxyRow[]>;
   /** Runs `read`, whose queries all see the database at one moment. Calls may be nested. */
   snapshot<T>(read: () => Promise<T>): Promise<T>;
+  /** Returns the same database, but reports every query that is made through the result. */
+  observe(listener: GalaxyQueryListener): GalaxyDatabase;
+  /** Returns the digests that `observe` would report for these queries now, without converting their rows. */
+  digest(queries: readonly GalaxyQuery[]): Promise<string[]>;
+  /** Returns a digest of the names of all tables and columns. */
+  digestCatalogue(): string;
   close(): Promise<void>;
 }
 

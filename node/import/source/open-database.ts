@@ -1,6 +1,14 @@
 /** Opens Galaxy's database for reading, and turns filters into SQL. Only names from its catalogue enter the SQL's text. */
-import type { GalaxyConnection } from './connection.js';
-import type { GalaxyColumnValue, GalaxyDatabase, GalaxyRow, GalaxyRowFilter } from './database.js';
+import { hash } from 'node:crypto';
+import { type GalaxyConnection, observeConnection } from './connection.js';
+import type {
+  GalaxyColumnValue,
+  GalaxyDatabase,
+  GalaxyQuery,
+  GalaxyQueryListener,
+  GalaxyRow,
+  GalaxyRowFilter,
+} from './database.js';
 import { parseGalaxyDatabaseUrl } from './database-url.js';
 
 /** How many ids a scan lists at a time. */
@@ -90,6 +98,19 @@ class ConnectedGalaxyDatabase implements GalaxyDatabase {
 
   snapshot<T>(read: () => Promise<T>): Promise<T> {
     return this.connection.snapshot(read);
+  }
+
+  observe(listener: GalaxyQueryListener): GalaxyDatabase {
+    return new ConnectedGalaxyDatabase(observeConnection(this.connection, listener));
+  }
+
+  async digest(queries: readonly GalaxyQuery[]): Promise<string[]> {
+    return queries.length === 0 ? [] : this.connection.digest(queries);
+  }
+
+  digestCatalogue(): string {
+    const tables = Array.from(this.connection.tables, ([table, columns]) => JSON.stringify([table, ...columns]));
+    return hash('sha256', tables.sort().join());
   }
 
   close(): Promise<void> {

@@ -2,6 +2,7 @@
  * Reads PostgreSQL through one connection. Every query runs in a read-only transaction, and every setting is local to
  * it: behind a pooler such as PgBouncer, a session's settings would pass to Galaxy's own connections.
  */
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
@@ -9,7 +10,7 @@ import type { ConnectionOptions } from 'node:tls';
 import pg from 'pg';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { type GalaxyConnection, groupColumnsByTable, readUtcTime, withoutHexEncoding } from './connection.js';
-import type { GalaxyColumnValue, GalaxyRow } from './database.js';
+import type { GalaxyColumnValue, GalaxyQuery, GalaxyRow } from './database.js';
 import { galaxySourceErrors } from './errors.js';
 
 const CONNECT_TIMEOUT_MS = 30_000;
@@ -41,6 +42,12 @@ const BEGIN = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statem
   SET LOCAL datestyle = ISO; SET LOCAL timezone = UTC; SET LOCAL bytea_output = hex`;
 /** A database without an encoding accepts any bytes, but fails the query that would send invalid ones as UTF-8. */
 const SEND_BYTES_UNCHECKED = '; SET LOCAL client_encoding = SQL_ASCII';
+/** The first version with `sha256` and with compiled queries. */
+const POSTGRES_11 = 110_000;
+/** Compiling a statement of a hundred small queries takes far longer than running it. */
+const NEVER_COMPILE = '; SET LOCAL jit = off';
+/** The order of rows counts only if a query asks for one. Otherwise it changes with the plan, or after a VACUUM. */
+const ORDERED = /\bORDER\s+BY\b/i;
 const COLUMNS = `SELECT relname AS table_name, attname AS column_name, typname AS type
   FROM pg_class JOIN pg_attribute ON attrelid = pg_class.oid JOIN pg_type ON pg_type.oid = atttypid
   WHERE relkind IN ('r', 'p', 'v') AND attnum > 0 AND NOT attisdropped AND pg_table_is_visible(pg_class.oid)
@@ -81,6 +88,7 @@ class PostgresConnection implements GalaxyConnection {
   private client: pg.Client | undefined;
   private transaction: Transaction | undefined;
   private begin = BEGIN;
+  private algorithm: 'sha256' | 'md5' = 'sha256';
   private isClosed = false;
   private readonly onAbort = () => void this.close();
 
@@ -95,6 +103,9 @@ class PostgresConnection implements GalaxyConnection {
   async readCatalogue(): Promise<void> {
     const [settings] = await this.query('SHOW server_encoding', []);
     if (settings?.server_encoding === 'SQL_ASCII') this.begin += SEND_BYTES_UNCHECKED;
+    const [version] = await this.query('SHOW server_version_num', []);
+    if (Number(version?.server_version_num) < POSTGRES_11) this.algorithm = 'md5';
+    else this.begin += NEVER_COMPILE;
     this.tables = groupColumnsByTable(await this.query(COLUMNS, []));
   }
 
@@ -111,6 +122,25 @@ class PostgresConnection implements GalaxyConnection {
     return this.inTransaction(async (client) => (await this.send(() => client.query<GalaxyRow>(query))).rows);
   }
 
+  async queryWithDigest({ sql, parameters }: GalaxyQuery): Promise<{ rows: GalaxyRow[]; digest: string }> {
+    const rows = await this.query(`SELECT *, ${this.hashRows(sql)}`, parameters);
+    const digests = rows.map((row) => {
+      const digest = String(row._digest);
+      Reflect.deleteProperty(row, '_digest');
+      return digest;
+    });
+    return { rows, digest: hash(this.algorithm, (ORDERED.test(sql) ? digests : digests.sort()).join('')) };
+  }
+
+  async digest(queries: readonly GalaxyQuery[]): Promise<string[]> {
+    const columns = queries.map(({ sql }, at) => {
+      const rows = `SELECT ${this.hashRows(sql)} ${ORDERED.test(sql) ? '' : 'ORDER BY 1'}`;
+      return `${this.hashBytes(`textsend(array_to_string(ARRAY(${rows}), ''))`)} AS d${at}`;
+    });
+    const [row] = await this.query(`SELECT ${columns.join()}`, queries.flatMap(({ parameters }) => parameters));
+    return queries.map((_, at) => String(row?.[`d${at}`]));
+  }
+
   snapshot<T>(read: () => Promise<T>): Promise<T> {
     return this.inTransaction(() => read());
   }
@@ -119,6 +149,15 @@ class PostgresConnection implements GalaxyConnection {
     this.isClosed = true;
     this.signal?.removeEventListener('abort', this.onAbort);
     await this.disconnect(this.client);
+  }
+
+  /** Returns the end of a SELECT whose last column is a digest of each row of `sql`. */
+  private hashRows(sql: string): string {
+    return `${this.hashBytes('record_send(_row)')} COLLATE "C" AS _digest FROM (${sql}) _row`;
+  }
+
+  private hashBytes(bytes: string): string {
+    return this.algorithm === 'md5' ? `md5(${bytes})` : `encode(sha256(${bytes}), 'hex')`;
   }
 
   /** Calls that overlap in time share one transaction. */

@@ -2,6 +2,7 @@
  * Reads a private copy of an SQLite database. Opening the original would lock out Galaxy's writers, or in WAL mode
  * create files beside it that Galaxy's user cannot write.
  */
+import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, copyFile, type FileHandle, mkdir, mkdtemp, open, realpath, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +10,7 @@ import Database from 'libsql';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type GalaxyConnection, groupColumnsByTable, readUtcTime, withoutHexEncoding } from './connection.js';
-import type { GalaxyColumnValue, GalaxyRow } from './database.js';
+import type { GalaxyColumnValue, GalaxyQuery, GalaxyRow } from './database.js';
 import { galaxySourceErrors } from './errors.js';
 
 /** A small database is copied in a moment, and gets more attempts, so that they outlast a burst of writes. */
@@ -99,9 +100,24 @@ function getValueReader(type: string | null): ValueReader {
   return (value) => value;
 }
 
+/** Each row is fetched as the bytes of a JSON list, because the library aborts the process on text that is not UTF-8. */
+interface PreparedQuery {
+  /** Returns the bytes of each row. */
+  each: Database.Statement;
+  /** Returns the bytes of all rows as one. */
+  joined: Database.Statement;
+  parse(fetched: [Buffer]): GalaxyRow;
+}
+
+function digestRows(fetched: readonly [Buffer | null][]): string {
+  const digest = createHash('sha256');
+  for (const [bytes] of fetched) digest.update(bytes ?? '');
+  return digest.digest('hex');
+}
+
 class SqliteConnection implements GalaxyConnection {
   tables: GalaxyConnection['tables'] = new Map();
-  private readonly statements = new Map<string, (parameters: unknown[]) => GalaxyRow[]>();
+  private readonly statements = new Map<string, PreparedQuery>();
 
   constructor(
     private readonly name: string,
@@ -121,16 +137,33 @@ class SqliteConnection implements GalaxyConnection {
   }
 
   async query(sql: string, parameters: readonly GalaxyColumnValue[]): Promise<GalaxyRow[]> {
+    const { fetched, parse } = await this.fetch({ sql, parameters }, 'each');
+    return fetched.map(parse);
+  }
+
+  async queryWithDigest(query: GalaxyQuery): Promise<{ rows: GalaxyRow[]; digest: string }> {
+    const { fetched, parse } = await this.fetch(query, 'each');
+    return { rows: fetched.map(parse), digest: digestRows(fetched) };
+  }
+
+  async digest(queries: readonly GalaxyQuery[]): Promise<string[]> {
+    const digests: string[] = [];
+    for (const query of queries) digests.push(digestRows((await this.fetch(query, 'joined')).fetched));
+    return digests;
+  }
+
+  private async fetch({ sql, parameters }: GalaxyQuery, form: 'each' | 'joined') {
     // The library is synchronous, and the node serves its users between queries.
     await yieldToEventLoop();
     this.signal?.throwIfAborted();
     try {
       if (!this.database.open) throw new Error('the connection is closed');
-      const run = this.statements.get(sql) ?? this.prepare(sql);
+      const prepared = this.statements.get(sql) ?? this.prepare(sql);
       // The library binds every number as a float, and cannot bind a boolean.
-      return run(
-        parameters.map((value) => (typeof value === 'boolean' || Number.isInteger(value) ? BigInt(value ?? 0) : value)),
+      const bound = parameters.map((value) =>
+        typeof value === 'boolean' || Number.isInteger(value) ? BigInt(value ?? 0) : value,
       );
+      return { fetched: prepared[form].all(bound) as [Buffer][], parse: prepared.parse };
     } catch (cause) {
       const reason = (cause as Error).message;
       const code = /malformed|too big/.test(reason) ? 'unreadable' : 'query-failed';
@@ -151,17 +184,17 @@ class SqliteConnection implements GalaxyConnection {
     await this.file.truncate().finally(() => this.file.close());
   }
 
-  /** Each row is fetched as the bytes of a JSON list, because the library aborts the process on text that is not UTF-8. */
-  private prepare(sql: string): (parameters: unknown[]) => GalaxyRow[] {
+  private prepare(sql: string): PreparedQuery {
     const columns = this.database.prepare(sql).columns();
     const readers = columns.map(({ name, type }, at) => ({ name, at, read: getValueReader(type) }));
     const names = columns.map((_, at) => `c${at}`);
     const values = names.map((name) => `iif(typeof(${name}) = 'blob', CAST(${name} AS TEXT), ${name})`);
-    const statement = this.database
-      .prepare(`WITH answer(${names}) AS (${sql}) SELECT CAST(json_array(${values}) AS BLOB) FROM answer`)
-      .raw();
-    const run = (parameters: unknown[]) =>
-      (statement.all(parameters) as [Buffer][]).map(([bytes]) => {
+    const select = (text: string) =>
+      this.database.prepare(`WITH answer(${names}) AS (${sql}) SELECT CAST(${text} AS BLOB) FROM answer`).raw();
+    const prepared: PreparedQuery = {
+      each: select(`json_array(${values})`),
+      joined: select(`group_concat(json_array(${values}), '')`),
+      parse([bytes]) {
         const stored: (string | number | null)[] = JSON.parse(bytes.toString());
         const row: Record<string, GalaxyColumnValue> = {};
         for (const { name, at, read } of readers) {
@@ -169,9 +202,10 @@ class SqliteConnection implements GalaxyConnection {
           row[name] = value === null ? null : read(value);
         }
         return row as GalaxyRow;
-      });
+      },
+    };
     if (this.statements.size >= STATEMENTS_MAX) this.statements.clear();
-    this.statements.set(sql, run);
-    return run;
+    this.statements.set(sql, prepared);
+    return prepared;
   }
 }

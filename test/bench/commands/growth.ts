@@ -72,7 +72,7 @@ export function addGrowthBenchmarks(program: Command): void {
     });
 
   addBenchmark(program, 'import', { runs: 1 })
-    .description('Measure the import of a Galaxy server: its files, ten times as many datasets, and a second run.')
+    .description('Measure the import of a Galaxy server: its files, ten times as many datasets, and later runs.')
     .option('--datasets <count>', 'datasets with jobs; a second case has ten times as many', parseCount, 10_000)
     .option('--megabytes <count>', 'total size of the large files', parseCount, 2048)
     .addOption(
