@@ -3,30 +3,27 @@
  * it: behind a pooler such as PgBouncer, a session's settings would pass to Galaxy's own connections.
  */
 import { hash } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { userInfo } from 'node:os';
+import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import pg from 'pg';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { type GalaxyConnection, groupColumnsByTable, readUtcTime, withoutHexEncoding } from './connection.js';
 import type { GalaxyColumnValue, GalaxyQuery, GalaxyRow } from './database.js';
 import { galaxySourceErrors } from './errors.js';
+import {
+  findPostgresPassword,
+  type PostgresAddress,
+  type PostgresHost,
+  type PostgresParameters,
+  resolvePostgresAddress,
+} from './postgres-address.js';
 
 const CONNECT_TIMEOUT_MS = 30_000;
 /** Totals over a hundred million rows take minutes. */
 const STATEMENT_TIMEOUT_MS = 3_600_000;
-/** The folders in which Linux distributions and PostgreSQL's own builds put the socket. */
-const SOCKET_FOLDERS = ['/var/run/postgresql', '/tmp'];
-const ENVIRONMENT_NAMES = {
-  host: 'PGHOST',
-  port: 'PGPORT',
-  user: 'PGUSER',
-  password: 'PGPASSWORD',
-  dbname: 'PGDATABASE',
-  sslmode: 'PGSSLMODE',
-  sslrootcert: 'PGSSLROOTCERT',
-};
+/** The state of a server that is starting or stopping. */
+const CANNOT_CONNECT_NOW = '57P03';
 
 const { BOOL, BYTEA, INT2, INT4, INT8, FLOAT4, FLOAT8, NUMERIC, TIMESTAMP, TIMESTAMPTZ } = pg.types.builtins;
 /** Any other type stays text, JSON included. */
@@ -59,14 +56,11 @@ const COLUMNS = `SELECT relname AS table_name, attname AS column_name, typname A
  */
 const UNREADABLE_STATES = /^(XX...|58...|22...|54...|40001|40P01|25P02)$/;
 
-type Parameters = Record<string, string | undefined>;
-
 export async function connectToPostgres(
-  written: Parameters,
-  options: { environment: Parameters; signal: AbortSignal | undefined },
+  written: PostgresParameters,
+  options: { environment: PostgresParameters; signal: AbortSignal | undefined },
 ): Promise<GalaxyConnection> {
-  const inherited = Object.entries(ENVIRONMENT_NAMES).map(([name, variable]) => [name, options.environment[variable]]);
-  const connection = new PostgresConnection({ ...Object.fromEntries(inherited), ...written }, options.signal);
+  const connection = new PostgresConnection(await resolvePostgresAddress(written, options.environment), options.signal);
   try {
     await connection.readCatalogue();
     return connection;
@@ -93,10 +87,11 @@ class PostgresConnection implements GalaxyConnection {
   private readonly onAbort = () => void this.close();
 
   constructor(
-    private readonly parameters: Parameters,
+    private readonly address: PostgresAddress,
     private readonly signal: AbortSignal | undefined,
   ) {
-    this.name = `"${parameters.dbname ?? parameters.user ?? ''}" at ${parameters.host ?? 'the local socket'}`;
+    const places = new Set(address.hosts.map((host) => host.address));
+    this.name = `"${address.parameters.dbname}" at ${[...places].join(' or ')}`;
     signal?.addEventListener('abort', this.onAbort);
   }
 
@@ -137,7 +132,10 @@ class PostgresConnection implements GalaxyConnection {
       const rows = `SELECT ${this.hashRows(sql)} ${ORDERED.test(sql) ? '' : 'ORDER BY 1'}`;
       return `${this.hashBytes(`textsend(array_to_string(ARRAY(${rows}), ''))`)} AS d${at}`;
     });
-    const [row] = await this.query(`SELECT ${columns.join()}`, queries.flatMap(({ parameters }) => parameters));
+    const [row] = await this.query(
+      `SELECT ${columns.join()}`,
+      queries.flatMap(({ parameters }) => parameters),
+    );
     return queries.map((_, at) => String(row?.[`d${at}`]));
   }
 
@@ -208,21 +206,33 @@ class PostgresConnection implements GalaxyConnection {
     }
   }
 
+  /** Takes the first server that is up and of the wanted kind. As in libpq, one that rejects the user ends the search. */
   private async connect(): Promise<pg.Client> {
-    const {
-      port = '5432',
-      user = userInfo().username,
-      password,
-      dbname,
-      options,
-      sslmode = 'prefer',
-    } = this.parameters;
-    const host =
-      this.parameters.host ?? SOCKET_FOLDERS.find((folder) => existsSync(`${folder}/.s.PGSQL.${port}`)) ?? 'localhost';
+    const reasons = new Set<string | undefined>();
+    for (const host of this.address.hosts) {
+      try {
+        const client = await this.connectTo(host);
+        if (!host.condition || (await client.query(`SELECT 1 WHERE ${host.condition}`)).rowCount) return client;
+        reasons.add(`${host.name} does not match target_session_attrs`);
+      } catch (error) {
+        const { message, code } = error as NodeJS.ErrnoException;
+        const isRejected = error instanceof pg.DatabaseError && code !== CANNOT_CONNECT_NOW;
+        if (isRejected || this.address.hosts.length === 1) throw error;
+        reasons.add(message || code);
+      }
+      await this.disconnect(this.client);
+    }
+    throw new Error([...reasons].join('; '));
+  }
+
+  private async connectTo(host: PostgresHost): Promise<pg.Client> {
+    const { parameters } = this.address;
+    const { user, dbname, options, sslmode = 'prefer' } = parameters;
     const attempt = async (ssl: ConnectionOptions | false) => {
       if (this.isClosed || this.signal?.aborted) throw new Error('the connection is closed');
       const client = new pg.Client({
-        ...{ host, port: Number(port), user, password, database: dbname ?? user, options, ssl },
+        ...{ host: host.address, port: host.port, user, database: dbname, options, ssl },
+        password: () => findPostgresPassword(this.address, host),
         application_name: 'galaxy-node import',
         keepAlive: true,
         connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
@@ -238,8 +248,8 @@ class PostgresConnection implements GalaxyConnection {
       });
       return client;
     };
-    if (host.startsWith('/') || sslmode === 'disable') return attempt(false);
-    const ssl = await readTlsOptions(sslmode, this.parameters);
+    if (host.address.startsWith('/') || sslmode === 'disable') return attempt(false);
+    const ssl = await readTlsOptions(sslmode, host.name, parameters);
     if (sslmode !== 'prefer' && sslmode !== 'allow') return attempt(ssl);
     // Like libpq, these modes go without TLS if the server has none, or no rule for it (28000).
     return attempt(ssl).catch((error: NodeJS.ErrnoException) => {
@@ -258,12 +268,18 @@ class PostgresConnection implements GalaxyConnection {
 }
 
 /** Verifies the server as far as libpq does in that `sslmode`. */
-async function readTlsOptions(sslmode: string, parameters: Parameters): Promise<ConnectionOptions> {
+async function readTlsOptions(
+  sslmode: string,
+  host: string,
+  parameters: PostgresParameters,
+): Promise<ConnectionOptions> {
   const read = (path: string | undefined) => (path === undefined || path === 'system' ? undefined : readFile(path));
   const [ca, cert, key] = await Promise.all([parameters.sslrootcert, parameters.sslcert, parameters.sslkey].map(read));
   const isUnverified = ['allow', 'prefer'].includes(sslmode) || (sslmode === 'require' && ca === undefined);
   const ignoresName = sslmode === 'require' || sslmode === 'verify-ca';
   return {
+    host,
+    ...(!isIP(host) && { servername: host }),
     ca,
     cert,
     key,

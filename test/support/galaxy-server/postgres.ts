@@ -1,4 +1,4 @@
-/** Runs a real PostgreSQL server that listens only on a socket in its own folder. */
+/** Runs a real PostgreSQL server that listens on a socket in its own folder. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
@@ -32,7 +32,8 @@ export interface RunningPostgres {
   stop(): Promise<void>;
 }
 
-export async function startPostgres(): Promise<RunningPostgres> {
+/** With `port`, it also listens on 127.0.0.1. */
+export async function startPostgres(port?: number): Promise<RunningPostgres> {
   const programs = findPrograms();
   if (programs === undefined) throw new Error('PostgreSQL is not installed');
   const host = await mkdtemp(join(tmpdir(), 'galaxy-postgres-'));
@@ -44,6 +45,7 @@ export async function startPostgres(): Promise<RunningPostgres> {
   await promisify(execFile)(join(programs, 'initdb'), flags, { ...options, timeout: 120_000 });
   // The zone and the date style are unusual, so that a reader that depends on them fails.
   const settings = ['listen_addresses=', 'fsync=off', 'timezone=Pacific/Chatham', 'datestyle=German'];
+  if (port !== undefined) settings.push('listen_addresses=127.0.0.1', `port=${port}`);
   const child = spawn(
     join(programs, 'postgres'),
     ['-D', dataFolder, '-k', host, ...settings.map((one) => `--${one}`)],

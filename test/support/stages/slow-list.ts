@@ -30,6 +30,9 @@ export const SLOW_INTEGRATION_FILES = [
   'node/jobs/htcondor',
   // Each case waits until Slurm has failed a job.
   'node/jobs/slurm-read-only',
+  // These start PostgreSQL.
+  'import/postgres-address',
+  'node/import/further-runs',
   // A new SeaweedFS server can take twenty seconds to accept a second object.
   'node/import/files/bucket',
   'node/data/file-sources/bucket',

@@ -135,6 +135,8 @@ describe('a database URL', () => {
       'postgres://u@[::1]:6432/g?sslmode=require',
       { user: 'u', host: '::1', port: '6432', dbname: 'g', sslmode: 'require' },
     ],
+    ['postgresql:///g?host=a:1&host=b', { dbname: 'g', host: 'a,b', port: '1,' }],
+    ['postgresql:///g?host=a,::1&port=1,2', { dbname: 'g', host: 'a,::1', port: '1,2' }],
     ['postgresql+psycopg2://u:a#/?%40%:b@db/g', { user: 'u', password: 'a#/?@%:b', host: 'db', dbname: 'g' }],
   ])('%s is read as SQLAlchemy reads it', (url, parameters) => {
     expect(parseGalaxyDatabaseUrl(url)).toEqual({ system: 'postgres', parameters });
