@@ -41,6 +41,7 @@ import { createNodeFeatureServices, type NodeFeatureServices } from './app/servi
 import { NodeHttpUrlsAndActivity } from './app/site.js';
 import { createStatusReports, type NodeStatusDetails } from './app/status.js';
 import { addFileMoving, createNodeStorageCommands } from './app/storage.js';
+import { createUserExportCommand } from './app/user-export.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import type { GalaxyImportCommands } from './commands/import.js';
 import type { StorageCommands } from './commands/storage.js';
@@ -235,6 +236,8 @@ export interface OpenedOfflineNodeDataFolder {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
   /** Only `import-status` and `import-release` work for a member, because the others need its network. */
   importCommands: GalaxyImportCommands['handlers'];
+  /** Rejects a member, because that needs its network. */
+  exportUsers: ControlCommandHandler;
   /** Also starts moving files between storage folders, until `close`. */
   openStorageCommands(): Promise<StorageCommands | undefined>;
   isMember: boolean;
@@ -252,6 +255,7 @@ export async function openCore(
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),
     importCommands: withAudit(core, imports.handlers),
+    exportUsers: withAudit(core, { export: createUserExportCommand(core) }).export,
     async openStorageCommands() {
       addFileMoving(core);
       await core.lifecycle.start();

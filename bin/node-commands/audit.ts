@@ -41,7 +41,7 @@ export function addAuditLogCommand(program: Command, optionsOf: OptionsResolver<
     );
 }
 
-function parseTime(text: string): number {
+export function parseTime(text: string): number {
   const time = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
   if (Number.isNaN(time)) throw new InvalidArgumentError('Use a format such as 2026-03-01 or 2026-03-01T14:00Z.');
   return time;

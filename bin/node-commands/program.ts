@@ -16,6 +16,7 @@ import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
 import { addCourseCommands } from './course-commands.js';
 import { addToolDataTableCommands } from './data-commands.js';
+import { addExportCommand } from './export.js';
 import { addFileSourceCommands } from './file-source-commands.js';
 import { addImportCommands } from './import-commands.js';
 import { addJobCommands } from './job-commands.js';
@@ -37,7 +38,7 @@ const HELP_GROUPS: CommandGroups = {
   'Join or leave a network': ['join', 'rejoin', 'can-stop', 'away', 'drain'],
   'Manage users': ['user', 'course', 'audit'],
   'Provide tools and run jobs': ['tool', 'data', 'workflow', 'bundle', 'job', 'pool'],
-  'Store and protect data': ['backup', 'restore', 'storage', 'file-source', 'import'],
+  'Store and protect data': ['backup', 'restore', 'storage', 'file-source', 'import', 'export'],
   'Report usage': ['report', 'query'],
   Upgrade: ['version', 'upgrade'],
 };
@@ -84,6 +85,7 @@ Example:
   addBackupCommands(program, { kind: 'node', optionsOf: readNodeOptions });
   addStorageCommands(program, readNodeOptions);
   addImportCommands(program, readNodeOptions);
+  addExportCommand(program, readNodeOptions);
   addUserCommands(program, readNodeOptions);
   addCourseCommands(program, readNodeOptions);
   addAuditLogCommand(program, readNodeOptions);

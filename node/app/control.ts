@@ -28,6 +28,7 @@ import { createJoinNetworkCommandHandler } from './join-command.js';
 import { isServedBy } from './missing-files.js';
 import type { NodeFeatureServices } from './services.js';
 import { createNodeStorageCommands } from './storage.js';
+import { createUserExportCommand } from './user-export.js';
 
 export interface NodeControlCommandDeps {
   core: NodeCore;
@@ -65,6 +66,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
   const joinCommand = createJoinNetworkCommandHandler({ core, takePart: deps.takePart });
   return {
     ...imports?.handlers,
+    export: createUserExportCommand(core, domain),
     ...createNodeStorageCommands(core),
     ...createBackupHandlers({ folder, store, blobs: () => blobs, clock, log: logger }),
     ...createUserCommandHandlers(accounts),

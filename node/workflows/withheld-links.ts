@@ -33,7 +33,8 @@ function toWithheldLink(link: string): string {
   return WITHHELD_LINK_MARK + (/^\w+:\/\/(?:[^/?#]*@)?([\w.~:/-]*)/.exec(link)?.[1] ?? '');
 }
 
-function withholdLinks<T>(value: T): T {
+/** Replaces the links with a credential in every text of a value. Returns the same object if there is none. */
+export function withholdLinks<T>(value: T): T {
   return mapSelectedTexts(value, true, (text, isRequest) => {
     if (isRequest && !text.startsWith(WITHHELD_LINK_MARK))
       return /^(?:https?|ftp):/i.test(text) ? toWithheldLink(text) : WITHHELD_LINK_MARK;

@@ -16,8 +16,11 @@ export interface RemoteUserAdministrationClient {
   isAdministeredElsewhere(account: string): Promise<boolean>;
   /** Updates the local copy of an account log. Returns false if no holder has confirmed that the copy is current. */
   fetch(account: string): Promise<boolean>;
-  /** Updates the log copies of all the institution's remote users, and returns a predicate that identifies them. */
-  fetchAll(onIncomplete?: () => void): Promise<(account: string) => boolean>;
+  /**
+   * Updates the log copies of all the institution's remote users, and returns a predicate that identifies them.
+   * `onIncomplete` gets the users whose copies may be outdated, or nothing if the list itself may lack users.
+   */
+  fetchAll(onIncomplete?: (unconfirmed?: string[]) => void): Promise<(account: string) => boolean>;
   /** Sends an action to the user's home node, and resolves with the result after updating the local log copy. */
   send(account: string, action: AdminActionOnUser): Promise<unknown>;
   /** Moves the account to this node, and resolves once this node serves it. */

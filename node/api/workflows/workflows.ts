@@ -235,7 +235,7 @@ export async function loadRemoteChoices(
 /** An export embeds administrators' tools, which are public, and only the caller's own user-defined tools. */
 export function createWorkflowExportDeps(
   { toolbox, dynamicTools, userTools }: Pick<ApiDeps, 'toolbox' | 'dynamicTools' | 'userTools'>,
-  { view }: ApiCaller,
+  { view }: Pick<ApiCaller, 'view'>,
 ): WorkflowExportDeps {
   return {
     toolbox,

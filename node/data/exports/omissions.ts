@@ -5,7 +5,7 @@ import type { ExportArchiveFile } from '../model-store/export.js';
 import { exportErrors } from './errors.js';
 
 const NOTE_PATH = 'NOT_INCLUDED.txt';
-const UNFINISHED_STATES = new Set(['new', 'upload', 'queued', 'running', 'setting_metadata']);
+export const UNFINISHED_STATES = new Set(['new', 'upload', 'queued', 'running', 'setting_metadata']);
 
 export class ArchiveOmissions {
   private readonly lines: string[] = [];
@@ -65,10 +65,14 @@ export class ArchiveOmissions {
   /** Returns the note that keeps an incomplete archive from looking complete, if it needs one. */
   listNotes(): ExportArchiveFile[] {
     const lines = [...this.lines, ...(this.withheld > 0 ? [`Items that you may not read: ${this.withheld}`] : [])];
-    if (lines.length === 0) return [];
-    const text = Buffer.from(`This archive lacks the content of these items.\n\n${lines.join('\n')}\n`);
-    return [{ path: NOTE_PATH, size: text.length, text }];
+    return buildOmissionNote(lines);
   }
+}
+
+export function buildOmissionNote(lines: readonly string[]): ExportArchiveFile[] {
+  if (lines.length === 0) return [];
+  const text = Buffer.from(`This archive lacks the content of these items.\n\n${lines.join('\n')}\n`);
+  return [{ path: NOTE_PATH, size: text.length, text }];
 }
 
 /** @throws `exports/no-data` */

@@ -119,7 +119,7 @@ export class ExportArchiveJobSerializer {
    * Serialises the jobs, oldest first so that an import preserves their order. `wanted` holds the ids of the datasets
    * exported with content.
    */
-  *lines(wanted: ReadonlySet<string>): Iterable<JsonObject> {
+  *lines(wanted: ReadonlySet<string>, redact = (job: JobRecord) => job): Iterable<JsonObject> {
     const rename: HistoryItemIdMapper = (_, id) => this.items.find(id);
     const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: getLastChangeTime(job.record) }));
     for (const { job } of ordered.sort((a, b) => a.at - b.at)) {
@@ -132,7 +132,7 @@ export class ExportArchiveJobSerializer {
       }
       yield this.serializeJob({
         ...job,
-        record: this.mayRead && isUploadJob(record) ? { ...record, params: {} } : record,
+        record: this.mayRead && isUploadJob(record) ? { ...record, params: {} } : redact(record),
       });
     }
   }

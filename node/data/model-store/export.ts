@@ -43,6 +43,10 @@ export interface FilteredHistoryExportOptions extends ArchiveExportOptions {
 
 interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
   places: Pick<SourcePlaces, 'findSourceInstitution'> | undefined;
+  /** Whether to include the files that failed jobs have left. */
+  includeFailed?: boolean;
+  /** Rewrites the records that are read from the view, before they are serialised. */
+  redact?: { job(record: JobRecord): JobRecord; collection(record: CollectionRecord): CollectionRecord };
 }
 
 export interface ArchiveOmissionListener {
@@ -78,9 +82,10 @@ export function* buildHistoryArchiveMembers(
   history: HistoryRecord,
   items: readonly ComputedHistoryItemState[],
   facts: (id: string) => ComputedDatasetState,
-  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions, places }: ArchiveMemberOptions,
+  options: ArchiveMemberOptions,
   run?: InvocationExportData,
 ): Generator<void, ExportArchiveFile[]> {
+  const { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions, places, redact } = options;
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
   const isReadable = (id: string) => mayRead?.('dataset', id) ?? true;
   const collections: CollectionRecord[] = [];
@@ -123,7 +128,8 @@ export function* buildHistoryArchiveMembers(
     derivedFrom !== undefined &&
     (wanted.has(derivedFrom) || view.stampOf?.('dataset', id, 'visible') === view.stampOf?.('dataset', id));
   const serialize = (one: ComputedDatasetState): JsonObject => {
-    const members = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
+    const isUsable = one.state !== 'error' || options.includeFailed;
+    const members = includeFiles && isUsable && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...members);
     if (!wanted.has(one.id)) omissions?.addUnwanted(one, isRepeatable(one));
     else if (includeFiles && (members.length === 0 || one.isLost)) omissions?.add(one);
@@ -158,8 +164,10 @@ export function* buildHistoryArchiveMembers(
     member(MODEL_STORE_FILES.history, serializeHistory(view, history, { includeDeleted, includeHidden })),
     datasetList,
     ...(wanted.size < listed.size ? [provenanceList] : []),
-    yield* listMember(MODEL_STORE_FILES.collections, collections, (record) => serializeCollection(view, record, jobs)),
-    yield* listMember(MODEL_STORE_FILES.jobs, jobs.lines(wanted), (job) => job),
+    yield* listMember(MODEL_STORE_FILES.collections, collections, (record) =>
+      serializeCollection(view, record, jobs, redact?.collection),
+    ),
+    yield* listMember(MODEL_STORE_FILES.jobs, jobs.lines(wanted, redact?.job), (job) => job),
     member(MODEL_STORE_FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
     ...(run ? [member(MODEL_STORE_FILES.invocations, [run.invocation((id) => included.has(id))])] : []),
     ...(omissions?.listNotes() ?? []),
@@ -207,18 +215,14 @@ function serializeHistory(
   };
 }
 
-function filesOf({
-  id,
-  record,
-  content,
-  extension,
-  purged,
-  state,
-  staysAt,
-}: ComputedDatasetState): ExportArchiveFile[] {
+function filesOf({ id, record, content, extension, purged, staysAt }: ComputedDatasetState): ExportArchiveFile[] {
   const main = getPrimaryFile(content);
-  if (purged || content === undefined || main === undefined || state === 'error' || staysAt !== undefined) return [];
-  const stem = `datasets/${sanitizePathSegment(record.name).slice(0, 60)}_${id}`;
+  if (purged || content === undefined || main === undefined || staysAt !== undefined) return [];
+  // Half of a surrogate pair would be spelled differently in the attributes and in the archive's headers.
+  const name = sanitizePathSegment(record.name)
+    .slice(0, 60)
+    .replace(/\p{Surrogate}/gu, '_');
+  const stem = `datasets/${name}_${id}`;
   const extra = content.files.filter((file) => file.role !== 'primary' && !isLargeMetadataFile(file));
   return [
     { path: `${stem}.${sanitizePathSegment(extension)}`, size: main.size, dataset: id },
@@ -313,8 +317,9 @@ function serializeCollection(
   view: AccountView,
   record: CollectionRecord,
   jobs: ExportArchiveJobSerializer,
+  redact = (one: CollectionRecord) => one,
 ): JsonObject {
-  const { id, name, tags, visible, deleted, settledHid, hid } = record;
+  const { id, name, tags, visible, deleted, settledHid, hid } = redact(record);
   return {
     model_class: 'HistoryDatasetCollectionAssociation',
     encoded_id: id,
@@ -327,11 +332,17 @@ function serializeCollection(
     history_encoded_id: record.history,
     ...jobs.mappingOf(record),
     copied_from_history_dataset_collection_association_id_chain: jobs.originalsOf(record),
-    collection: treeOf(view, record, 0),
+    collection: treeOf(view, record, 0, redact),
   };
 }
 
-function treeOf(view: AccountView, record: CollectionRecord, depth: number): JsonObject {
+function treeOf(
+  view: AccountView,
+  stored: CollectionRecord,
+  depth: number,
+  redact: (record: CollectionRecord) => CollectionRecord,
+): JsonObject {
+  const record = redact(stored);
   return {
     model_class: 'DatasetCollection',
     encoded_id: record.id,
@@ -353,7 +364,7 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
       };
       if (dataset) return { ...base, hda: { model_class: 'HistoryDatasetAssociation', encoded_id: dataset.id } };
       return collection && depth < COLLECTION_NESTING_MAX
-        ? { ...base, child_collection: treeOf(view, collection, depth + 1) }
+        ? { ...base, child_collection: treeOf(view, collection, depth + 1, redact) }
         : base;
     }),
   };

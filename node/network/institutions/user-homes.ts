@@ -51,7 +51,7 @@ export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
     return (await otherHomes.currentAmong([account])).has(account);
   }
 
-  async fetchAll(onIncomplete?: () => void): Promise<(account: string) => boolean> {
+  async fetchAll(onIncomplete?: (unconfirmed?: string[]) => void): Promise<(account: string) => boolean> {
     const users = new Set<string>();
     try {
       for await (const account of this.deps.listedUsers()) users.add(account);
@@ -61,7 +61,7 @@ export class RemoteUserAdminClient implements RemoteUserAdministrationClient {
       for await (const account of this.deps.heldUsers()) users.add(account);
     }
     const current = await this.deps.otherHomes.currentAmong([...users]);
-    if (current.size < users.size) onIncomplete?.();
+    if (current.size < users.size) onIncomplete?.([...users].filter((account) => !current.has(account)));
     return (account) => users.has(account);
   }
 

@@ -49,7 +49,7 @@ export function saveLastBackupTime(folder: string, takenAt: number): void {
   updateLastBackup(folder, { takenAt });
 }
 
-/** Returns the folders that hold backups of this data folder. A node hides them from its jobs. */
+/** Returns the folders that hold backups or exports of this data folder. A node hides them from its jobs. */
 export function readBackupTargetPaths(folder: string): string[] {
   // This function runs for every job, and an existence check is cheaper than a failed read.
   if (!existsSync(join(folder, LAST_BACKUP_FILE))) return [];

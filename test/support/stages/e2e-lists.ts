@@ -112,4 +112,5 @@ export const NETWORK_E2E_FILES = [
   'url-secrets',
   'usage',
   'volunteer-rights',
+  'way-back',
 ];

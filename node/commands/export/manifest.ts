@@ -1,0 +1,71 @@
+/** The lines of an export's manifest, which docs/operate/export.md describes. They list their fields, so that a new field of a record is left out by default. */
+import type { AccountRecord, AccountView, SharingFields } from '../../../protocol/account/records.js';
+import type { ExportedFile, ExportFolder } from './folder.js';
+import type { UserExportDeps, UserExportRequest } from './request.js';
+
+export interface ManifestLine extends Partial<ExportedFile> {
+  type:
+    | 'export'
+    | 'role'
+    | 'group'
+    | 'quota'
+    | 'user'
+    | 'history'
+    | 'workflow'
+    | 'library'
+    | 'folder'
+    | 'restriction'
+    | 'omitted'
+    | 'problem'
+    | 'summary';
+  [field: string]: unknown;
+}
+
+export interface ExportContext {
+  deps: UserExportDeps;
+  request: UserExportRequest;
+  folder: ExportFolder;
+  names: ManifestNames;
+  signal: AbortSignal;
+}
+
+/** Turns the ids of users and roles into the names by which another server knows them. */
+export class ManifestNames {
+  constructor(
+    private readonly accounts: Pick<UserExportDeps['accounts'], 'roles' | 'quotas'>,
+    private readonly ownUsers: ReadonlyMap<string, Pick<AccountRecord, 'email'>>,
+  ) {}
+
+  /** Returns the address of one of the institution's users, and only the id of anybody else. */
+  readonly user = (id: string): string => this.ownUsers.get(id)?.email ?? id;
+
+  roles(view: AccountView, ids: readonly string[] = [], owner = view.account): object[] {
+    return ids.map((id) => {
+      if (this.ownUsers.has(id)) return { id, users: [this.user(id)] };
+      const sharing = view.get('role', id);
+      if (sharing) return { id, users: sharing.users.map(this.user) };
+      return { id, name: this.accounts.roles.get(id, owner)?.name ?? null };
+    });
+  }
+
+  sharing(view: AccountView, { published, importable, slug, audience, sharedWith }: SharingFields): object {
+    return {
+      published: published ?? false,
+      byLink: importable ?? false,
+      slug: slug ?? null,
+      audience: audience ? this.roles(view, [audience])[0] : null,
+      users: Object.keys(sharedWith).map(this.user),
+    };
+  }
+
+  *listRights(): Iterable<ManifestLine> {
+    const { roles, quotas } = this.accounts;
+    const active = { deleted: false };
+    for (const { id, name, description, users } of roles.list(active))
+      yield { type: 'role', id, name, description, users: users.map(this.user) };
+    for (const { id, name, users, roles: given } of roles.listGroups(active))
+      yield { type: 'group', id, name, users: users.map(this.user), roles: given };
+    for (const { id, name, amount, operation, defaultFor, users, groups } of quotas.list(active))
+      yield { type: 'quota', id, name, amount, operation, defaultFor, users: users.map(this.user), groups };
+  }
+}
