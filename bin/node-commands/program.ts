@@ -14,6 +14,7 @@ import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addAuditLogCommand } from './audit.js';
 import { addToolAndDataBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
+import { addCopyCommands } from './copy-commands.js';
 import { addCourseCommands } from './course-commands.js';
 import { addToolDataTableCommands } from './data-commands.js';
 import { addExportCommand } from './export.js';
@@ -36,7 +37,7 @@ const HELP_GROUPS: CommandGroups = {
   'Run a node': ['init', 'start', 'stop', 'status', 'doctor', 'config', 'service'],
   'Volunteer this machine, without running a node': ['volunteer'],
   'Join or leave a network': ['join', 'rejoin', 'can-stop', 'away', 'drain'],
-  'Manage users': ['user', 'course', 'audit'],
+  'Manage users': ['user', 'course', 'copy', 'audit'],
   'Provide tools and run jobs': ['tool', 'data', 'workflow', 'bundle', 'job', 'pool'],
   'Store and protect data': ['backup', 'restore', 'storage', 'file-source', 'import', 'export'],
   'Report usage': ['report', 'query'],
@@ -88,6 +89,7 @@ Example:
   addExportCommand(program, readNodeOptions);
   addUserCommands(program, readNodeOptions);
   addCourseCommands(program, readNodeOptions);
+  addCopyCommands(program, readNodeOptions);
   addAuditLogCommand(program, readNodeOptions);
   addConfigCommands(program);
   addToolCommands(program, readNodeOptions);

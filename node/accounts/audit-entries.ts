@@ -31,6 +31,7 @@ export function extractEntityIds(value: unknown): string[] {
 }
 
 function extractPermissions(verb: string | undefined, payload: JsonObject): AuditEvent['details'] {
+  if (verb === 'controlled') return { released: payload.control === null };
   if (verb === 'shared') {
     const users = payload.with as JsonObject;
     const ids = Object.keys(users);

@@ -38,7 +38,7 @@ export class HomeCalls {
    */
   serve<Req extends HomeRequestSchema, Res extends z.ZodType>(
     call: RpcMethodDefinition<Req, Res>,
-    handle: (request: z.output<Req>) => Promise<z.input<Res>>,
+    handle: (request: z.output<Req>, remote?: RpcCallContext) => Promise<z.input<Res>>,
   ): (request: z.input<Req>) => Promise<z.output<Res>> {
     this.handlers.push(defineHomeHandler(this.deps, call, handle));
     return async (request) =>

@@ -118,6 +118,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       clock,
     }),
     ...createCourseCommandHandlers(domain),
+    ...domain.copyCommands,
     ...createBundleControlCommands(() => neighbours.now.bundles),
     ...createConfigControlHandlers(core.live),
     drain: async (args, ...rest) => {

@@ -74,6 +74,7 @@ import { StandaloneOrJoinedNetworkClient } from '../network/network-client.js';
 import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { ReferenceDataFileSystem } from '../toolbox/data-tables/line-files.js';
+import { addCopyGuard } from './copy-services.js';
 import { createFileSourceCatalog } from './file-source-catalog.js';
 import { NODE_DATA_FOLDER_MIGRATIONS } from './migrations.js';
 
@@ -266,7 +267,10 @@ export async function openNodeCore(
       isOwnUser: isOwn,
       adminFiles: new AdminFiles(),
     };
-    return { ...core, fileSourceCatalog: createFileSourceCatalog(core) };
+    const whole = { ...core, fileSourceCatalog: createFileSourceCatalog(core) };
+    addCopyGuard(whole);
+    await lifecycle.start();
+    return whole;
   } catch (error) {
     await lifecycle.stop();
     throw error;

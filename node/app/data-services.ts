@@ -20,6 +20,7 @@ import { ImportedIdResolver } from '../data/imported/id-resolver.js';
 import type { MultiAccountLibraryServices } from '../data/libraries/library-finder.js';
 import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
 import type { UserDataAccessSettings } from '../data/sharing/access.js';
+import { refreshCopyControls } from '../data/sharing/copy-control.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { createThreadedFileInspector } from '../formats/datatypes/inspection-thread.js';
 import type { DeletedOutputsJobCanceller } from '../jobs/dispatch/unwanted.js';
@@ -117,7 +118,10 @@ export function createShareableItemDeps(core: NodeCore) {
     community,
     libraryHost: createLibraryHost(core),
     named: (username: string) => accounts.named(username),
-    refreshRights: (owner: string) => core.institutions.refresh(owner),
+    async refreshRights(owner: string) {
+      await core.institutions.refresh(owner);
+      await refreshCopyControls(await log.view(owner, { inPassing: true }));
+    },
     otherHomes: () => neighbours.now.otherHomes,
     elsewhere: () => neighbours.now.accountCalls,
   };

@@ -45,6 +45,7 @@ export function createRoleGroupQuotaSyncServices(
   institutions.fetcher = {
     refresh: (id, maxAgeMs) => follower.refresh(id, maxAgeMs),
     isUnconfirmed: (id) => follower.isUnconfirmed(id),
+    isUnanswered: (id) => follower.isUnanswered(id),
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
   };

@@ -6,6 +6,7 @@
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
+import { createCopyCommands } from '../commands/copies.js';
 import { UserDataPlacementService } from '../commands/user-placement.js';
 import { CustomGenomeBuilds } from '../data/datasets/genome-builds.js';
 import { DataLibraryService } from '../data/libraries/libraries.js';
@@ -21,6 +22,7 @@ import { Invocations } from '../workflows/invocations/invocations.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createSignInAndNotifyServices } from './account-services.js';
+import { createOriginalLookup } from './copy-services.js';
 import type { NodeCore } from './core.js';
 import { createCourseServices } from './course-services.js';
 import {
@@ -112,6 +114,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...accountServices,
     ...volunteerServices,
     ...maintenance,
+    copyCommands: createCopyCommands({ ...core, viewWith: createOriginalLookup(core) }),
     ...historyServices,
     ...site,
     ...(await createUserSourceServices(core)),

@@ -25,6 +25,8 @@ export interface GalaxyImportContext {
   accountOf(user: number): string | undefined;
   roles: ImportedRoles;
   files: DatasetFileSource;
+  /** The stores whose data does not count against the ordinary quota; see `getStoreQuotaSource`. */
+  quotaSources?: Readonly<Record<string, string>>;
   /** PeerId of this node. */
   node: string;
   now: number;

@@ -11,6 +11,7 @@ import { isSignUpOpenToAnyone } from '../accounts/admission/policy.js';
 import { AccountInputRecorder, digestResults, hasSameInputs } from './account-inputs.js';
 import { GalaxyAccountImporter } from './accounts/account-importer.js';
 import { importLibraries } from './accounts/libraries.js';
+import { checkQuotas } from './accounts/quota-check.js';
 import { importRights } from './accounts/rights.js';
 import { createImportedRoles } from './accounts/roles.js';
 import { formatUserMapping } from './accounts/user-mapping.js';
@@ -24,6 +25,7 @@ import { AccountComparer, type AccountComparison, COMPARED_AMOUNTS } from './com
 import type { GalaxyImportContext, ImportFinding, ImportUnit, UserImportPart } from './context.js';
 import { importRunErrors } from './errors.js';
 import { createDatasetFileSource, type GalaxyFileSource } from './files/file-source.js';
+import { readObjectStoreConfig } from './files/store-config.js';
 import type { DatasetFileProbe } from './files/totals.js';
 import { bringAccountHome, finishImport } from './finish.js';
 import { assertRoomToHold, holdImportedAccounts } from './holding.js';
@@ -156,6 +158,7 @@ class GalaxyImportRun {
     const base = { ...ids, settings, database, accountOf: plan.accountOf, signal };
     this.context = {
       ...base,
+      quotaSources: readObjectStoreConfig(settings, environment).quotaSources,
       ...{ roles: createImportedRoles(base), files: this.files, node: deps.signer.peerId, now: clock.now() },
       ...{ run: state.runs, isFinal: request.finish },
     };
@@ -191,6 +194,7 @@ class GalaxyImportRun {
       plan.users.size,
     );
     await this.bringData();
+    await readIfIntact('quotas', this.note, () => checkQuotas(deps, context, plan, { report: this.note, isDryRun }));
     progress.begin('writing the report');
     const { files, units, amounts, differingUsers, note } = this;
     const results = { setup, rights, probe, conflicts, files, units, amounts, differingUsers };

@@ -7,6 +7,7 @@
  * A waiting job is paused if one of its inputs fails.
  */
 
+import type { CopyControl } from '../../protocol/account/copy-control.js';
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { LibraryUpload } from '../../protocol/account/kinds/job.js';
@@ -248,7 +249,7 @@ export interface UploadJobSubmission {
   collections?: UploadCollectionSpec[];
   library?: LibraryUpload;
   /** Set if the upload fetches a deferred dataset. Without `access`, the roles come from this account's datasets. */
-  deferredSource?: { derivedFrom: string; access?: string[] };
+  deferredSource?: { derivedFrom: string; access?: string[]; control?: CopyControl };
   /** Id of the request that submitted the upload, for logging. */
   request?: string | undefined;
 }

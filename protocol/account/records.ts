@@ -3,6 +3,7 @@
 import { WRONG_CLOCK_SKEW_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
+import type { CopyGuard } from './copy-control.js';
 import type { HybridTimeWriterStamp, JsonObject } from './entry.js';
 import type { HistoryItemSummariesByKind } from './item-summary.js';
 import type { AccountLogRecordBase, BlobReferencedByLogEntry } from './kind.js';
@@ -69,8 +70,14 @@ export interface AccountView {
   jobsWithRivals?(): ReadonlySet<string>;
   /** Returns the ids of the datasets that refer to this job, even if their creation entry has not arrived. */
   madeBy(job: string): string[];
-  /** Returns the total size of unpurged data, counting each blob once, and a sorted list of all tags. */
+  /** Returns the size of the unpurged data that counts against the quota, with each blob once, and a sorted list of all tags. */
   usage(): { bytes: number; tags: string[] };
+  /** Returns the sizes of the other unpurged data, by `getQuotaSource`. Not available on temporary views. */
+  usageBySource?(): Map<string, number>;
+  /** Returns the ids of the unpurged controlled copies, by the originals' owner. Not available on temporary views. */
+  controlledCopies?(): ReadonlyMap<string, ReadonlySet<string>>;
+  /** Without it, no controlled copy can be read. */
+  readonly copyGuard?: CopyGuard | undefined;
   /** Returns the histories in which two items have the same number (hid). */
   historiesWithCollisions(): Iterable<string>;
   /** Change tracking for this view. Not available on temporary views. */

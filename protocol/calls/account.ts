@@ -95,6 +95,13 @@ export const homeNodeAccountCalls = {
     request: z.object({ account: entityId, changes: z.array(restrictionChange).max(DATASET_ACCESS_CHANGES_PER_CALL) }),
     response: z.object({}),
   }),
+  /** Leaves a controlled copy to its holder, for an administrator at the calling node. Since 0.5.0. */
+  releaseCopy: defineCall({
+    protocol: 'account',
+    name: 'release-copy',
+    request: z.object({ account: entityId, dataset: entityId }),
+    response: z.object({ released: z.number().int().nonnegative() }),
+  }),
   /** Tells the home of `account` that these jobs ran, without a check, on a volunteer that has turned out to be faulty. */
   warnOfResults: defineCall({
     protocol: 'account',

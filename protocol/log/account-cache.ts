@@ -5,6 +5,7 @@
  * forward to the account's new view once that is loaded.
  */
 
+import type { CopyGuard } from '../account/copy-control.js';
 import type { AccountRecordKind } from '../account/records.js';
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
@@ -47,6 +48,7 @@ export interface AccountViewCacheDeps {
   isInDoubt: () => boolean;
   onRewind?: (now: number) => void;
   secrets?: AccountSecretSealer | undefined;
+  findCopyGuard: (() => CopyGuard | undefined) | undefined;
   // Programs written against 0.2.0 omit `isErased`, so its absence is tolerated.
   isErased: (account: string) => boolean;
 }
@@ -186,6 +188,7 @@ export class AccountViewCache {
       // because new timestamps must exceed all stored ones.
       this.times.found(loaded.applied);
       loaded.state.view.secrets = this.deps.secrets;
+      loaded.state.view.findCopyGuard = this.deps.findCopyGuard;
       loaded.state.view.shownTimes.reset(this.times.ceiling, loaded.applied);
       if (loaded.refolded !== undefined) {
         this.deps.log.info({ account, changes: loaded.refolded }, 'rebuilt the records of an account from its log');

@@ -4,6 +4,7 @@
  * batch.
  */
 
+import type { CopyGuard } from '../account/copy-control.js';
 import type {
   AccountLogEntry,
   AccountLogSegmentKey,
@@ -76,6 +77,8 @@ export interface AccountAppendOptions {
 }
 
 export interface AccountLog extends LifecycleService {
+  /** Sets the guard of all views, which itself reads this log. Until then, no controlled copy can be read. */
+  useCopyGuard?(guard: CopyGuard): void;
   /**
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
    * continued.

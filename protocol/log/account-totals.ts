@@ -34,7 +34,7 @@ export const accountTotalsSchema = z.object({
   newestHistoryAt: z.number().optional(),
   isPurged: z.literal(true).optional(),
   datasets: count,
-  /** The total size of the account's files, if known. */
+  /** The total size of the account's files that count against its quota, if known. */
   bytes: count.optional(),
   /** The number of records in which the secret of a URL is not sealed. Absent if there is none. */
   clearSecrets: count.optional(),

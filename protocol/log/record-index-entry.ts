@@ -1,6 +1,7 @@
 /** Derives the entries of the record index (record-index.ts) from records. */
 import type { HistoryItemSummary } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
+import { getQuotaSource } from '../account/kinds/dataset.js';
 import { ACCOUNT_RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { StampedAccountRecord } from '../account/patch.js';
 import { type DatasetRecord, getOriginalDatasetContent, type JobRecord } from '../account/records.js';
@@ -24,12 +25,16 @@ export interface AccountRecordIndexEntry extends Partial<HistoryItemSummary> {
   open?: true;
   /** Set for a job that also has a conflicting result from another run. */
   hasRivals?: true;
+  /** The owner of the original, for an unpurged controlled copy. */
+  controller?: string;
+  /** See `getQuotaSource`. */
+  quotaSource?: string;
 }
 
 /** The fields of an entry, apart from its id. */
 export const RECORD_INDEX_ENTRY_FIELDS = [
   ...['applied', 'open', 'hidden', 'hasRivals', 'history', 'nested', 'hid', 'hidMax', 'from', 'tags'],
-  ...['files', 'traits', 'name', 'createdAt', 'size', 'copiedFrom', 'firstOriginal'],
+  ...['files', 'traits', 'name', 'createdAt', 'size', 'copiedFrom', 'firstOriginal', 'controller', 'quotaSource'],
 ] as const satisfies (keyof AccountRecordIndexEntry)[];
 
 /** The kinds whose entries can have tags or files. */
@@ -73,6 +78,9 @@ export function toRecordIndexEntry(
   const dataset = toPartialPlainRecord(record) as unknown as DatasetRecord;
   const files = toBlobSuffixesAndSizes(ACCOUNT_RECORD_KIND_DEFINITIONS.dataset.needs?.(dataset, outcomeOf) ?? []);
   if (files.length > 0) entry.files = files;
+  if (dataset.control && !dataset.purged) entry.controller = dataset.control.owner;
+  const quotaSource = getQuotaSource(dataset);
+  if (quotaSource !== undefined) entry.quotaSource = quotaSource;
   if (jobOf) addDatasetSummary(entry, dataset, dataset.job === undefined ? undefined : jobOf(dataset.job));
   return entry;
 }

@@ -151,6 +151,12 @@ class PackedEntry implements Entry, Record<Field, unknown> {
   get firstOriginal() {
     return this.read('firstOriginal', this.columns.parsed.firstOriginal);
   }
+  get controller() {
+    return this.read('controller', this.columns.parsed.controller);
+  }
+  get quotaSource() {
+    return this.read('quotaSource', this.columns.parsed.quotaSource);
+  }
 
   private read<Name extends ColumnName>(name: Name, column: Column<Name> | undefined): ColumnValues[Name] | undefined {
     const values = column ?? this.columns.parse(name);

@@ -61,6 +61,7 @@ export class AccountRecordIndex {
   storedBytes: number | undefined;
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
+  private controlled: Map<string, Set<string>> | undefined;
 
   /**
    * Loads stored summaries, with later ones replacing earlier ones. `areNew` promises that they replace none.
@@ -128,6 +129,7 @@ export class AccountRecordIndex {
       if (isOpen(summary)) this.open.add(summary.id);
       else this.open.delete(summary.id);
     }
+    if (before?.controller !== summary.controller) this.indexController(before, summary);
     if (summary.hasRivals) this.withRivals?.add(summary.id);
     if (!isHistoryItemKind(kind)) return true;
     if (!areSame(before?.from, summary.from)) this.dependents.change(kind, before, summary);
@@ -186,7 +188,33 @@ export class AccountRecordIndex {
     return this.withRivals;
   }
 
-  /** Returns the total size of all distinct blobs, and a sorted list of all tags. */
+  /** Returns the ids of the controlled copies, by the owner of their originals. */
+  controlledCopies(): ReadonlyMap<string, ReadonlySet<string>> {
+    if (!this.controlled) {
+      this.controlled = new Map();
+      for (const entry of this.entriesOf('dataset')) this.indexController(undefined, entry);
+    }
+    return this.controlled;
+  }
+
+  private indexController(before: AccountRecordIndexEntry | undefined, { id, controller }: AccountRecordIndexEntry) {
+    const { controlled } = this;
+    if (before?.controller) controlled?.get(before.controller)?.delete(id);
+    if (controller) controlled?.set(controller, (controlled.get(controller) ?? new Set<string>()).add(id));
+  }
+
+  usageBySource(): Map<string, number> {
+    const totals = new Map<string, BlobSizeTotal>();
+    for (const entry of this.entriesOf('dataset')) {
+      const { quotaSource } = entry;
+      if (quotaSource === undefined) continue;
+      if (!totals.has(quotaSource)) totals.set(quotaSource, new BlobSizeTotal());
+      totals.get(quotaSource)?.count(entry.files, 1);
+    }
+    return new Map(Array.from(totals, ([source, { bytes }]) => [source, bytes]));
+  }
+
+  /** Returns the total size of the distinct blobs that count against the quota, and a sorted list of all tags. */
   usage(): { bytes: number; tags: string[] } {
     if (!this.tagCounts) {
       this.tagCounts = { tags: new Map() };
@@ -294,7 +322,7 @@ function indexSources(
 }
 
 function getCountedFiles(entry: AccountRecordIndexEntry): AccountRecordIndexEntry['files'] {
-  return entry.hidden ? undefined : entry.files;
+  return entry.hidden || entry.quotaSource !== undefined ? undefined : entry.files;
 }
 
 function countTags(uses: TagCounts, entry: AccountRecordIndexEntry, by: 1 | -1): void {

@@ -5,6 +5,7 @@
  * A per-account lock was rejected, because each append would wait for the previous fsync.
  */
 
+import { type CopyGuard, hideControlledContent } from '../account/copy-control.js';
 import { LOG_ENTRY_SCHEMA_VERSION } from '../account/entries.js';
 import {
   type AccountLogEntry,
@@ -121,6 +122,7 @@ export class StoreAccountLog implements AccountLog {
   /** Serialises the receiving of entries per segment. */
   private readonly segmentLocks = new KeyedMutex();
   private readonly listeners = new Listeners<AccountLogEntriesAppliedEvent>();
+  private copyGuard: CopyGuard | undefined;
 
   constructor(
     private readonly deps: AccountLogDeps,
@@ -141,7 +143,7 @@ export class StoreAccountLog implements AccountLog {
       isErased,
     });
     this.memory = new CachedAccountOperationRunner(
-      { ...deps, rows: this.rows, journal: ownJournal },
+      { ...deps, rows: this.rows, journal: ownJournal, findCopyGuard: () => this.copyGuard },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
     );
     const { store } = deps;
@@ -158,6 +160,10 @@ export class StoreAccountLog implements AccountLog {
 
   stop(): Promise<void> {
     return this.memory.stop();
+  }
+
+  useCopyGuard(guard: CopyGuard): void {
+    this.copyGuard = guard;
   }
 
   view(account: string, options?: AccountViewOptions): Promise<AccountView> {
@@ -192,7 +198,9 @@ export class StoreAccountLog implements AccountLog {
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
       if (!options?.ignoresReadOnly && isAccountReadOnly(state.view) && !drafts.every(isPermittedWhileReadOnly))
         throw accountLogErrors('read-only');
-      const payloads = (this.deps.secrets?.sealDrafts(state.view, drafts) ?? drafts).map(validateDraftEntry);
+      const sealed = this.deps.secrets?.sealDrafts(state.view, drafts) ?? drafts;
+      const isControlled = (id: string) => Boolean(state.view.storedOf('dataset', id)?.last.control?.[1]);
+      const payloads = hideControlledContent(sealed, isControlled).map(validateDraftEntry);
       if (payloads.length === 0) {
         await this.deps.store.commit(also);
         return { entries: [], view: state.view };

@@ -6,6 +6,7 @@
  * would otherwise be rewritten 1,000 times.
  */
 
+import type { CopyGuard } from '../account/copy-control.js';
 import type { HybridTimeWriterStamp, JsonObject } from '../account/entry.js';
 import type { HistoryItemSummariesByKind } from '../account/item-summary.js';
 import type { ProducedFilesByJobOutputName } from '../account/kind.js';
@@ -75,6 +76,7 @@ export class MaterialisedAccountView implements AccountView {
   readonly shownTimes = new FutureUpdateTimeMask();
   /** Opens the secrets of records. Without it, as at the coordinator, records show their placeholders. */
   secrets: Pick<AccountSecretSealer, 'openRecord'> | undefined;
+  findCopyGuard: (() => CopyGuard | undefined) | undefined;
   /** Whether a cached record may have a placeholder whose secret had not arrived. */
   private awaitsSecrets = false;
   private readonly slots = new Map<string, Map<string, Slot>>();
@@ -255,6 +257,18 @@ export class MaterialisedAccountView implements AccountView {
   usage(): { bytes: number; tags: string[] } {
     if (this.successor) return this.successor.usage();
     return this.outlines.usage();
+  }
+
+  usageBySource(): Map<string, number> {
+    return (this.successor ?? this.outlines).usageBySource();
+  }
+
+  controlledCopies(): ReadonlyMap<string, ReadonlySet<string>> {
+    return (this.successor ?? this.outlines).controlledCopies();
+  }
+
+  get copyGuard(): CopyGuard | undefined {
+    return this.findCopyGuard?.();
   }
 
   usedBytes(): number {

@@ -6,6 +6,7 @@
  * then discarded once more.
  */
 
+import type { CopyGuard } from '../account/copy-control.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -27,6 +28,7 @@ const ACCOUNT_ID = /^[0-9a-f]{16}$/;
 class StaleStateError extends Error {}
 
 export interface CachedAccountOperationRunnerDeps {
+  findCopyGuard: (() => CopyGuard | undefined) | undefined;
   store: KeyValueStore;
   clock: Clock;
   log: Logger;

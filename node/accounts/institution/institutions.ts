@@ -24,6 +24,8 @@ export interface RoleGroupQuotaLogFetcher {
   refresh(id: string, maxAgeMs?: number): Promise<void>;
   /** Whether holders have been unreachable for so long that the local copy of the log must not grant access to data. */
   isUnconfirmed(id: string): boolean;
+  /** Whether no holder of another institution's log has responded since this node started. */
+  isUnanswered?(id: string): boolean;
   /**
    * Whether any node of the institution is known to run a release new enough to write the institution's log of roles,
    * groups and quotas.
@@ -118,6 +120,11 @@ export class InstitutionRoleGroupQuotaLogs implements LifecycleService {
 
   isUnconfirmed(id: string | undefined): boolean {
     return id !== undefined && (this.fetcher?.isUnconfirmed(id) ?? false);
+  }
+
+  /** Whether a log is loaded, and was fetched recently enough to tell who has a role and who has none. */
+  isFetched(id: string): boolean {
+    return this.views.has(id) && !this.isUnconfirmed(id) && !this.fetcher?.isUnanswered?.(id);
   }
 
   /** The local copy of a log. Another institution's is undefined until `refresh` or `view` has been called for it. */

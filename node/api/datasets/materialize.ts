@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { withDeferredSource } from '../../data/datasets/copies.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
+import { assertCopyOpen, deriveCopyControl } from '../../data/sharing/copy-control.js';
 import { deriveDatasetAccess } from '../../data/sharing/derivation.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -32,6 +33,7 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
   ) => {
     const { view, facts } = await found(caller, source, id);
     const { name } = facts.record;
+    assertCopyOpen(view, facts.record);
     if (facts.purged) throw datasetErrors('is-purged', { name });
     const item = toDeferredDownloadItem(
       { ...facts.record, genomeBuild: facts.genomeBuild },
@@ -41,11 +43,12 @@ export const materializeRoutes: ApiRouteRegistrar<'datasets' | 'histories' | 'li
     const tags = [...facts.tags];
     const derivation = { kind: 'materialisation', user: caller.account, defaults } as const;
     const access = deriveDatasetAccess(derivation, [{ view, record: facts.record }], history);
+    const control = deriveCopyControl(view, facts.record, caller.account);
     const { job, outputs } = await jobs.submitFetch(caller.account, {
       history,
       tool: '__DATA_FETCH__',
       items: [{ ...item, tags }],
-      deferredSource: { derivedFrom: id, ...(access && { access }) },
+      deferredSource: { derivedFrom: id, ...(access && { access }), ...(control && { control }) },
       request: caller.request,
     });
     const { info, annotation, metadata } = facts.record;

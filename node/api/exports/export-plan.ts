@@ -8,6 +8,7 @@ import { exportErrors } from '../../data/exports/errors.js';
 import { computeHistoryDigest } from '../../data/exports/history-digest.js';
 import { ArchiveOmissions, requireUnpurged } from '../../data/exports/omissions.js';
 import type { UserRequestingDataAccess } from '../../data/sharing/access.js';
+import { refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { getAllInvocationJobs, type ResolvedWorkflowInvocation } from '../../workflows/invocations/progress.js';
 import { planItemArchive } from '../histories/content-stores.js';
 import { planHistoryArchive } from '../histories/history-archives.js';
@@ -36,6 +37,7 @@ export async function planExport(
   own: AccountView,
   record: ExportRecord,
 ): Promise<PlannedArchive> {
+  await refreshCopyControls(own);
   // With a fixed date, every attempt and every node generates the same bytes.
   const deps = { ...services, clock: { now: () => record.createdAt } };
   const { histories, datasets } = deps;

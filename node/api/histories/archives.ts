@@ -15,6 +15,7 @@ import {
 } from '../../data/datasets/archive-paths.js';
 import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import { preloadCollectionElements } from '../../data/datasets/long-lists.js';
+import { isCopyOpen } from '../../data/sharing/copy-control.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
@@ -114,7 +115,11 @@ function filterReadable(
   view: AccountView,
   files: readonly DatasetWithArchivePath[],
 ): DatasetWithArchivePath[] {
-  return files.filter(({ id }) => histories.items.mayRead(caller, view, datasets.get(view, id).record));
+  return files.filter(({ id }) => {
+    const { record } = datasets.get(view, id);
+    // The archive has a note in place of a closed copy.
+    return !isCopyOpen(view, record) || histories.items.mayRead(caller, view, record);
+  });
 }
 
 function namesIn({ params }: FastifyRequest): object {
@@ -142,10 +147,20 @@ function toContentsQuery({
   };
 }
 
-/** Builds the note that names the deferred datasets, so that an archive without them does not look complete. */
-function buildDeferredNote(paths: readonly string[], used: ReadonlySet<string>): ZipEntryToWrite {
-  const advice = 'These datasets are deferred, so this archive lacks them. Fetch them in the history first.';
-  const text = Buffer.from(`${[advice, '', ...paths].join('\n')}\n`);
+/** Builds the note that names the deferred datasets and closed copies, so that an archive without them does not look complete. */
+function buildOmissionNote(
+  omitted: readonly { path: string; isClosed: boolean }[],
+  used: ReadonlySet<string>,
+): ZipEntryToWrite {
+  const describe = (isClosed: boolean, advice: string) => {
+    const paths = omitted.flatMap((one) => (one.isClosed === isClosed ? one.path : []));
+    return paths.length > 0 ? [advice, '', ...paths, ''] : [];
+  };
+  const lines = [
+    ...describe(false, 'These datasets are deferred, so this archive lacks them. Fetch them in the history first.'),
+    ...describe(true, 'These are copies of restricted data that you may no longer read, so this archive lacks them.'),
+  ];
+  const text = Buffer.from(lines.join('\n'));
   let path = 'NOT_INCLUDED.txt';
   while (used.has(path.toLowerCase())) path = `_${path}`;
   return { path, size: text.length, open: async () => Readable.from([text]) };
@@ -159,8 +174,13 @@ export function sendZip(
   listed: readonly (DatasetWithArchivePath & { view?: AccountView })[],
   name: string,
 ): unknown {
-  const deferred = new Set(listed.filter((file) => datasets.get(file.view ?? view, file.id).state === 'deferred'));
-  const files = listed.filter((file) => !deferred.has(file));
+  const omitted: { path: string; isClosed: boolean }[] = [];
+  const files = listed.filter((file) => {
+    const { state, isClosed = false } = datasets.get(file.view ?? view, file.id);
+    const isOmitted = isClosed || state === 'deferred';
+    if (isOmitted) omitted.push({ path: file.path, isClosed });
+    return !isOmitted;
+  });
   const used = new Set(files.map(({ path }) => path.toLowerCase()));
   const signal = createDisconnectSignal(reply);
   const reach = datasets.fetchAhead(
@@ -179,13 +199,7 @@ export function sendZip(
     ...listIndexZipEntries({ datasets }, holder, id, path, signal).filter((one) => !used.has(one.path.toLowerCase())),
     ...listExtraZipEntries({ datasets }, holder, id, `${path.replace(/\.[^./]*$/, '')}/`, signal),
   ]);
-  if (deferred.size > 0)
-    members.push(
-      buildDeferredNote(
-        Array.from(deferred, ({ path }) => path),
-        used,
-      ),
-    );
+  if (omitted.length > 0) members.push(buildOmissionNote(omitted, used));
   reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   return reply.send(

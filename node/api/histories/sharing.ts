@@ -256,7 +256,7 @@ function outcome(report: HistoryShareResult | undefined, problems: string[]) {
     extra: {
       can_share: report?.isShared ?? false,
       can_change: report?.closed ?? [],
-      cannot_change: [],
+      cannot_change: report?.controlled ?? [],
       accessible_count: report?.accessible ?? 0,
     },
     errors: [...problems, ...(report?.problems ?? [])],

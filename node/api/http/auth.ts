@@ -22,6 +22,7 @@ import { VIEWER_LINK_ROUTE } from '../../../protocol/wire/viewer-links.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitUntilAccountServedHere } from '../../accounts/auth/account-keys.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, type SessionTokenClaims } from '../../accounts/auth/session.js';
+import { refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { isAdministrationRequest, isDirectClientRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
@@ -108,6 +109,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     const { admin, account } = request.caller;
     if (admin && account !== undefined && !deps.accounts.isHome(account)) request.caller.isAway = true;
     if (request.caller !== ANONYMOUS) await deps.accounts.refreshRights(request.caller.account);
+    await refreshCopyControls(request.caller.view);
     const links = deps.accounts.links.of(request.cookies[SHARING_LINKS_COOKIE], scriptOf(request.caller));
     const markIncomplete = createIncompleteMarker(reply);
     request.caller = { ...request.caller, request: request.id, markIncomplete, ...(links ? { links } : {}) };

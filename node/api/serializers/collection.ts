@@ -149,7 +149,7 @@ function elementObject(facts: ComputedDatasetState): NonNullable<Element['object
   return Object.assign(serializeDatasetSummary(facts), {
     model_class: 'HistoryDatasetAssociation',
     hda_ldda: 'hda',
-    accessible: !facts.record.isWithheld,
+    accessible: !facts.record.isWithheld && !facts.isClosed,
     file_ext: facts.extension,
     file_size: facts.size,
     peek: null,

@@ -83,7 +83,7 @@ export function serializeDatasetDetails(
       api_type: 'file',
       model_class: 'HistoryDatasetAssociation',
       hda_ldda: 'hda',
-      accessible: true,
+      accessible: !facts.isClosed,
       annotation: escapeActiveMarkup(record.annotation ?? null),
       copied_from_history_dataset_association_id: record.copiedFrom ?? null,
       copied_from_library_dataset_dataset_association_id: getLibraryOriginalId(facts),

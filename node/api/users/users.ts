@@ -6,6 +6,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { NO_QUOTA_SOURCE } from '../../../protocol/account/kinds/dataset.js';
 import {
   type AccountRecord,
   type AccountView,
@@ -144,14 +145,22 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(serializeRole);
   });
 
-  const usage = async (request: FastifyRequest): Promise<Usage> => {
-    const account = requireSelfOrAdmin(request);
-    const { view } = await accounts.administration.user(account);
+  const listUsage = async (request: FastifyRequest): Promise<Usage[]> => {
+    const { view } = await accounts.administration.user(requireSelfOrAdmin(request));
     const { bytes } = view.usage();
-    return { quota_source_label: null, total_disk_usage: bytes, ...getUserQuotaFields(accounts, view, bytes) };
+    // No new data reaches the stores of an imported server, so they need no limit.
+    const unlimited = { quota: 'unlimited', quota_bytes: null, quota_percent: null };
+    const others = [...(view.usageBySource?.() ?? [])].filter(([label, size]) => label !== NO_QUOTA_SOURCE && size > 0);
+    return [
+      { quota_source_label: null, total_disk_usage: bytes, ...getUserQuotaFields(accounts, view, bytes) },
+      ...others.map(([label, size]) => ({ quota_source_label: label, total_disk_usage: size, ...unlimited })),
+    ];
   };
-  app.get('/api/users/:id/usage', async (request) => [await usage(request)]);
-  app.get('/api/users/:id/usage/:label', (request) => usage(request));
+  app.get('/api/users/:id/usage', listUsage);
+  app.get<{ Params: { label: string } }>('/api/users/:id/usage/:label', async (request) => {
+    const all = await listUsage(request);
+    return all.find((one) => one.quota_source_label === request.params.label) ?? all[0];
+  });
   app.get('/api/users/:id/objectstore_usage', async (request) => {
     const { bytes } = (await accounts.administration.user(requireSelfOrAdmin(request))).view.usage();
     // The client lists the datasets that have this id as their storage. Released scripts have always read `default`.

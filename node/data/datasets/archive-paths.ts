@@ -100,9 +100,9 @@ export function hasReadableContent({ purged, content, state, staysAt }: Computed
   return (state === 'ok' || state === 'empty') && getPrimaryFile(content) !== undefined;
 }
 
-/** Whether an archive accounts for the dataset: it holds the content, or says that the content is deferred. */
+/** Whether an archive accounts for the dataset: it holds the content, or says that the content is deferred or closed. */
 export function belongsInArchive(facts: ComputedDatasetState): boolean {
-  return hasReadableContent(facts) || (facts.state === 'deferred' && !facts.purged);
+  return hasReadableContent(facts) || ((facts.state === 'deferred' || facts.isClosed === true) && !facts.purged);
 }
 
 function getFileSuffix({ extension }: ComputedDatasetState, name: string): string {

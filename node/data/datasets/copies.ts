@@ -2,19 +2,23 @@
 
 import { createDraftEntry, type DatasetContent } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { getQuotaSource } from '../../../protocol/account/kinds/dataset.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { getDatasetContent, getMergedMetadata } from '../../../protocol/account/records.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { isBareUri } from '../file-sources/institution-uris.js';
 import { getSourceOwner } from '../file-sources/source-places.js';
 import { findHtmlSource } from '../provenance/html-source.js';
+import { assertCopyOpen, deriveCopyControl, mayLiftControl } from '../sharing/copy-control.js';
 import { type DatasetDerivation, deriveDatasetAccess } from '../sharing/derivation.js';
+import { controlledCopyErrors } from '../sharing/errors.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { getKnownChecksums } from './checksums.js';
 
 /**
  * Builds the `dataset.created` entry for a copy. Returns undefined for an unfinished dataset of another account,
  * because its job's outcome will be written to that account's log, and for one that `source` withholds.
+ * @throws `copies/closed`, `copies/unconfirmed`, `copies/not-manager`
  */
 export function buildDatasetCopyDraft(
   source: AccountView,
@@ -22,6 +26,7 @@ export function buildDatasetCopyDraft(
   to: { id: string; history: string; hid: number; at: number; sharesJob: boolean; derivation: DatasetDerivation },
 ): DraftLogEntry | undefined {
   if (dataset.isWithheld) return undefined;
+  assertCopyOpen(source, dataset);
   // In these two moves, the new account succeeds the old one.
   const changesOwner = !to.sharesJob && !['anonymous-takeover', 'library-transfer'].includes(to.derivation?.kind);
   const content = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset), { changesOwner });
@@ -35,6 +40,11 @@ export function buildDatasetCopyDraft(
   // Programs written against 0.3.0 name no derivation.
   const derivation = to.derivation ?? { kind: 'dataset-copy', user: source.account, defaults: undefined };
   const access = deriveDatasetAccess(derivation, [{ view: source, record: dataset }], to.history) ?? dataset.access;
+  const isIntoLibrary = derivation.kind === 'library-addition' || derivation.kind === 'library-transfer';
+  const control = deriveCopyControl(source, dataset, derivation.user);
+  // The managers of the library would gain control of the data.
+  if (derivation.kind === 'library-addition' && !mayLiftControl(source, { control }, derivation.user))
+    throw controlledCopyErrors('not-manager', { name: dataset.name, what: 'add it to a library' });
   return createDraftEntry('dataset.created', {
     id: to.id,
     history: to.history,
@@ -55,6 +65,8 @@ export function buildDatasetCopyDraft(
     visible,
     deleted,
     access,
+    control: isIntoLibrary ? undefined : control,
+    quotaSource: source.get('libraryFolder', dataset.history) ? undefined : getQuotaSource(dataset),
   });
 }
 

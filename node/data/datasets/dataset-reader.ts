@@ -4,6 +4,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { decompressFile } from '../../formats/archives/decompress.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { assertCopyOpen, refreshCopyControls } from '../sharing/copy-control.js';
 import { DatasetContentReader, type DatasetContentReaderDeps } from './dataset-files.js';
 import { datasetErrors } from './errors.js';
 import { createArchivePrefetcher } from './fetch-ahead.js';
@@ -65,7 +66,7 @@ export class DatasetReader {
     id: string,
     options: { file?: string; signal?: AbortSignal } = {},
   ): Promise<OpenedDatasetContent> {
-    const facts = this.datasets.get(view, id);
+    const facts = await this.getOpen(view, id);
     const name = facts.record.name;
     if (facts.purged) throw datasetErrors('purged', { name });
     if (facts.content === undefined) throw withoutContent(facts);
@@ -135,13 +136,21 @@ export class DatasetReader {
     account: string,
     id: string,
   ): Promise<{ facts: ComputedDatasetState; file: DatasetFileOnDisk }> {
-    const facts = this.datasets.get(await this.deps.log.view(account), id);
+    const facts = await this.getOpen(await this.deps.log.view(account), id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
     if (facts.content === undefined) throw withoutContent(facts);
     const main = getPrimaryFile(facts.content);
     if (main === undefined) throw noContent(facts);
     return { facts, file: await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }) };
+  }
+
+  /** An archive opens its members long after its request began, so the roles of a controlled copy are checked again. */
+  private async getOpen(view: AccountView, id: string): Promise<ComputedDatasetState> {
+    if (view.get('dataset', id)?.control) await refreshCopyControls(view);
+    const facts = this.datasets.get(view, id);
+    assertCopyOpen(view, facts.record);
+    return facts;
   }
 
   /** Fetches a blob that belongs to no dataset. */

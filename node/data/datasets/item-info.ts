@@ -19,6 +19,7 @@ import {
 import { surveyCollectionElements } from '../collections/element-survey.js';
 import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
+import { getCopyAccess, toClosedCopy } from '../sharing/copy-control.js';
 import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
 import type { LostSuffixes } from './lost-content.js';
@@ -92,6 +93,8 @@ export interface ComputedDatasetState {
   staysAt: string | undefined;
   /** Whether one of the dataset's non-empty files is lost. `state` ignores this, because the file can come back. */
   isLost?: boolean | undefined;
+  /** Set for a controlled copy that may not be read. `record` and `content` then have nothing of its files. */
+  isClosed?: true | undefined;
   metadata: JsonObject;
   job: JobRecord | undefined;
   deleted: boolean;
@@ -184,7 +187,8 @@ export function getComputedDatasetState(
   stored: DatasetRecord,
   activity: LiveJobStates,
 ): ComputedDatasetState {
-  const record = withoutForeignSecrets(view, stored);
+  const access = getCopyAccess(view, stored);
+  const record = withoutForeignSecrets(view, access === 'open' ? stored : toClosedCopy(view, stored, access));
   const content = getDatasetContent(view, record);
   const producer = record.isWithheld ? undefined : findProducingJob(view, record);
   const job = producer && view.get('job', producer.job);
@@ -207,6 +211,7 @@ export function getComputedDatasetState(
     size: content?.size ?? 0,
     info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
     staysAt,
+    isClosed: access === 'open' ? undefined : true,
     isLost: !record.purged && content?.files.some(({ blob, size }) => size > 0 && activity.isLost?.(blob)),
     metadata: getMergedMetadata(content, record),
     job,

@@ -20,6 +20,7 @@ export class ArchiveOmissions {
   /** Notes an item that the user may not read. */
   addWithheld(): void {
     this.withheld += 1;
+    this.isLossy = true;
   }
 
   /**

@@ -16,6 +16,7 @@ import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopiedItemToJobLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { hasAllRequiredRoles, type UserDataAccessSettings } from '../sharing/access.js';
+import { isCopyOpen } from '../sharing/copy-control.js';
 import type { HistoryWithOwner } from '../sharing/owners.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
 import { historyErrors } from './errors.js';
@@ -49,7 +50,7 @@ export function* generateHistoryItemCopySteps(
   const links = new CopiedItemToJobLinker(source.view, { account, history, mayRead });
   const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;
   const mayCopy = (dataset: DatasetRecord) => {
-    if (dataset.isWithheld) return false;
+    if (dataset.isWithheld || !isCopyOpen(source.view, dataset)) return false;
     if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) return false;
     // Skip restricted datasets, because a copy would give permanent access to their content.
     return sharesJob || hasAllRequiredRoles(account, source.view, dataset, community);

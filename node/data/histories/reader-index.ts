@@ -95,7 +95,7 @@ function findGuardedDatasets(owner: AccountView, history: string): GuardedDatase
 
 function isGuarded(owner: AccountView, record: DatasetRecord): boolean {
   const { deleted, purged, access, copiedFrom, visible, name } = record;
-  if (deleted || purged || access?.length || withoutUrlSecrets(name) !== name) return true;
+  if (deleted || purged || access?.length || record.control || withoutUrlSecrets(name) !== name) return true;
   // These can be restricted or removed through another item, without a change to their own records.
   return (
     (access === undefined && copiedFrom !== undefined) ||

@@ -37,6 +37,10 @@ export class MultiLogDataLibraryView implements AccountView {
     return [this.curator, ...this.others];
   }
 
+  get copyGuard(): AccountView['copyGuard'] {
+    return this.curator.copyGuard;
+  }
+
   /** Whether logs other than the library owner's contain additions or edits. */
   get hasContributions(): boolean {
     return this.parts.some(

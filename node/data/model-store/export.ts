@@ -22,6 +22,7 @@ import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets
 import { isLargeMetadataFile } from '../datasets/large-metadata.js';
 import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { isCopyOpen } from '../sharing/copy-control.js';
 import { toDiscardedElement } from '../sharing/withheld.js';
 import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
 import { ExportArchiveJobSerializer, formatModelStoreTime } from './export-jobs.js';
@@ -87,7 +88,8 @@ export function* buildHistoryArchiveMembers(
 ): Generator<void, ExportArchiveFile[]> {
   const { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions, places, redact } = options;
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
-  const isReadable = (id: string) => mayRead?.('dataset', id) ?? true;
+  const isReadable = (id: string) =>
+    isCopyOpen(view, view.get('dataset', id) ?? {}) && (mayRead?.('dataset', id) ?? true);
   const collections: CollectionRecord[] = [];
   const listed = new Map<string, ComputedDatasetState>();
   const wanted = new Set<string>();

@@ -21,6 +21,7 @@ import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
+import { getCopyAccess, getCopyControl, isCopyOpen } from './copy-control.js';
 import { remoteAccountReadErrors } from './errors.js';
 import { findShareableRun, getRunLinkKey, isRunShared } from './invocation-links.js';
 import { getOwnerView } from './owner-view.js';
@@ -268,7 +269,9 @@ export function mayReadItem(
     // An administrator must still be able to inspect and cancel the work that runs on this node.
     return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
   }
-  if (reader.admin || reader.view?.account === view.account) return true;
+  if (reader.admin) return true;
+  if (reader.view?.account === view.account)
+    return kind !== 'dataset' || getCopyAccess(view, record as DatasetRecord) === 'open';
   const hasPathTo = (dataset: DatasetRecord) => {
     if (isReadById(view, policy)) return true;
     if (mayManagePermissions(reader, view, dataset, policy)) return true;
@@ -283,7 +286,11 @@ export function mayReadItem(
   };
   const isOpen = (datasetId: string) => {
     const dataset = view.get('dataset', datasetId);
-    return dataset !== undefined && satisfiesRestrictions(reader, view, dataset, policy) && hasPathTo(dataset);
+    if (dataset === undefined || !satisfiesRestrictions(reader, view, dataset, policy) || !hasPathTo(dataset))
+      return false;
+    if (getCopyControl(view, dataset) === undefined) return true;
+    const account = getSignedInAccount(reader);
+    return account !== undefined && isCopyOpen(view, dataset, account);
   };
   switch (kind) {
     case 'dataset':

@@ -7,6 +7,7 @@ import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { findContainingLibrary } from './access.js';
+import { getCopyControl } from './copy-control.js';
 import { applyDefaultAccess, buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 
 /**
@@ -79,7 +80,10 @@ export function deriveDatasetAccess(
     const library = findContainingLibrary(view, record.history);
     // Any one role opens a library, but a dataset requires all of its roles, so the library's cannot be passed on.
     const leavesLibrary = library?.access?.length && findContainingLibrary(view, container)?.id !== library.id;
-    for (const role of leavesLibrary ? [user] : getRequiredRoles(view, record)) roles.add(role);
+    const required = getRequiredRoles(view, record);
+    // An older node can have cleared the roles of a controlled copy, and its original can have been restricted again.
+    const isPrivate = leavesLibrary || (required.length === 0 && getCopyControl(view, record));
+    for (const role of isPrivate ? [user] : required) roles.add(role);
   }
   if (DATASET_DERIVATIONS[kind] === 'added') for (const role of defaults ?? []) roles.add(role);
   else if (roles.size === 0) return defaults && [...defaults];

@@ -17,6 +17,7 @@ import {
   type UserDataAccessSettings,
   type UserRequestingDataAccess,
 } from './access.js';
+import { assertCopyOpen, isCopyOpen, refreshCopyControls } from './copy-control.js';
 import { findShareableRun, getRunLinkKey, isRunShared } from './invocation-links.js';
 import { jobAccessErrors } from './job-access-error.js';
 import { iterateLinkedRuns, type LinkedRun } from './linked-runs.js';
@@ -179,7 +180,13 @@ export class AccessCheckedItemLookup {
     // Do not read a library dataset from the requesting user's own account view, which may lack edits stored in other
     // accounts' logs.
     const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIdsForItem(reader.view, id).length > 0;
-    if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
+    if (reader.view?.get(kind, id) && !isInLibrary) {
+      const copy = kind === 'dataset' ? reader.view.get(kind, id) : undefined;
+      if (!copy?.control) return reader.view;
+      await refreshCopyControls(reader.view);
+      if (createError) assertCopyOpen(reader.view, copy);
+      return isCopyOpen(reader.view, copy) ? reader.view : undefined;
+    }
     const view = await this.owners.viewWith(id, reader);
     if (view?.get(kind, id) === undefined) return undefined;
     if (!mayReadItem(reader, view, kind, id, this.policy)) {

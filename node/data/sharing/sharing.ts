@@ -22,11 +22,13 @@ import {
   type UserDataAccessSettings,
   type UserRequestingDataAccess,
 } from './access.js';
+import { buildCopyReleaseDrafts, getCopyAccess, getCopyControl, mayLiftControl } from './copy-control.js';
 import {
   DatasetCopyAccessPropagator,
   type DatasetCopyAccessPropagatorDeps,
   generateStepsToRestrictCopies,
 } from './copy-restrictions.js';
+import { controlledCopyErrors } from './errors.js';
 import { getOwnerView } from './owner-view.js';
 import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 import type { ItemSharingService, ShareRecipient } from './shareables.js';
@@ -38,6 +40,8 @@ export interface HistoryShareResult {
   isShared: boolean;
   /** Datasets that at least one of the new recipients cannot read. */
   closed: { id: string; name: string }[];
+  /** Controlled copies that stay closed to one of them, whatever the owner chooses. */
+  controlled?: { id: string; name: string }[];
   accessible: number;
   problems: string[];
 }
@@ -78,37 +82,50 @@ export class HistorySharingService {
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
       const datasets: DatasetRecord[] = [];
       const restricted: DatasetRecord[] = [];
+      const controlled: DatasetRecord[] = [];
       for (const one of iterateHistoryRecords(now, id, 'dataset')) {
         yield;
         if (one.purged) continue;
         datasets.push(one);
-        if (added.some((person) => !hasAllRequiredRoles(person.account, now, one, community))) restricted.push(one);
+        if (added.some((person) => getCopyAccess(now, one, person.account) === 'closed')) controlled.push(one);
+        else if (added.some((person) => !hasAllRequiredRoles(person.account, now, one, community)))
+          restricted.push(one);
       }
       const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
-      const isShared = problems.length === 0 && (restricted.length === 0 || option !== undefined);
+      const isShared = problems.length === 0 && (restricted.length + controlled.length === 0 || option !== undefined);
       report = {
         isShared,
         closed: isShared ? [] : restricted.map((dataset) => ({ id: dataset.id, name: dataset.name })),
-        accessible: datasets.length - restricted.length,
+        controlled: isShared ? [] : controlled.map((dataset) => ({ id: dataset.id, name: dataset.name })),
+        accessible: datasets.length - restricted.length - controlled.length,
         problems,
       };
       if (!isShared) return;
       const readers = people.map((one) => one.account);
-      yield* opened(now, restricted, readers, option);
+      // A controlled copy never becomes public, but its holder may show it to recipients who have the original's roles.
+      const copies = new Set(option === 'make_public' ? restricted.filter((one) => getCopyControl(now, one)) : []);
+      yield* opened(now, [...copies], readers, 'make_accessible_to_shared');
+      yield* opened(
+        now,
+        restricted.filter((one) => !copies.has(one)),
+        readers,
+        option,
+      );
       yield* shown.sharing(requireHistory(now, id), people);
     }
     await getBulkAccountLogWriter(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
-  /** Removes the restrictions from a history's datasets, before the history is made public. */
+  /** Removes the restrictions from a history's datasets, before it is made public. Controlled copies keep theirs. */
   async openDatasets(account: string, id: string): Promise<void> {
     await getBulkAccountLogWriter(this.deps).write(account, {
       name: 'making the datasets of a history public',
       *steps(now) {
         requireHistory(now, id);
         for (const one of iterateHistoryRecords(now, id, 'dataset')) {
-          yield !one.purged && getRequiredRoles(now, one).length > 0 ? withAccess([one], [])[0] : undefined;
+          const isOpened = !one.purged && !getCopyControl(now, one) && getRequiredRoles(now, one).length > 0;
+          yield isOpened ? withAccess([one], [])[0] : undefined;
         }
       },
     });
@@ -193,6 +210,11 @@ export class HistorySharingService {
         if (record === undefined) throw datasetErrors('not-found', { id });
         if (!mayManagePermissions(manager, now, record, community)) throw datasetErrors('not-manageable');
         const { access = [] } = change;
+        const control = getCopyControl(now, record);
+        const isInCharge = control && reader.admin && !community.isForeign?.(control.owner);
+        if (!isInCharge && !mayLiftControl(now, record, reader.view?.account ?? ''))
+          throw controlledCopyErrors('not-manager', { name: record.name, what: 'change its permissions' });
+        if (control && change.access?.length === 0) yield* buildCopyReleaseDrafts(record);
         // The right to manage one dataset does not extend to its copies.
         const managesCopies = manager.admin || reader.view?.account === now.account;
         if (access.length > 0 && managesCopies) changes = yield* generateStepsToRestrictCopies(now, [record], access);

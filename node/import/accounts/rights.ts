@@ -48,12 +48,8 @@ export async function importRights(
   { report, isDryRun }: { report: Report; isDryRun: boolean },
 ): Promise<Record<RoleGroupQuotaKind, number>> {
   const { store, accounts } = deps;
-  const read = await context.database.snapshot(() => readRights(context, report));
+  const { read, wanted } = await planRights(deps, context, plan, report);
   const imported = new Set([...plan.users.values(), ...plan.closed].map(({ account }) => account));
-  const newcomers = [...plan.users.values()].flatMap(({ account, isMerged }) => (isMerged ? [] : [account]));
-  const isShared = deps.isInNetwork || (await hasOtherUsers(deps, plan));
-  const quotas = placeDefaultQuotas(accounts.rights.own(), read, { newcomers, isShared }, report);
-  const wanted = [...read.roles, ...read.groups, ...quotas, ...buildLibraryQuota(context, plan)];
   if (deps.isInNetwork && wanted.length > 0) report(createFinding('rights-replicated', 'role', 0));
 
   const earlier = parseStoredJson<string[]>(await store.get(NS, context.server)) ?? [];
@@ -67,6 +63,16 @@ export async function importRights(
     }
   }
   return { role: read.roles.length, group: read.groups.length, quota: read.quotas.length };
+}
+
+/** Returns the old server's roles, groups and quotas as they are there, and as they should be here. */
+export async function planRights(deps: RightsImportDeps, context: Context, plan: ImportedUserPlan, report: Report) {
+  const read = await context.database.snapshot(() => readRights(context, report));
+  const newcomers = [...plan.users.values()].flatMap(({ account, isMerged }) => (isMerged ? [] : [account]));
+  const isShared = deps.isInNetwork || (await hasOtherUsers(deps, plan));
+  const quotas = placeDefaultQuotas(deps.accounts.rights.own(), read, { newcomers, isShared }, report);
+  const wanted = [...read.roles, ...read.groups, ...quotas, ...buildLibraryQuota(context, plan)];
+  return { read, wanted };
 }
 
 async function readRights(context: Context, report: Report) {

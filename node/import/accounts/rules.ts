@@ -40,7 +40,12 @@ export const ACCOUNT_IMPORT_RULES = {
   'rights-too-many': 'An institution has at most 10,000 roles, groups and quotas each. Further ones are not imported.',
   'rights-replicated':
     "In a network, the names, descriptions and member ids of roles, groups and quotas are in the institution's log, which other members hold even before the release.",
-  'quota-unusable': 'A quota for one storage location, or one with a damaged amount, is not imported.',
+  'quota-unusable':
+    'A quota for one storage location, or one with a damaged amount, is not imported. The data of such a location is counted apart, without a limit.',
+  'quota-exceeded':
+    'The user is over quota, and can neither upload nor run jobs. Either that was so in Galaxy, or Galaxy set no limit and this institution does. `galaxy-node user quota` raises it.',
+  'quota-raised':
+    'The user was within the quota in Galaxy, but would not be here. A personal addition gives the same free space as there.',
   'quota-disabled': 'The old server did not enforce quotas, so they arrive as deleted.',
   'quota-default':
     "The old default quota would change this institution's other users. It is assigned to the imported users instead.",

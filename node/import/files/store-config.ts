@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { parse as parseYaml, YAMLParseError } from 'yaml';
 import { z } from 'zod';
+import { NO_QUOTA_SOURCE } from '../../../protocol/account/kinds/dataset.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import type { ReadableBucket } from '../../data/file-sources/source-store.js';
@@ -35,7 +36,11 @@ export interface ObjectStoreConfig {
   /** Whether Galaxy looks for a file directly in a store's folder first, as its earliest releases stored them. */
   checksFlatLayout: boolean;
   warnings: string[];
+  quotaSources: StoreQuotaSources;
 }
+
+/** The `quotaSource` of the datasets in each store that has one, by `object_store_id`. The empty id stands for all. */
+export type StoreQuotaSources = Readonly<Record<string, string>>;
 
 const scalar = z.union([z.string(), z.number(), z.boolean()]).transform(String).nullish();
 const keyColumn = z.enum(['id', 'uuid']).nullish();
@@ -46,6 +51,7 @@ const storeSchema = z.object({
   files_dir: scalar,
   search_for_missing: scalar,
   provider: scalar,
+  quota: z.object({ source: scalar, enabled: scalar }).nullish(),
   backends: z.array(z.unknown()).nullish(),
   auth: z.object({ access_key: scalar, secret_key: scalar, region: scalar }).nullish(),
   bucket: z.object({ name: scalar }).nullish(),
@@ -89,10 +95,25 @@ export function readObjectStoreConfig(
       root: buildStore(definition, 'default', { folder, storeBy, locate, environment }),
       checksFlatLayout: isTrue(written.object_store_check_old_style, false),
       warnings,
+      quotaSources: Object.fromEntries(listQuotaSources(definition, '')),
     };
   } catch (error) {
     throw importFileErrors('bad-config', { file, reason: describeWithoutValues(error) });
   }
+}
+
+/** Returns undefined for a store whose data counts against the ordinary quota. */
+export function getStoreQuotaSource(sources: StoreQuotaSources = {}, store: unknown): string | undefined {
+  return typeof store === 'string' && Object.hasOwn(sources, store) ? sources[store] : sources[''];
+}
+
+/** Only the back ends of a distributed store can differ in their quotas. */
+function listQuotaSources(definition: unknown, id: string): [string, string][] {
+  const { type, backends, quota } = storeSchema.parse(definition);
+  if (type === 'distributed')
+    return (backends ?? []).flatMap((one) => listQuotaSources(one, String(storeSchema.parse(one).id)));
+  if (!isTrue(quota?.enabled, true)) return [[id, NO_QUOTA_SOURCE]];
+  return quota?.source ? [[id, quota.source.slice(0, 255)]] : [];
 }
 
 export function listConcreteStores(store: ObjectStore): ConcreteObjectStore[] {
@@ -138,6 +159,7 @@ function convertXml(element: XmlElement, list = childElement(element, 'backends'
     store_by: type === 'disk' ? store_by : undefined,
     files_dir: attributesOf('files_dir')?.path,
     search_for_missing: list?.attributes.search_for_missing,
+    quota: attributesOf('quota'),
     auth: attributesOf('auth'),
     bucket: attributesOf('bucket'),
     connection: attributesOf('connection'),

@@ -4,8 +4,10 @@ import { ROLES_PER_PERMISSION_MAX } from '../../../protocol/account/kind.js';
 import type { GalaxyImportContext, ImportedUser } from '../context.js';
 
 export const DATASET_ACCESS_IMPORT_RULES = {
+  'copy-controlled':
+    "A copy of restricted data stays under the control of the original's managers. Its holder cannot lift the restriction, and loses access with the role.",
   'permissions-narrowed':
-    "Other users lose the right to manage a dataset that is a copy, that its owner could not manage, or that its history does not show them. A history's default managers are left out. With over 100 access roles, only the owner has access.",
+    "Other users lose the right to manage a dataset that its owner could not manage, or that its history does not show them. A history's default managers are left out. With over 100 access roles, only the owner has access.",
 };
 
 const HELD_ROLES = `SELECT role_id AS id FROM user_role_association WHERE user_id = ?

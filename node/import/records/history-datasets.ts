@@ -1,9 +1,11 @@
 /** Yields the units of the datasets in some histories, with their permissions and origins. */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { NO_QUOTA_SOURCE } from '../../../protocol/account/kinds/dataset.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from '../context.js';
 import type { GalaxyRow } from '../source/database.js';
+import { readSharedFileFields, type SharedFileFields } from './copy-controls.js';
 import { findDatasetsWithReader, listRoleDrafts, type TranslatedRoles } from './dataset-access.js';
 import {
   buildDatasetDrafts,
@@ -21,7 +23,7 @@ const DATASETS_PER_UNIT = 250;
 const COPIED_FROM_LDDA = 'copied_from_library_dataset_dataset_association_id';
 
 /** Everything that the entries of one dataset depend on. */
-interface HistoryDataset {
+interface HistoryDataset extends SharedFileFields {
   item: GalaxyDatasetItem;
   history: number;
   hid: number;
@@ -103,6 +105,8 @@ async function readDatasets(
   });
   const inUse = await findElementsInUse(database, areCopies ? [] : remaining.map(({ row }) => row.id), user.row.id);
   const leftBehind = new Set(remaining.filter(({ row }) => !inUse.has(row.id)));
+  const parentOf = ({ row }: GalaxyDatasetItem) => getNumber(conversionsOf(row.id)[0]?.hda_parent_id);
+  const sharedFieldsOf = await readSharedFileFields(group.context, user, items, parentOf);
   const datasets: HistoryDataset[] = [];
   for (const place of places) {
     const item = itemsByRow.get(place.row.id);
@@ -112,7 +116,8 @@ async function readDatasets(
     const chain = table === HDA ? origins.datasetChain(row.id).slice(areCopies ? 0 : 1) : [];
     const libraryDataset = table === LDDA ? row.id : getNumber(row[COPIED_FROM_LDDA]);
     const isUnreadable = !access.mayRead(item.access);
-    const isCopy = areCopies || chain.length > 0 || libraryDataset !== undefined;
+    const { control, quotaSource } = sharedFieldsOf(item);
+    const isCopy = areCopies || control !== undefined || chain.length > 0 || libraryDataset !== undefined;
     // A manager can open the record here, whereas in Galaxy the role belongs to the file that all copies share.
     const keepsManagers = !isCopy && !isUnreadable && access.hasAnyRole(item.manage);
     const roles = await access.translate(isUnreadable ? [] : item.access);
@@ -130,7 +135,10 @@ async function readDatasets(
       isLeftBehind: leftBehind.has(place),
       copyId: 'id' in place ? place.id : undefined,
       originals: [...new Set([chain[0], chain.at(-1)].flatMap((one) => one?.id ?? []))],
-      convertedFrom: getNumber(conversionsOf(row.id)[0]?.hda_parent_id),
+      convertedFrom: parentOf(item),
+      control: isUnreadable ? undefined : control,
+      // Galaxy counts only the datasets that are in the user's unpurged histories.
+      quotaSource: areCopies || histories.get(history)?.purged ? NO_QUOTA_SOURCE : quotaSource,
       producer: table === HDA && !isUnreadable ? group.link(origins.datasetProducer(row.id), history) : undefined,
       // The name and the notes of an unreadable dataset are for its owner only.
       access: isUnreadable ? { ids: [user.account], drafts: [] } : roles,
@@ -162,11 +170,12 @@ async function buildDrafts(
   report: (finding: ImportFinding) => void,
 ): Promise<DraftLogEntry[]> {
   const placed = datasets.map((one) => place(context, view, one));
-  for (const { item, hid, copyId, isNarrowed, isLeftBehind } of datasets) {
+  for (const { item, hid, copyId, isNarrowed, isLeftBehind, control } of datasets) {
     const about = { table: item.table, row: item.row.id };
     if (copyId !== undefined) report({ rule: 'element-copied', ...about, detail: `number ${hid}` });
     else if (hid !== item.row.hid) report({ rule: 'item-renumbered', ...about, detail: `number ${hid}` });
     if (isLeftBehind) report({ rule: 'dataset-history-purged', ...about });
+    if (control && !item.row.purged) report({ rule: 'copy-controlled', ...about });
     if (isNarrowed) report({ rule: 'permissions-narrowed', ...about });
   }
   return [
@@ -187,17 +196,29 @@ export function buildNumberRepair(
 }
 
 function place({ idOf }: GalaxyImportContext, view: AccountView, dataset: HistoryDataset): PlacedGalaxyDataset {
-  const { item, copyId, libraryDataset, convertedFrom, isUnreadable, manage } = dataset;
+  const {
+    item,
+    copyId,
+    libraryDataset,
+    convertedFrom,
+    isUnreadable,
+    manage,
+    control = null,
+    quotaSource = null,
+  } = dataset;
   const id = copyId ?? idOf(HDA, item.row.id);
   const [nearest, first] = dataset.originals.map((row) => idOf(HDA, row));
   const isFromLibrary = nearest === undefined && libraryDataset !== undefined;
+  const earlier = view.get('dataset', id);
   const fields: PlacedGalaxyDataset['fields'] = {
     id,
     history: idOf('history', dataset.history),
     hid: dataset.hid,
     access: dataset.access.ids,
     hasImportedRoles: true,
-    ...((manage.ids.length > 0 || view.get('dataset', id)?.manage) && { manage: manage.ids }),
+    ...((manage.ids.length > 0 || earlier?.manage) && { manage: manage.ids }),
+    ...((control ?? earlier?.control) !== undefined && { control }),
+    ...((quotaSource ?? earlier?.quotaSource) !== undefined && { quotaSource }),
     ...(nearest !== undefined && { copiedFrom: nearest }),
     ...(first !== undefined && { firstOriginal: first }),
     ...(isFromLibrary && { copiedFrom: idOf(LDDA, libraryDataset), isFromLibrary }),

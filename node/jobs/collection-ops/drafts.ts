@@ -5,6 +5,7 @@
 
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { getQuotaSource } from '../../../protocol/account/kinds/dataset.js';
 import {
   type AccountView,
   getDatasetContent,
@@ -18,6 +19,7 @@ import {
   type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
+import { buildRestatedDatasetDraft } from '../../data/sharing/copy-control.js';
 import { buildAddedRoleDrafts } from '../../data/sharing/derivation.js';
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { deriveDiscoveredDatasetId } from '../outputs/discovered-list.js';
@@ -126,9 +128,15 @@ export function buildCollectionOpLogEntries(
     for (const [field, value] of Object.entries({ genomeBuild, tags, info })) {
       if (value !== undefined) update[field] = value as JsonValue;
     }
+    const record = now.get('dataset', id);
+    // The output is a further copy of the element, and so is a copy of it that was made while the job waited.
+    const inherited = { control: dataset.control ?? undefined, quotaSource: getQuotaSource(dataset) };
+    for (const made of inherited.control || inherited.quotaSource !== undefined ? now.madeBy(job.id) : []) {
+      const copy = now.get('dataset', made);
+      if (copy?.output === output) drafts.push(buildRestatedDatasetDraft(copy, inherited));
+    }
     drafts.push({ type: 'dataset.updated', payload: update });
     // The dataset may have been restricted, or put into its collection, after this job was submitted.
-    const record = now.get('dataset', id);
     if (record)
       drafts.push(...buildAddedRoleDrafts(derivation.kind, { view: now, record }, [{ view: now, record: dataset }]));
   }

@@ -4,6 +4,9 @@
 
 import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { getCopyAccess } from '../../data/sharing/copy-control.js';
+import { controlledCopyErrors } from '../../data/sharing/errors.js';
 import type { MissingToolOrReferenceData } from '../../toolbox/capabilities.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import { DATA_MANAGER_NODE_PARAMETER } from '../data-managers/data-managers.js';
@@ -11,6 +14,7 @@ import type { JobEndWithoutResult } from '../outputs/outcome.js';
 import { getRemoteExecutor } from '../queue/place.js';
 import { formatTooManyLostAttemptsMessage, JOB_LOST_ATTEMPTS_MAX, type TrackedJob } from '../queue/tracked.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
+import { findClosedInput } from '../rules/job-inputs.js';
 import type { JobInputConversion } from '../submit/conversions.js';
 import { getUploadSourceNode } from '../submit/submission.js';
 import {
@@ -46,6 +50,8 @@ export type JobSchedulingDecision =
       convert?: readonly JobInputConversion[];
       /** Ids of the inputs whose metadata must be refreshed first. */
       refresh?: readonly string[];
+      /** Set if the roles of a controlled copy cannot be checked. No event tells when they can. */
+      awaitsRoles?: true;
     };
 
 export interface JobSchedulingContext extends JobInputReadinessContext {
@@ -100,6 +106,21 @@ export function decideJobScheduling(
       'this data manager fills the data tables of another node, and will resume when your account is back on that node';
     return { in: 'paused', reason, jobs: [], blobs: [] };
   }
+  const closed = findClosedInput(view, job);
+  if (closed && getCopyAccess(view, closed) === 'closed')
+    return {
+      in: 'outcome',
+      end: 'error',
+      reason: describeError(controlledCopyErrors('closed', { name: closed.name })),
+    };
+  if (closed)
+    return {
+      in: 'waiting',
+      reason: 'waiting for the roles of a restricted input',
+      jobs: [],
+      blobs: [],
+      awaitsRoles: true,
+    };
   const operation = findCollectionOperation(job.tool);
   const ready: JobInputReadiness = operation
     ? checkOperationInputs(view, job, operation, context)

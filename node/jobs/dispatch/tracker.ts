@@ -12,6 +12,7 @@ import type { KeyValueStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type InMemoryActiveJobState, type JobState } from '../../data/datasets/job-state.js';
 import type { MetadataRefresher } from '../../data/datasets/metadata-refresher.js';
+import { hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { getJobPlace, isJobAt } from '../queue/place.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import { JobWaitExplainer } from '../queue/queue-status.js';
@@ -19,6 +20,7 @@ import type { RemoteJob } from '../queue/tracked.js';
 import { createTrackedJob, type JobPhase, phaseToJobState, type TrackedJob } from '../queue/tracked.js';
 import { WaitingJobIndex } from '../queue/waiters.js';
 import { LenderCooldowns } from '../rules/failed-runs.js';
+import { findClosedInput } from '../rules/job-inputs.js';
 import { getLentJobAccountView } from '../rules/loan.js';
 import type { PersistedJobRunState } from '../run-folder/run-state.js';
 import { getDeferredDownloads, getRequiredConversions, indexFinishedDownloads } from '../submit/conversions.js';
@@ -57,6 +59,7 @@ export interface JobStateChange {
 
 /** Number of jobs that are routed again before yielding to the event loop. */
 const REROUTE_BATCH_SIZE = 200;
+const ROLES_RETRY_MS = 10_000;
 
 export class JobTracker {
   readonly dispatcher: JobDispatcher;
@@ -277,6 +280,7 @@ export class JobTracker {
       item.lender = decision.lender;
       this.move(item, 'elsewhere', decision.reason);
     } else {
+      if (decision.awaitsRoles && !item.isDelayed) this.delay(item, ROLES_RETRY_MS);
       if (decision.convert) this.conversions.submitFor(item);
       if (decision.refresh) this.refreshInputs(item, decision.refresh);
       this.waiters.wait(item.job, 'job', decision.jobs);
@@ -392,11 +396,16 @@ export class JobTracker {
     return isOpen && this.dispatcher.isTaking && this.placeOf(item, view).in === 'operation';
   }
 
-  /** Returns false if an input file is damaged or missing. Re-evaluating the job then fetches that file. */
+  /** Returns false if an input file is damaged, missing or closed. Re-evaluating the job then deals with that. */
   async verifyInputs(item: TrackedJob): Promise<boolean> {
     const { log, blobs, background } = this.deps;
     const needed = new Set<string>();
-    this.placeOf(item, getLentJobAccountView(item.note) ?? (await log.view(item.account)), undefined, needed);
+    const view = getLentJobAccountView(item.note) ?? (await log.view(item.account));
+    if (hasControlledCopies(view)) {
+      await refreshCopyControls(view);
+      if (findClosedInput(view, view.get('job', item.job) ?? { inputs: {} })) return false;
+    }
+    this.placeOf(item, view, undefined, needed);
     let isIntact = true;
     for (const blob of needed) if ((await blobs.verify?.(blob, 'job', background.signal)) === false) isIntact = false;
     return isIntact;

@@ -43,7 +43,7 @@ import { findCollectionOperation } from '../collection-ops/operations.js';
 import type { JobDestination } from '../destination.js';
 import { type PreparedJobRun, prepareJobRun } from '../dispatch/prepared-run.js';
 import type { ToolProgramResolver } from '../dispatch/run-sandbox.js';
-import { listJobInputDatasets } from '../rules/job-inputs.js';
+import { findClosedInput, listJobInputDatasets } from '../rules/job-inputs.js';
 import { createLentJobAccountView, listLentJobInputFiles } from '../rules/loan.js';
 import type { JobRunSpec } from '../run-spec.js';
 import { getRequiredConversions, isDeferredDatasetDownload } from '../submit/conversions.js';
@@ -255,6 +255,7 @@ function packRecords(
 }
 
 function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {
+  if (findClosedInput(view, job)) return 'an input is a closed copy of restricted data';
   if (job.credentials) return "the job uses its owner's credentials";
   if (listSelectedTexts(job.params, true, hasUrlSecret).length > 0)
     return 'a parameter is a URL that may contain a secret';

@@ -10,6 +10,7 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { isRoleGroupQuotaLogId } from '../../../protocol/trust/institution.js';
 import { getCandidateLibraryIdsForItem } from '../../data/libraries/library-finder.js';
 import { findContentSources } from '../../data/sharing/content-sources.js';
+import { getCopyControl } from '../../data/sharing/copy-control.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { listJobInputDatasets } from './job-inputs.js';
 
@@ -43,7 +44,10 @@ export class JobDataOwnerFinder {
     for (const record of listReadDatasets(view, job)) {
       const chain = record && (await this.listOriginals({ view, record }));
       if (chain === undefined) return 'unknown';
-      if (chain.some((one) => getRequiredRoles(one.view, one.record).length > 0)) return 'restricted';
+      if (
+        chain.some((one) => getRequiredRoles(one.view, one.record).length > 0 || getCopyControl(one.view, one.record))
+      )
+        return 'restricted';
       if (!(await this.addOwners(owners, chain, 0))) return 'unknown';
     }
     return owners;

@@ -6,6 +6,7 @@
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { getPopulatedState, iterateNestedCollections } from '../../data/collections/traversal.js';
+import { getCopyAccess, hasControlledCopies } from '../../data/sharing/copy-control.js';
 
 export type InputReadiness =
   | { is: 'ready' }
@@ -72,4 +73,11 @@ export function listJobInputDatasets(
     for (const { kind, id } of inputs) visit(path, kind, id);
   }
   return Array.from(found, ([id, dataset]) => ({ id, dataset }));
+}
+
+/** Returns an input that is a controlled copy which the job's owner has lost, or whose roles cannot be checked. */
+export function findClosedInput(view: AccountView, job: Pick<JobRecord, 'inputs'>): DatasetRecord | undefined {
+  if (!hasControlledCopies(view)) return undefined;
+  return listJobInputDatasets(view, job).find(({ dataset }) => dataset && getCopyAccess(view, dataset) !== 'open')
+    ?.dataset;
 }

@@ -46,6 +46,9 @@ export function addInheritedDatasetPermissions(view: AccountView, drafts: readon
       linked ? [{ view, record: linked }, ...sourcesOf(job)] : sourcesOf(job),
       history,
     );
+    // A download or conversion has the content of its source, unlike the result of a tool.
+    const control = linked?.control as JsonObject | undefined;
+    if (control) return { ...draft, payload: { ...payload, ...(access && { access }), control } };
     return access === undefined ? draft : { ...draft, payload: { ...payload, access } };
   });
 }
@@ -83,7 +86,8 @@ export function createJobSourceLookup(view: AccountView): (job: Job) => readonly
     if (!known.has(key)) {
       const sources = new Map<string, DerivationSource>();
       for (const record of list()) {
-        if (record) sources.set(`${record.history} ${getRequiredRoles(view, record)}`, { view, record });
+        if (record)
+          sources.set(`${record.history} ${getRequiredRoles(view, record)} ${!record.control}`, { view, record });
       }
       known.set(key, [...sources.values()]);
     }

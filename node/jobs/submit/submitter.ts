@@ -15,6 +15,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { KeyValueWriteOp } from '../../../protocol/runtime/store/store.js';
 import { chooseJobCredentials } from '../../accounts/tool-credentials/groups.js';
+import { assertCopyOpen, hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { CollectionOperationRunner } from '../collection-ops/operator.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -31,6 +32,7 @@ import type {
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes, tagJobsWithTemporaryHome } from '../rules/failover-jobs.js';
+import { findClosedInput } from '../rules/job-inputs.js';
 import type { DatatypeConversionDeps } from './conversions.js';
 import { sealUploadOrigins, type UploadOriginSealer } from './deferred.js';
 import { addInheritedDatasetPermissions } from './new-access.js';
@@ -135,6 +137,12 @@ export class JobSubmitter {
   ): Promise<SubmittedJob[]> {
     const admitted = requested.map((one) => this.authorize(account, one));
     const before = await this.deps.log.view(account);
+    if (hasControlledCopies(before)) {
+      await refreshCopyControls(before);
+      await checkInBatches(admitted, (some) => {
+        for (const one of some) assertCopyOpen(before, findClosedInput(before, one));
+      });
+    }
     const submissions = await pinReferenceData(
       this.deps,
       before,

@@ -14,6 +14,7 @@ import {
   type CollectionElementAtPosition,
   findCollectionElementById,
   getPopulatedState,
+  iterateCollectionDatasets,
   listPositionedCollectionElements,
 } from '../../data/collections/traversal.js';
 import type { HistoryContentsPage, HistoryContentsQuery } from '../../data/datasets/contents.js';
@@ -24,6 +25,7 @@ import { isLargeMetadataFile, readLargeMetadata } from '../../data/datasets/larg
 import { listHistoryItems } from '../../data/datasets/listing.js';
 import { type LazyHistoryContentsPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
+import { assertCopyOpen, getCopyAccess, hasControlledCopies } from '../../data/sharing/copy-control.js';
 import { detectCompression } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
@@ -88,11 +90,15 @@ export function createToolParameterDataLookup(
 ): ToolParameterDataLookup {
   const { blobs, tables } = deps;
   const describe = (record: DatasetRecord): ToolInputDataset => {
+    assertCopyOpen(view, record);
     const content = getDatasetContent(view, record);
     const dataset = { record, content, hid: getHistoryItemNumber(record) };
     if (record.purged || !content?.files.some(isLargeMetadataFile)) return dataset;
     return { ...dataset, readLargeMetadata: () => readLargeMetadata(blobs, content, record.extension) };
   };
+  const hasClosedElement = (record: CollectionRecord) =>
+    hasControlledCopies(view) &&
+    [...iterateCollectionDatasets(view, record)].some((one) => getCopyAccess(view, one) !== 'open');
   const elementAt = (place: CollectionElementAtPosition, depth: number): ToolInputCollectionElement | undefined => {
     const { identifier, dataset, collection } = place;
     if (dataset) {
@@ -152,6 +158,7 @@ export function createToolParameterDataLookup(
     const key = `${id} ${metadataFile}`;
     if (read.has(key)) return read.get(key);
     const record = view.get('dataset', id);
+    assertCopyOpen(view, record);
     const content = record === undefined || record.purged ? undefined : getDatasetContent(view, record);
     const blob = content?.files.find(({ role, path }) =>
       metadataFile === undefined ? role === 'primary' : role === 'metadata' && path === metadataFile,
@@ -200,13 +207,13 @@ export function createToolParameterDataLookup(
         deps.datasets?.list(view, historyId, CHOICES) ??
         listHistoryItems(view, [historyId], CHOICES, NO_LIVE_JOB_STATES);
       if (total > items.length) markIncomplete?.('limit');
-      return items.flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : []));
+      return items.flatMap((item) => (item.kind === 'dataset' && !item.isClosed ? describe(item.record) : []));
     },
     collections() {
       const offered = view
         .items(historyId)
         .collections.filter(isOffered)
-        .filter((record) => getPopulatedState(view, record).is === 'ok')
+        .filter((record) => getPopulatedState(view, record).is === 'ok' && !hasClosedElement(record))
         .sort((a, b) => getHistoryItemNumber(b) - getHistoryItemNumber(a));
       if (offered.length > CHOICES_MAX) markIncomplete?.('limit');
       return offered.slice(0, CHOICES_MAX).map(collectionOf);

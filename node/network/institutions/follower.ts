@@ -110,9 +110,19 @@ export class InstitutionLogFollower implements LifecycleService {
    * administrators can change the log locally, or for one with no nodes left.
    */
   isUnconfirmed(id: string): boolean {
-    const { self, clock, nodesOf, hasLeft } = this.deps;
     const since = this.copies.get(id)?.silentSince;
-    if (since === undefined || clock.monotonic() - since < UNCONFIRMED_AFTER_MS) return false;
+    return (
+      since !== undefined && this.deps.clock.monotonic() - since >= UNCONFIRMED_AFTER_MS && this.isWrittenElsewhere(id)
+    );
+  }
+
+  /** Whether no holder has responded since this node started, with the exceptions of `isUnconfirmed`. */
+  isUnanswered(id: string): boolean {
+    return !this.copies.get(id)?.isAnswered && this.isWrittenElsewhere(id);
+  }
+
+  private isWrittenElsewhere(id: string): boolean {
+    const { self, nodesOf, hasLeft } = this.deps;
     const nodes = nodesOf(id);
     return !nodes.includes(self) && !nodes.every(hasLeft);
   }

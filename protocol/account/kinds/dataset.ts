@@ -9,6 +9,7 @@ import {
   type RecomputedMetadata,
   recomputedMetadataSchema,
 } from '../content.js';
+import { copyControlSchema } from '../copy-control.js';
 import type { JsonObject } from '../entry.js';
 import {
   type AccountLogRecordBase,
@@ -76,6 +77,12 @@ const created = z.object({
    * then grant nothing, even if they are the history's defaults. Absent up to 0.3.0.
    */
   hasImportedRoles: z.literal(true).optional(),
+  /** The permissions of the original, which also bind the owner of this copy. Null once released. Absent up to 0.4.0. */
+  control: copyControlSchema.nullable().optional(),
+  /** If present, it has the content, and `content` is a placeholder for older versions. See `hideControlledContent`. */
+  guarded: z.object({ content: datasetContentSchema.optional() }).optional(),
+  /** See `getQuotaSource`. Absent up to 0.4.0. */
+  quotaSource: z.string().max(255).nullable().optional(),
   /**
    * The content of a copy or a discovered dataset, which no job outcome records. `made` identifies the discovering run.
    */
@@ -85,7 +92,7 @@ const created = z.object({
   name: accountRecordNameSchema,
   extension: z.string().max(255),
 });
-type Created = Omit<z.output<typeof created>, 'id'>;
+type Created = Omit<z.output<typeof created>, 'id' | 'guarded'>;
 
 export interface DatasetRecord extends AccountLogRecordBase, Created {
   purged: boolean;
@@ -107,6 +114,17 @@ export interface DatasetRecord extends AccountLogRecordBase, Created {
   moreFilesRank?: JobAttemptRank;
   /** Marks the placeholder that a reader gets for a dataset without access to it. Never stored. */
   isWithheld?: true;
+}
+
+/** The quota source of data that counts against no quota. */
+export const NO_QUOTA_SOURCE = '';
+
+/**
+ * Returns undefined if a dataset counts against its owner's quota. Otherwise returns `NO_QUOTA_SOURCE`, as for library
+ * data, or the label of the store that had its own quota on an imported server.
+ */
+export function getQuotaSource({ quotaSource, isFromLibrary }: Partial<DatasetRecord>): string | undefined {
+  return quotaSource ?? (isFromLibrary ? NO_QUOTA_SOURCE : undefined);
 }
 
 /**
@@ -134,7 +152,8 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
     'dataset.created': defineLogEntryType({
       said: 'creates a dataset in a history; includes the content for a copy or a discovered dataset',
       schema: created,
-      patches: (payload) => {
+      patches: (stored) => {
+        const payload = stored.guarded ? { ...stored, content: stored.guarded.content, guarded: undefined } : stored;
         const { made, content } = payload;
         if (made === undefined) return [createUpsertPatch('dataset', payload, { creates: true })];
         const rank: JobAttemptRank = [made.epoch, made.attempt];
@@ -145,7 +164,14 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
         return [{ ...createUpsertPatch('dataset', payload, { creates: true, omit: ['made', 'content'] }), best }];
       },
       thing: 'dataset',
-      blobs: ({ content }) => getFileBlobs(content?.files),
+      blobs: ({ content, guarded }) => getFileBlobs((guarded?.content ?? content)?.files),
+    }),
+    'dataset.controlled': defineLogEntryType({
+      said: "updates the original's permissions on a controlled copy; null releases the copy",
+      schema: z.object({ id: entityId, control: copyControlSchema.nullable() }),
+      patches: (payload) => [createUpsertPatch('dataset', payload)],
+      thing: 'dataset',
+      blobs: 'none',
     }),
     'dataset.updated': defineLogEntryType({
       said: 'updates the name, datatype, genome build, metadata, flags or preview of a dataset',
@@ -176,12 +202,14 @@ export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
         id: entityId,
         ...multiEntryJobListPartFields,
         files: z.array(datasetContentFileSchema).max(1000),
+        /** Replaces `files` for a controlled copy. Absent up to 0.4.0. */
+        guarded: z.array(datasetContentFileSchema).max(1000).optional(),
       }),
-      patches: ({ id, part, epoch, attempt, files }) => [
-        { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: files } } },
+      patches: ({ id, part, epoch, attempt, files, guarded }) => [
+        { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: guarded ?? files } } },
       ],
       thing: 'dataset',
-      blobs: ({ files }) => getFileBlobs(files),
+      blobs: ({ files, guarded }) => getFileBlobs(guarded ?? files),
     }),
     'dataset.hashed': defineLogEntryType({
       said: 'records checksums of the files of a dataset, by hash function and blob',

@@ -6,11 +6,18 @@ import type { DownloadSite } from '../replay/download-site.js';
 
 /**
  * The scenario's variables in each run. The values differ in length, and sort before everything shared in one run and
- * after it in the other, so that a size or a position in a list gives them away too.
+ * after it in the other, so that a size or a position in a list gives them away too. Only `allele` keeps its length, for data whose
+ * size the reader has seen.
  */
 export const SECRETS_BY_RUN = [
-  { word: 'aardvark', build: 'ce11', format: 'bed', rows: 'chr1\\t1\\t9\\taardvark\\n' },
-  { word: 'zyzzogeton', build: 'sacCer3', format: 'txt', rows: 'chr2\\t3\\t70\\tzyzzogeton\\t0\\n'.repeat(40) },
+  { word: 'aardvark', allele: 'ACCA', build: 'ce11', format: 'bed', rows: 'chr1\\t1\\t9\\taardvark\\n' },
+  {
+    word: 'zyzzogeton',
+    allele: 'TGGT',
+    build: 'sacCer3',
+    format: 'txt',
+    rows: 'chr2\\t3\\t70\\tzyzzogeton\\t0\\n'.repeat(40),
+  },
 ] as const;
 
 /** Wrappers that quote their input only on the console, fail for some inputs, and leave outputs to be discovered. */

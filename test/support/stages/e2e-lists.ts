@@ -104,6 +104,7 @@ export const NETWORK_E2E_FILES = [
   'tool-credentials',
   'tutorial',
   'upgrade-derived',
+  'upgrade-copies',
   'upgrade-features',
   'upgrade-large-account',
   'upgrade-rights',

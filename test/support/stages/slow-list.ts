@@ -15,6 +15,8 @@ export const SLOW_INTEGRATION_FILES = [
   'bench/server',
   // Long scenarios and sweeps.
   'sim/rights',
+  'sim/controlled-copies',
+  'node/import/copies',
   'sim/courses',
   'sim/same-id-sources',
   'sim/proxy-lapse',

@@ -34,6 +34,7 @@ const EXEMPTIONS: Record<string, string> = {
   'accounts/url-secrets/sealed-drafts.ts': 'seals a field of an entry that another file built',
   'data/datasets/content-files.ts': 'shortens the list of files in an entry that another file built',
   'data/libraries/import.ts': 'has no source dataset, and a library has no default roles',
+  'data/sharing/copy-control.ts': 'restates fields of an existing dataset, whose roles stay',
   'import/records/dataset-rows.ts': 'requires the roles that the dataset had on the old Galaxy server',
   'legacy.ts': 'builds entries for programs of earlier releases, and the node never calls it',
   'network/homes/merges.ts': 'only reads entries',

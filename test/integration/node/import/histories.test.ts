@@ -318,7 +318,7 @@ describe('access', () => {
   });
 
   it("is denied to the owner of a copy whom Galaxy denies it, and comes with a group's role", async () => {
-    const { galaxy, ada, ben, history, run, addRole, addCopy, permit } = await open();
+    const { galaxy, harness, id, ada, ben, history, run, addRole, addCopy, permit } = await open();
     const original = await galaxy.addDataset(history, { content: 'SECRET\n' });
     const role = await addRole('admin', [ada]);
     await permit(original, role);
@@ -329,6 +329,16 @@ describe('access', () => {
     await galaxy.insert('user_group_association', { user_id: ben.id, group_id: 1 });
     await galaxy.insert('group_role_association', { role_id: role, group_id: 1 });
     await run();
+    // The harness imports no roles.
+    const after = {
+      id: id('role', role),
+      name: 'team',
+      description: '',
+      type: 'admin',
+      deleted: false,
+      users: [harness.user(ben.id).account],
+    };
+    await harness.api.core.accounts.rights.update(() => [{ kind: 'role', id: after.id, after }]);
     expect((await download(ben, copy)).text).toBe('SECRET\n');
     await galaxy.remove('user_group_association', {});
     await run();

@@ -3,6 +3,7 @@
  * come from small pools, so that entries often conflict.
  */
 import fc from 'fast-check';
+import type { CopyControl } from '../../../../protocol/account/copy-control.js';
 import {
   type DatasetContent,
   LOG_ENTRY_SCHEMA_VERSION,
@@ -215,6 +216,15 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   'dataset.updated': fc.record({ id: dataset, ...datasetFields, metadata: optional(jsonObject) }),
   'dataset.hashed': fc.record({ id: dataset, hashes: fc.dictionary(fc.constantFrom('md5 a', 'sha1 a'), name) }),
   'dataset.purged': fc.record({ id: dataset }),
+  'dataset.controlled': fc.record({
+    id: dataset,
+    control: fc.constantFrom<CopyControl | null>(null, {
+      original: '00000000000000d1',
+      owner: '00000000000000a1',
+      access: [],
+      manage: [],
+    }),
+  }),
   'collection.created': fc.record({
     id: collection,
     history,

@@ -1,0 +1,158 @@
+/** Tests what the holder of a copy from a restricted library can do, with the role and after losing it. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { createOriginalLookup } from '../../../../node/app/copy-services.js';
+import { createCopyCommands } from '../../../../node/commands/copies.js';
+import { decideJobScheduling } from '../../../../node/jobs/dispatch/placement.js';
+import { hideControlledContent } from '../../../../protocol/account/copy-control.js';
+import { getReferencedBlobs, logEntryToRecordPatches } from '../../../../protocol/account/entries.js';
+import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import type { JobRecord } from '../../../../protocol/account/records.js';
+import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+
+let api: Awaited<ReturnType<typeof openTestApi>>;
+let [admin, ana, bob, eve] = [] as unknown as [TestUser, TestUser, TestUser, TestUser];
+
+beforeAll(async () => {
+  api = await openTestApi();
+  [admin, ana, bob, eve] = [
+    await api.user('root', { admin: true }),
+    await api.user('ana'),
+    await api.user('bob'),
+    await api.user('eve'),
+  ];
+});
+afterAll(closeTestApis);
+
+const newHistory = async (user: TestUser): Promise<string> => (await user.post('/api/histories', {})).body.id;
+const read = async (user: Pick<TestUser, 'get'>, id: string) => (await user.get(`/api/datasets/${id}/display`)).status;
+const lift = async (user: TestUser, id: string) =>
+  (await user.put(`/api/datasets/${id}/permissions`, { action: 'remove_restrictions' })).status;
+const take = (user: TestUser, history: string, content: string, source = 'hda') =>
+  user.post(`/api/histories/${history}/contents`, { source, content });
+
+/** Ana and Bob have the role that the library or its dataset requires, and Ana has a copy. */
+async function openCohort(level: 'library' | 'dataset' | 'nothing' = 'library') {
+  const { roles } = api.core.accounts;
+  const library = (await admin.post('/api/libraries', { name: 'Cohort' })).body;
+  const role = await roles.create({
+    name: library.id,
+    description: '',
+    type: 'admin',
+    users: [ana.account, bob.account],
+  });
+  const source = (await admin.paste(await newHistory(admin), 'genotypes')).body.outputs[0].id;
+  const original = (await admin.post(`/api/folders/${library.root_folder_id}/contents`, { from_hda_id: source })).body
+    .id;
+  const url = `/api/libraries/${level === 'dataset' ? `datasets/${original}` : library.id}/permissions`;
+  const admit = (access_ids: string[], manage_ids: string[] = []) =>
+    admin.post(url, { action: 'set_permissions', access_ids, manage_ids });
+  if (level !== 'nothing') await admit([role.id]);
+  const history = await newHistory(ana);
+  const copy: string = (await take(ana, history, original, 'library')).body.id;
+  const setMembers = (...users: TestUser[]) => roles.change(role.id, { users: users.map(({ account }) => account) });
+  return { role, original, history, copy, admit, setMembers };
+}
+
+it.each(['library', 'dataset'] as const)('sharing and copying never get past the role of a %s', async (level) => {
+  const { history, copy, setMembers } = await openCohort(level);
+  const share = (share_option?: string, users = [bob]) =>
+    ana.put(`/api/histories/${history}/share_with_users`, {
+      user_ids: users.map(({ account }) => account),
+      share_option,
+    });
+  expect(await lift(ana, copy)).toBe(403);
+  expect((await share(undefined, [eve])).body).toMatchObject({
+    extra: { can_change: [], cannot_change: [{ id: copy }] },
+  });
+  await share('make_public');
+  await share('make_public', [bob, eve]);
+  await ana.put(`/api/histories/${history}/publish`, {});
+  const readByAll = () => Promise.all([ana, bob, eve, api.anonymous].map((user) => read(user, copy)));
+  expect(await readByAll()).toEqual([200, 200, 403, 403]);
+  // An older home lets the holder write this.
+  await api.core.log.append(ana.account, () => [
+    { type: 'dataset.updated', payload: { id: copy, access: [], grants: true } },
+  ]);
+  expect(await readByAll()).toEqual([200, 200, 403, 403]);
+  const further = (await take(bob, await newHistory(bob), copy)).body.id;
+  expect([await read(bob, further), await lift(bob, further)]).toEqual([200, 403]);
+  await setMembers(ana);
+  expect([await read(bob, further), await read(bob, copy), await read(ana, copy)]).toEqual([403, 403, 200]);
+});
+
+it("a copy follows the original's permissions, and a manager can open her own", async () => {
+  const { role, copy, admit } = await openCohort('dataset');
+  const stored = async () => (await api.core.log.view(ana.account)).get('dataset', copy)?.control;
+  for (const [roles, status] of [
+    [[bob.account], 403],
+    [[role.id], 200],
+    [[], 200],
+    [[bob.account], 403],
+  ] as const) {
+    await admit([...roles]);
+    expect([await read(ana, copy), (await stored())?.access.flat()]).toEqual([status, roles]);
+  }
+  await admit([role.id], [ana.account]);
+  expect([await lift(ana, copy), await read(eve, copy), await stored()]).toEqual([200, 200, null]);
+});
+
+it('restricted data cannot be moved into a library that its reader manages', async () => {
+  const { original, copy } = await openCohort();
+  const folder = `/api/folders/${(await admin.post('/api/libraries', { name: 'Own' })).body.root_folder_id}`;
+  await admin.post(`${folder}/permissions`, { add_ids: [ana.account], manage_ids: [ana.account] });
+  for (const id of [original, copy])
+    expect((await ana.post(`${folder}/contents`, { from_hda_id: id })).body.err_msg).toContain('add it to a library');
+});
+
+it('a closed copy is listed and can be purged, but is in no copy, archive or waiting job', async () => {
+  const { history, copy, setMembers } = await openCohort();
+  await setMembers();
+  const contents = `/api/histories/${history}/contents`;
+  expect((await ana.get(`${contents}?details=all`)).body).toMatchObject([{ id: copy, accessible: false }]);
+  expect((await take(ana, history, copy)).status).toBe(403);
+  const copied = (await ana.post('/api/histories', { history_id: history })).body.id;
+  expect((await ana.get(`/api/histories/${copied}/contents`)).body).toEqual([]);
+  expect(JSON.stringify(await ana.get(`${contents}/archive?dry_run=false`))).toContain('NOT_INCLUDED.txt');
+  const job = {
+    tool: 'cat1',
+    params: {},
+    attempts: {},
+    inputs: { input1: [{ kind: 'dataset', id: copy }] },
+  } as unknown as JobRecord;
+  const note = { account: ana.account, job: '', order: 0, epoch: 0, forgiven: 0 };
+  const context = { peerId: 'here', isHome: true, hasBlob: () => true, isPaused: () => false };
+  expect(decideJobScheduling({ crashes: 0, note }, job, await api.core.log.view(ana.account), context)).toMatchObject({
+    in: 'outcome',
+    end: 'error',
+  });
+  expect((await ana.delete(`${contents}/${copy}?purge=true`)).body).toMatchObject({ purged: true });
+});
+
+it('copies of library data count against no quota, and one from before the restriction is listed as older', async () => {
+  const { role, history, copy, admit } = await openCohort('nothing');
+  const further = (await take(ana, history, copy)).body.id;
+  expect((await ana.get('/api/users/current')).body).toMatchObject({ total_disk_usage: 0 });
+  await admit([role.id]);
+  const commands = createCopyCommands({ ...api.core, viewWith: createOriginalLookup(api.core) });
+  expect(await commands['copy-list']({ older: true }, () => {}, new AbortController().signal)).toMatchObject({
+    copies: [copy, further].map((id) => ({ id, state: 'unrestricted' })),
+  });
+});
+
+it('the fields that 0.4.0 reads have nothing of the content, and the entries keep their meaning', () => {
+  const id = '0123456789abcdef';
+  const files = [{ role: 'primary', path: '', blob: 'secret', size: 1 }];
+  const content = { state: 'ok', extension: 'txt', files, size: 1, peek: 'secret', blurb: '', info: '', metadata: {} };
+  const control = { original: id, owner: id, access: [[id]], manage: [] };
+  const drafts: DraftLogEntry[] = [
+    {
+      type: 'dataset.created',
+      payload: { id, history: id, hid: 1, uuid: '', createdAt: 0, name: '', extension: 'txt', content, control },
+    },
+    { type: 'dataset.files', payload: { id, part: 0, epoch: 0, attempt: 0, files } },
+  ];
+  const hidden = hideControlledContent(drafts, () => false);
+  expect(JSON.stringify(hidden.map(({ payload }) => ({ ...payload, guarded: null })))).not.toContain('secret');
+  const interpret = (one: DraftLogEntry) => [logEntryToRecordPatches(one.type, one.payload), getReferencedBlobs(one)];
+  expect(hidden.map(interpret)).toEqual(drafts.map(interpret));
+});
