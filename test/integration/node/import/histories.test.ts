@@ -243,7 +243,7 @@ it("purges the datasets of a purged history, except the elements of the owner's 
   expect((await run()).findings).toMatchObject([{ rule: 'dataset-history-purged', row: left.id }]);
   expect((await show(ada, left.id)).body).toMatchObject({ purged: true });
   expect((await show(ada, needed.id)).body).toMatchObject({ purged: false });
-  expect((await server.as(ada).get('/api/users/current')).body).toMatchObject({ total_disk_usage: 'a line\n'.length });
+  expect((await server.as(ada).get('/api/users/current')).body).toMatchObject({ total_disk_usage: 0 });
 });
 
 describe('access', () => {
