@@ -9,10 +9,13 @@ import { fsyncPath } from '../../protocol/runtime/folders.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import type { AccountComparison } from './compare.js';
 import type { ImportFinding } from './context.js';
+import { FORECAST_RULES } from './first-day/rules.js';
 
 export type ImportReportLine =
   | { type: 'user'; account: string; row: number; email: string; amounts: AccountComparison; isDryRun: boolean }
-  | ({ type: 'finding'; account?: string | undefined } & ImportFinding);
+  | ({ type: 'finding'; account?: string | undefined; email?: string | undefined } & ImportFinding);
+
+type FindingLine = Extract<ImportReportLine, { type: 'finding' }>;
 
 const BUFFER_CHARS = 64 * 1024;
 const MODE = 0o600;
@@ -21,6 +24,7 @@ const REPORT_FILE = /^((report|dry-run)\.(txt|json)|conflicts\.yml)(\.tmp)?$/;
 /** A large server has millions of these, and none is about a user's data. All are counted, and the first are listed. */
 const BULK_RULES = new Set(['history-without-owner', 'item-without-history', 'job-internal']);
 const BULK_LINES_MAX = 1000;
+const EXAMPLES_MAX = 10;
 
 export class ImportReportWriter {
   /** The number of findings by rule. */
@@ -29,24 +33,31 @@ export class ImportReportWriter {
   readonly temporary: Record<string, number> = {};
   /** The number of findings that keep the import from matching, by kind. */
   readonly differences: Record<string, number> = {};
+  /** The first findings of each rule of the first day, for the terminal. They name users. */
+  readonly examples: Record<string, string[]> = {};
   private buffer = '';
 
   private constructor(
     private readonly folder: string,
     private readonly spool: FileHandle,
+    private readonly addresses: ReadonlyMap<string, string>,
   ) {}
 
-  static async open(folder: string): Promise<ImportReportWriter> {
+  static async open(
+    folder: string,
+    users: Iterable<{ account: string; email: string }> = [],
+  ): Promise<ImportReportWriter> {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     const path = join(folder, 'lines.tmp');
     const spool = await open(path, 'w+', MODE);
     // Without a name, the file disappears with the process.
     await rm(path);
-    return new ImportReportWriter(folder, spool);
+    return new ImportReportWriter(folder, spool, new Map(Array.from(users, ({ account, email }) => [account, email])));
   }
 
   /** Call `flush` regularly. */
-  add(line: ImportReportLine): void {
+  add(given: ImportReportLine): void {
+    const line = given.type === 'finding' && FORECAST_RULES.has(given.rule) ? this.addExample(given) : given;
     if (line.type === 'finding') {
       const count = (this.counts[line.rule] ?? 0) + 1;
       this.counts[line.rule] = count;
@@ -56,6 +67,14 @@ export class ImportReportWriter {
       if (line.isTemporary) this.temporary[line.rule] = (this.temporary[line.rule] ?? 0) + 1;
     }
     this.buffer += `${JSON.stringify(line)}\n`;
+  }
+
+  /** Returns the finding with the address of the user whom the administrator may want to tell. */
+  private addExample(finding: FindingLine): FindingLine {
+    const line = { ...finding, email: this.addresses.get(finding.account ?? '') };
+    const examples = this.examples[line.rule] ?? [];
+    if (examples.length < EXAMPLES_MAX) this.examples[line.rule] = [...examples, describeFinding(line)];
+    return line;
   }
 
   async flush(charsMin = BUFFER_CHARS): Promise<void> {
@@ -94,13 +113,15 @@ export class ImportReportWriter {
   }
 }
 
+function describeFinding({ table, row, email, detail }: FindingLine): string {
+  return `${table}${row ? ` ${row}` : ''}${email ? ` (${email})` : ''}${detail ? `: ${detail}` : ''}`;
+}
+
 function formatLine(line: ImportReportLine): string {
   const account = line.account ?? '-';
   if (line.type === 'finding') {
-    const { rule, kind, table, row, detail } = line;
-    return withoutControlCharacters(
-      `${account}   ${rule}${kind ? ` (${kind})` : ''}: ${table}${row ? ` ${row}` : ''}${detail ? `: ${detail}` : ''}`,
-    );
+    const { rule, kind } = line;
+    return withoutControlCharacters(`${account}   ${rule}${kind ? ` (${kind})` : ''}: ${describeFinding(line)}`);
   }
   const amounts = Object.entries(line.amounts).map(([name, { old, here }]) =>
     here === old || line.isDryRun ? `${name} ${old}` : `${name} ${here} of ${old}`,

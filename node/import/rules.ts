@@ -2,6 +2,7 @@
 import { ACCOUNT_IMPORT_RULES } from './accounts/rules.js';
 import { COMPARISON_IMPORT_RULES } from './compare.js';
 import { FILE_IMPORT_RULES } from './files/errors.js';
+import { FIRST_DAY_IMPORT_RULES } from './first-day/rules.js';
 import { DOCUMENT_IMPORT_RULES } from './records/document-rules.js';
 import { HISTORY_IMPORT_RULES } from './records/histories.js';
 import { SHARING_IMPORT_RULES } from './records/item-sharing.js';
@@ -17,4 +18,5 @@ export const IMPORT_RULES: Readonly<Record<string, string>> = {
   ...SETUP_IMPORT_RULES,
   ...UNIT_IMPORT_RULES,
   ...COMPARISON_IMPORT_RULES,
+  ...FIRST_DAY_IMPORT_RULES,
 };

@@ -28,6 +28,7 @@ import { createDatasetFileSource, type GalaxyFileSource } from './files/file-sou
 import { readObjectStoreConfig } from './files/store-config.js';
 import type { DatasetFileProbe } from './files/totals.js';
 import { bringAccountHome, finishImport } from './finish.js';
+import { forecastFirstDay } from './first-day/forecast.js';
 import { assertRoomToHold, holdImportedAccounts } from './holding.js';
 import { type GalaxyTableMarks, measureDatabaseAge, readTableMarks } from './old-server.js';
 import { type PreparedImport, withPreparedImport } from './preparation.js';
@@ -42,7 +43,12 @@ import { importWorkflows } from './records/workflows.js';
 import { ImportReportWriter, replaceFile } from './report.js';
 import type { GalaxyImportDeps, ImportProgress, ImportRequest } from './request.js';
 import { summariseImportRun } from './run-summary.js';
-import { applyGalaxySetup, type GalaxySetupReport, planGalaxySetup } from './setup/galaxy-setup.js';
+import {
+  applyGalaxySetup,
+  type GalaxySetupPlan,
+  type GalaxySetupReport,
+  planGalaxySetup,
+} from './setup/galaxy-setup.js';
 import { IMPORT_REPORTS_FOLDER, saveImportState } from './state.js';
 import { formatImportSummary, type ImportSummary } from './summary.js';
 import { AccountUnitWriter, digestConversion, readIfIntact, type UnitTotals } from './units.js';
@@ -90,7 +96,7 @@ export function runGalaxyImport(
     state.newest = measureDatabaseAge(marks, request.acceptOlder ? {} : state.newest);
     const plan = await planImportedUsers(deps, { ...prepared, ...ids, signal }, mapping);
     const folder = join(deps.dataFolder, IMPORT_REPORTS_FOLDER, ids.server);
-    const report = await ImportReportWriter.open(folder);
+    const report = await ImportReportWriter.open(folder, plan.users.values());
     try {
       return await new GalaxyImportRun(deps, {
         ...prepared,
@@ -139,6 +145,8 @@ class GalaxyImportRun {
   private readonly amounts: AccountComparison = {};
   private readonly digests: { conversion: string; catalogue: string };
   private differingUsers = 0;
+  /** Only a dry run has one. */
+  private setupPlan: GalaxySetupPlan | undefined;
 
   constructor(
     private readonly deps: GalaxyImportDeps,
@@ -195,6 +203,10 @@ class GalaxyImportRun {
     );
     await this.bringData();
     await readIfIntact('quotas', this.note, () => checkQuotas(deps, context, plan, { report: this.note, isDryRun }));
+    if (this.setupPlan) {
+      progress.begin('checking the first day');
+      await forecastFirstDay(deps, context, { ...this.inputs, setup: this.setupPlan });
+    }
     progress.begin('writing the report');
     const { files, units, amounts, differingUsers, note } = this;
     const results = { setup, rights, probe, conflicts, files, units, amounts, differingUsers };
@@ -247,7 +259,12 @@ class GalaxyImportRun {
     const { settings, database, open } = this.inputs;
     const isSeparate = settings.installDatabaseUrl !== settings.databaseUrl;
     const installDatabase = isSeparate ? await open(settings.installDatabaseUrl) : database;
-    const bring = this.isDryRun ? planGalaxySetup : applyGalaxySetup;
+    const bring: typeof applyGalaxySetup = this.isDryRun
+      ? (...given) =>
+          planGalaxySetup(...given, (plan) => {
+            this.setupPlan = plan;
+          })
+      : applyGalaxySetup;
     const { server, now, signal } = this.context;
     const { dataFolder, config, toolbox, datatypes } = this.deps;
     const { findings, ...setup } = await bring(
@@ -394,6 +411,6 @@ class GalaxyImportRun {
         await write();
       }
     }
-    return { ...summary, text: formatImportSummary(summary) };
+    return { ...summary, text: formatImportSummary(summary, false, report.examples) };
   }
 }

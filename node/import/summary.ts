@@ -4,6 +4,7 @@ import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { type AccountComparison, COMPARED_AMOUNTS, type ComparedAmount } from './compare.js';
 import { type DifferenceCounts, formatAcceptFlags } from './differences.js';
 import type { DatasetFileTotals } from './files/totals.js';
+import { FIRST_DAY_SUBJECTS, FORECAST_RULES } from './first-day/rules.js';
 import { IMPORT_RULES } from './rules.js';
 import type { GalaxySetupReport } from './setup/galaxy-setup.js';
 import type { UnitTotals } from './units.js';
@@ -57,16 +58,23 @@ export function describeRules(findings: Record<string, number>): Record<string, 
   return Object.fromEntries(Object.keys(findings).map((rule) => [rule, IMPORT_RULES[rule] ?? '']));
 }
 
-/** `isFull` lists every setting, as the report does. */
-export function formatImportSummary(summary: ImportSummary, isFull = false): string[] {
+/** `isFull` lists every setting, as the report does. `examples` has some findings of the first day, by rule. */
+export function formatImportSummary(
+  summary: ImportSummary,
+  isFull = false,
+  examples: Record<string, string[]> = {},
+): string[] {
   const { file, schema, run, isDryRun, elapsedMs, findings, rules, warnings, problems } = summary;
-  const found = Object.entries(findings).map(([rule, count]) => `  ${count} × ${rule}: ${rules[rule]}`);
+  const found = Object.entries(findings)
+    .filter(([rule]) => !isDryRun || !FORECAST_RULES.has(rule))
+    .map(([rule, count]) => `  ${count} × ${rule}: ${rules[rule]}`);
   const sections = [
     [`${isDryRun ? 'Dry run' : `Run ${run}`} of ${file} (${schema}) took ${formatDuration(elapsedMs)}.`],
     formatAmounts(summary),
     formatWork(summary),
     formatSettings(summary.setup, isFull),
     found.length > 0 ? [`${isDryRun ? 'Would not arrive' : 'Did not arrive'} as it was:`, ...found] : [],
+    isDryRun ? formatFirstDay(summary, examples) : [],
     isDryRun && summary.isInNetwork ? formatNetworkEffects(summary) : [],
     [...warnings.map((text) => `Warning: ${text}`), ...problems.map((text) => `Problem: ${text}`)],
     [...formatConclusion(summary), `The report lists every user and finding: ${summary.report.text}`],
@@ -74,6 +82,20 @@ export function formatImportSummary(summary: ImportSummary, isFull = false): str
   return sections
     .flatMap((lines, index) => (lines.length > 0 && index > 0 ? ['', ...lines] : lines))
     .map(withoutControlCharacters);
+}
+
+function formatFirstDay({ findings, rules }: ImportSummary, examples: Record<string, string[]>): string[] {
+  return Object.entries(FIRST_DAY_SUBJECTS).flatMap(([subject, names]) => {
+    const lines = names.flatMap((rule) => {
+      const [count = 0, listed = []] = [findings[rule], examples[rule]];
+      const rest =
+        listed.length > 0 && count > listed.length ? [`and ${count - listed.length} more in the report`] : [];
+      return count === 0
+        ? []
+        : [`  ${count} × ${rule}: ${rules[rule]}`, ...[...listed, ...rest].map((one) => `    ${one}`)];
+    });
+    return lines.length > 0 ? [`${subject}:`, ...lines] : [`${subject}: none.`];
+  });
 }
 
 function formatAmounts({ users, amounts, isDryRun }: ImportSummary): string[] {

@@ -22,7 +22,7 @@ const PREFERENCES = new Map<string, (text: string) => JsonObject[string]>([
 ]);
 const BUILDS_PREFERENCE = 'dbkeys';
 
-const TABLES_WITHOUT_COUNTERPART = [
+export const TABLES_WITHOUT_COUNTERPART = [
   'history_rating_association',
   'history_dataset_association_rating_association',
   'history_dataset_collection_rating_association',

@@ -53,11 +53,19 @@ export interface GalaxySetupReport {
   needRestart: string[];
 }
 
+export type GalaxySetupPlan = Awaited<ReturnType<typeof plan>>;
+
 const OPTION = 'option ';
 
 /** Returns what `applyGalaxySetup` would do. Changes nothing. */
-export async function planGalaxySetup(deps: GalaxySetupDeps, source: GalaxySetupSource): Promise<GalaxySetupReport> {
-  return (await plan(deps, source)).report;
+export async function planGalaxySetup(
+  deps: GalaxySetupDeps,
+  source: GalaxySetupSource,
+  onPlan?: (plan: GalaxySetupPlan) => void,
+): Promise<GalaxySetupReport> {
+  const planned = await plan(deps, source);
+  onPlan?.(planned);
+  return planned.report;
 }
 
 /** Brings the setup, and loads the new tools. A change that fails is a finding, and does not stop the others. */
@@ -105,6 +113,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
     ...deps,
     ...source,
     label,
+    wrappers: { files: [], repositories: [], leftOut: new Set() },
     propose: (change) => void changes.set(change.key, change),
     wasImported: (key) => record[key] !== undefined,
     report(rule, table, detail, row = 0) {

@@ -110,6 +110,7 @@ export async function planLocalTools(
       context.propose(await planTree(context, join(TOOL_PATHS_IN_DATA_FOLDER.installed, name), tree));
       for (const wrapper of wrappers) {
         planned.ids.set(wrapper.listed, wrapper.id);
+        context.wrappers.files.push(wrapper.file);
         planned.copied.push({ id: wrapper.id, version: wrapper.version });
         const need = !wrapper.isDataSource && (await findNeedOfGalaxy(context, wrapper, files));
         if (need) context.report('tool-needs-galaxy', SETTING, `${wrapper.id}: ${need}`);

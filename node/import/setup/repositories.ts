@@ -90,11 +90,13 @@ export async function planRepositories(
         for (const { id, file, dataManager } of toolbox.tools()) {
           // An administrator disables a single tool or version by removing its entry, and it must not come back.
           if (dataManager || offered.has(id) || entries.some((entry) => entry.file === file)) continue;
+          context.wrappers.leftOut.add(file);
           tree.delete(relative(source, file));
           report('tool-file-left-out', TABLE, file, one.row);
         }
         problems = indexProblems(toolbox.problems(), source);
         provided = new Set(toolbox.tools().map(({ id }) => id));
+        context.wrappers.repositories.push({ ...record, files: source });
         const apply = () => install(context, store, record, tree);
         context.propose({ key, current: ABSENT, wanted: INSTALLED, bytes: sumTreeBytes(tree), apply });
       }

@@ -2,6 +2,7 @@
 import type { OptionSpecs } from '../../../protocol/runtime/config/config.js';
 import type { ReloadableConfig } from '../../../protocol/runtime/config/live-options.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import type { InstalledShedRepository } from '../../toolbox/shed/installed.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { GalaxyDatabase } from '../source/database.js';
 import type { GalaxyServerSettings } from '../source/server.js';
@@ -29,6 +30,8 @@ export interface GalaxySetupSource {
 export interface GalaxySetupContext extends GalaxySetupDeps, GalaxySetupSource {
   /** The name, unique to the old server, of the folders and files that receive its copies. */
   label: string;
+  /** Collects where the old server has the wrappers that come along, and those in `repositories` that do not. */
+  wrappers: { files: string[]; repositories: InstalledShedRepository[]; leftOut: Set<string> };
   propose(change: SetupChange): void;
   /** Whether an earlier run made the change with this key. */
   wasImported(key: string): boolean;

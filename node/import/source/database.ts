@@ -25,6 +25,7 @@ export interface GalaxyDatabase {
   has(table: string, column?: string): boolean;
   /** Returns the names of a table's columns, or none if the table does not exist. */
   listColumns(table: string): string[];
+  listTables(): string[];
   /** Returns the matching rows in the order of their ids, or none if the table does not exist. */
   select(table: string, filter: GalaxyRowFilter, columns?: readonly string[]): Promise<GalaxyRow[]>;
   /** Like `select`, but reads at most `pageRows` rows at a time. */

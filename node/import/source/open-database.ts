@@ -65,6 +65,10 @@ class ConnectedGalaxyDatabase implements GalaxyDatabase {
     return [...(this.connection.tables.get(table)?.keys() ?? [])];
   }
 
+  listTables(): string[] {
+    return [...this.connection.tables.keys()];
+  }
+
   async select(table: string, filter: GalaxyRowFilter, columns?: readonly string[]): Promise<GalaxyRow[]> {
     const where = this.buildCondition(table, filter);
     // Sorting here keeps the planner from walking the whole primary key instead of the filter's index.

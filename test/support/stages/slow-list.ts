@@ -28,6 +28,7 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/long-logs',
   'fuzz/readers',
   'protocol/ops/monitor/event-loop-blocking',
+  'node/import/first-day',
   // HTCondor takes seconds to start each job, and only the full run unpacks it.
   'node/jobs/htcondor',
   // Each case waits until Slurm has failed a job.
