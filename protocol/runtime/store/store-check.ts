@@ -8,7 +8,17 @@
  * Only the newest tables are hashed or checked, because reading gigabytes would add minutes to each start.
  */
 import { createHash } from 'node:crypto';
-import { closeSync, existsSync, fsyncSync, openSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -25,6 +35,7 @@ const SEAL = 'SEAL';
 const TABLE_BYTES_HASHED_MAX = 64 * 2 ** 20;
 /** Maximum table data whose checksums are verified after a crash, which takes about 0.5 s. */
 const TABLE_BYTES_CHECKED_MAX = 64 * 2 ** 20;
+const HASH_BUFFER_BYTES = 64 * 1024;
 const LOG = /^\d+\.log$/;
 const TABLE = /^\d+\.(?:ldb|sst)$/;
 const MANIFEST = /^MANIFEST-\d+$/;
@@ -101,7 +112,7 @@ export function writeLevelDbChecksumFile(folder: string): void {
       const bytes = statSync(path).size;
       if (isTable) tableBytes += bytes;
       const hashed = !isTable || tableBytes <= TABLE_BYTES_HASHED_MAX;
-      files[name] = { bytes, ...(hashed ? { sha256: sha256(readFileSync(path)) } : {}) };
+      files[name] = { bytes, ...(hashed ? { sha256: hashFile(path) } : {}) };
     }
     writeDurably(folder, SEAL, JSON.stringify({ files }));
   } catch {
@@ -139,7 +150,7 @@ function findSealMismatch(folder: string, seal: z.output<typeof sealFile>): stri
     if (!existsSync(path)) return `the file ${name} is missing`;
     const { size } = statSync(path);
     if (size !== bytes) return `the file ${name} has ${size} bytes, and had ${bytes} when it was closed`;
-    if (hash !== undefined && sha256(readFileSync(path)) !== hash) {
+    if (hash !== undefined && hashFile(path) !== hash) {
       return `the file ${name} has changed since it was closed`;
     }
   }
@@ -205,6 +216,15 @@ function readIfExists(path: string): Buffer | undefined {
   return existsSync(path) ? readFileSync(path) : undefined;
 }
 
-function sha256(bytes: Uint8Array): string {
-  return createHash('sha256').update(bytes).digest('hex');
+/** Reads through a small buffer. Whole files would stay in memory until the next garbage collection. */
+function hashFile(path: string): string {
+  const [hash, buffer] = [createHash('sha256'), Buffer.allocUnsafe(HASH_BUFFER_BYTES)];
+  const file = openSync(path, 'r');
+  try {
+    for (let size = readSync(file, buffer); size > 0; size = readSync(file, buffer))
+      hash.update(buffer.subarray(0, size));
+  } finally {
+    closeSync(file);
+  }
+  return hash.digest('hex');
 }
