@@ -17,3 +17,12 @@ export function disableV8Pretenuring(): void {
 export function setV8HeapGrowth(): void {
   setFlagsFromString('--heap-growing-percent=150');
 }
+
+/**
+ * Keeps the heap close to its live size during a long batch. V8 would let it grow to four times that, and nobody waits
+ * for a response during the further collections. Call this after the code is loaded, like `disableV8Pretenuring`.
+ */
+export function limitV8HeapGrowth(): void {
+  disableV8Pretenuring();
+  setFlagsFromString('--heap-growing-percent=30');
+}

@@ -7,6 +7,7 @@ import type { NodeOptions } from '../../node/options.js';
 import { type ControlCommandProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { collectRepeatedFlag } from '../cli/arguments.js';
+import { limitV8HeapGrowth } from '../cli/garbage.js';
 import {
   addCommonFlags,
   type CommonCliFlags,
@@ -177,6 +178,8 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
     let stage: { doing: string; bar: ProgressBar } | undefined;
     const onProgress: ControlCommandProgressCallback = (progress) => {
       const { doing, done, total } = progress as ImportProgress;
+      // For a stopped node, the import runs in this process, and is loaded by its first report.
+      if (stage === undefined) limitV8HeapGrowth();
       if (stage?.doing !== doing) {
         stage?.bar.end();
         stage = { doing, bar: createProgressBar(doing, 'share') };
