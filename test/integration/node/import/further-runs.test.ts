@@ -10,6 +10,7 @@ import { IMPORT_NAMESPACES } from '../../../../node/import/state.js';
 import type { ImportSummary } from '../../../../node/import/summary.js';
 import { AccountUnitWriter } from '../../../../node/import/units.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../node/options.js';
+import { NO_QUOTA_SOURCE } from '../../../../protocol/account/kinds/dataset.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -161,6 +162,32 @@ it('reads accounts again after a change of flags, settings, schema or recipients
   expect((await run()).findings).toHaveProperty('user-data-left-out');
   await galaxy.update('galaxy_user', rows.bob.id, { deleted: true, purged: true });
   expect([(await run()).read, (await findHistory('Draft'))?.sharedWith]).toEqual([1, {}]);
+});
+
+it('follows managers, libraries and quota sources, which are in no row of the user', async () => {
+  const { galaxy, rows, run, findDataset } = await openScene();
+  const file = { dataset_id: rows.figure.dataset };
+  await galaxy.insert('history_dataset_association', { ...file, history_id: rows.own, hid: 2, name: 'Copy' });
+  const role = await galaxy.insert('role', { name: 'Study', type: 'admin' });
+  for (const { id } of [rows.ada, rows.bob])
+    await galaxy.insert('user_role_association', { user_id: id, role_id: role });
+  await galaxy.insert('dataset_permissions', { ...file, action: 'access', role_id: role });
+  const right = await galaxy.insert('dataset_permissions', {
+    ...file,
+    action: 'manage permissions',
+    role_id: rows.bob.role,
+  });
+  const importDataset = (name: string) => run().then(() => findDataset('bob', name));
+  expect((await importDataset('Copy'))?.control).toBeUndefined();
+  await galaxy.remove('dataset_permissions', right);
+  expect((await importDataset('Copy'))?.control).toBeTruthy();
+  galaxy.writeSettings({
+    object_store_config: { type: 'disk', store_by: 'uuid', files_dir: galaxy.filePath, quota: { source: 'scratch' } },
+  });
+  expect((await importDataset('Reads'))?.quotaSource).toBe('scratch');
+  await galaxy.insert('library_dataset_dataset_association', { dataset_id: rows.reads.dataset });
+  expect((await importDataset('Reads'))?.quotaSource).toBe(NO_QUOTA_SOURCE);
+  expect((await run()).read).toBe(0);
 });
 
 it('brings a file that has reappeared, and ends unfinished work in the last run', async () => {
