@@ -20,11 +20,11 @@ export function sealWorkflowDefaults(
   drafts: readonly DraftLogEntry[],
   seal: SecretTextMapper,
 ): readonly DraftLogEntry[] {
-  const parts = new Map<JsonValue | undefined, string[]>();
+  const parts = new Map<JsonValue | undefined, JsonObject[]>();
   for (const { type, payload } of drafts) {
     if (type !== 'workflow.definition') continue;
     const known = parts.get(payload.id) ?? [];
-    known.push(String(payload.definition));
+    known.push(payload);
     parts.set(payload.id, known);
   }
   if (parts.size === 0) return drafts;
@@ -33,12 +33,13 @@ export function sealWorkflowDefaults(
     const own = type === 'workflow.revised' ? parts.get(payload.id) : undefined;
     if (own === undefined || own.length !== payload.parts) continue;
     let hasSecrets = false;
-    const sealed = mapDefinition(own, (text, isRequest) => {
+    const texts = own.map(({ definition }) => String(definition));
+    const sealed = mapDefinition(texts, (text, isRequest) => {
       const stored = seal(text, isRequest);
       hasSecrets ||= getPlaceholderSecretId(stored) !== undefined;
       return stored;
     });
-    if (hasSecrets) replaced.set(payload.id, buildVersionDrafts(payload, sealed));
+    if (hasSecrets) replaced.set(payload.id, buildVersionDrafts(payload, sealed, own[0]));
   }
   return drafts.flatMap((draft) => {
     const version = /^workflow\.(?:definition|revised)$/.test(draft.type) && replaced.get(draft.payload.id);
@@ -77,15 +78,20 @@ function openDefinition(parts: readonly string[], open: SecretTextMapper): strin
   }
 }
 
-function buildVersionDrafts(revised: JsonObject, definition: string): DraftLogEntry[] {
+/** The parts retain their rank, with which an import replaces a version that an earlier run could not read. */
+function buildVersionDrafts(
+  revised: JsonObject,
+  definition: string,
+  { epoch = 0, attempt = 0 }: JsonObject = {},
+): DraftLogEntry[] {
   const size = WORKFLOW_DEFINITION_PART_CHARS;
   const parts = Array.from({ length: Math.ceil(definition.length / size) }, (_, part) => ({
     type: 'workflow.definition',
     payload: {
       id: String(revised.id),
       part,
-      epoch: 0,
-      attempt: 0,
+      epoch,
+      attempt,
       definition: definition.slice(part * size, (part + 1) * size),
     },
   }));

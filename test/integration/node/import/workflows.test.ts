@@ -161,6 +161,16 @@ describe('an imported workflow', () => {
     expect((await owner.post(`${url}/invocations`, {})).text).toMatch(/cannot be run.*unknown type/);
   });
 
+  it('gets the steps that an earlier run left out, also if they have a secret', async () => {
+    const { galaxy, owner, idOf, addWorkflow, addVersion, run } = await openDocumentServer();
+    const { id } = await addVersion(await addWorkflow(), []);
+    await run();
+    const state = { default: { class: 'File', location: 'https://data.example.org/reads?token=hunter2' } };
+    await galaxy.insert('workflow_step', { workflow_id: id, type: 'data_input', tool_inputs: state });
+    await run({ rebuilds: true });
+    expect((await owner.get(`/api/workflows/${idOf('stored_workflow', 1)}/download`)).text).toContain('hunter2');
+  });
+
   it('counts as missing data if not even its file can be stored', async () => {
     const { addWorkflow, addVersion, run } = await openDocumentServer();
     await addVersion(await addWorkflow(), [{ type: 'subworkflow', subworkflow_id: 1 }]);

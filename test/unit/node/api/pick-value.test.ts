@@ -78,7 +78,7 @@ beforeAll(async () => {
   for (const name of 'ab')
     data[name] = {
       src: 'hda',
-      id: (await anna.paste(history, `${name}\t1\n`, { 'files_0|NAME': name })).body.outputs[0].id,
+      id: (await anna.paste(history, `${name}\t1\n`, { 'files_0|NAME': name, file_type: 'txt' })).body.outputs[0].id,
     };
   data['-'] = { src: 'hda', id: (await run(picking('first_or_skip'), {})).id };
 });
