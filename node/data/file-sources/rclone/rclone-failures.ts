@@ -61,6 +61,7 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   [/permission denied|not enough privileges|read.only file system/i, 'access-denied', 'its server does not permit it'],
   // rclone does not recognise this reply to the listing of a missing folder (RFC 3659, 7.2.1).
   [/: 501 (No such|Not a) directory/i, 'not-there'],
+  [/open: 550 No such file/, 'not-there'],
   [/x509: [^\n]*/, 'failed'],
   [/i\/o timeout|timeout awaiting|deadline exceeded|handshake timeout/, 'slow', 'its server did not respond'],
   [/connection refused/, 'down', 'it refused the connection'],

@@ -106,6 +106,7 @@ export async function* readRemoteFile(
       }
       break;
     } catch (cause) {
+      if (isDomainError(cause, 'file-sources/not-there')) throw missingPathError(location, 'file');
       // A file that shrinks looks like a broken connection, after which the caller would import what is left of it.
       if (isDomainError(cause, 'file-sources/down') || isDomainError(cause, 'file-sources/failed'))
         requireUnchanged(await lookUp('findFile'));

@@ -80,7 +80,9 @@ export class RcloneSession {
     const outgoing = await this.begin('GET', url, offset > 0 ? { range: `bytes=${offset}-` } : {});
     const response = await this.receive(outgoing.end());
     const isOpen = response.statusCode === (offset > 0 ? 206 : 200);
-    for await (const chunk of this.readBody(response)) if (isOpen) yield chunk;
+    if (isOpen) yield* this.readBody(response);
+    // rclone 1.60 announces the file's length for its error too, which would look like a broken connection.
+    else response.destroy();
     return isOpen;
   }
 

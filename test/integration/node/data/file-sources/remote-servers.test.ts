@@ -120,6 +120,13 @@ describe('a WebDAV server', () => {
     expect(readdirSync(server.folder)).toEqual([]);
   });
 
+  it('that forbids a download is not taken for one that is down', async () => {
+    const { server, front, connection } = await startFrontedWebDav();
+    writeFileSync(join(server.folder, 'a'), 'x');
+    front.fault = ({ method }, response) => method === 'GET' && Boolean(response.writeHead(403).end());
+    await expectFailure(new SourceClient(buildRemoteSource({ connection })).read('a'), 'access-denied');
+  });
+
   it('that stores or sends too few bytes is noticed', async () => {
     const { server, front, connection } = await startFrontedWebDav();
     const client = new SourceClient(buildRemoteSource({ connection }));
