@@ -39,7 +39,7 @@ export class OneMachineHtcondor {
 
   async start(): Promise<void> {
     for (const name of ['bin', 'log', 'spool', 'execute']) mkdirSync(join(this.folder, name));
-    for (const name of ['submit', 'q', 'rm', 'hold', 'vacate_job', 'history', 'status']) {
+    for (const name of ['submit', 'q', 'rm', 'hold', 'release', 'vacate_job', 'history', 'status']) {
       const script = `#!/bin/sh\nexec ${AS_NOBODY.join(' ')} ${PROGRAMS}/condor_${name} "$@"\n`;
       writeFileSync(join(this.commands, `condor_${name}`), script, { mode: 0o755 });
     }

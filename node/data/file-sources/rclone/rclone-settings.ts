@@ -59,7 +59,13 @@ export function buildRemoteSettings(connection: RemoteConnection): RemoteSetting
     case 'ftp': {
       const { user, password, tls = false } = connection;
       const login = { user: user || 'anonymous', pass: obscure(password || (user ? '' : 'anonymous@'), true) };
-      return { type: 'ftp', ...getAddressSettings(connection), ...login, explicit_tls: String(tls), encoding: FTP_ENCODING };
+      return {
+        type: 'ftp',
+        ...getAddressSettings(connection),
+        ...login,
+        explicit_tls: String(tls),
+        encoding: FTP_ENCODING,
+      };
     }
     case 'rclone':
       return connection.options;
