@@ -221,7 +221,7 @@ export async function openNodeCore(
   const live = new ReloadableConfig({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
   assertHarmlessRehearsal(options);
   if (options.rehearsal)
-    live.prepare(Object.keys(REHEARSAL_RISKS) as (keyof NodeOptions)[], async (next) => {
+    live.prepare(Object.keys(REHEARSAL_RISKS) as (keyof typeof REHEARSAL_RISKS)[], async (next) => {
       assertHarmlessRehearsal(next);
       return () => {};
     });

@@ -2,7 +2,7 @@
  * Keeps a node with the option `rehearsal` from changing anything outside its own folders. Such a node has the old
  * server's users and tools, so it would otherwise write to the same people, folders and clusters. Pure.
  */
-import type { NodeOptions } from '../options.js';
+import type { ToolContainerConfig } from '../toolbox/requirements/requirements.js';
 import { importRunErrors } from './errors.js';
 
 /** What each option would allow. */
@@ -20,7 +20,7 @@ export const REHEARSAL_RISKS = {
   'tools.dataTables': "edit another server's data tables",
   'tools.container': 'give containers a network or further arguments',
   'interactive.enabled': 'run containers that have a network',
-} satisfies { [Name in keyof NodeOptions]?: string };
+};
 
 /** PostgreSQL commonly trusts the system user behind these sockets, which a job reaches without a network. */
 export const SOCKETS_HIDDEN_IN_REHEARSAL = ['/run/postgresql', '/var/run/postgresql'];
@@ -29,16 +29,16 @@ export const SOCKETS_HIDDEN_IN_REHEARSAL = ['/run/postgresql', '/var/run/postgre
 export function findRehearsalRisk(option: string, value: unknown): string | undefined {
   if (!value || (Array.isArray(value) && value.length === 0)) return undefined;
   if (option === 'tools.container') {
-    const container = value as NonNullable<NodeOptions['tools.container']>;
+    const container = value as ToolContainerConfig;
     if (!container.network && !container.networkFor?.length && !container.arguments?.length) return undefined;
   }
   return REHEARSAL_RISKS[option as keyof typeof REHEARSAL_RISKS];
 }
 
 /** @throws `import/rehearsal-option` */
-export function assertHarmlessRehearsal(options: NodeOptions): void {
+export function assertHarmlessRehearsal(options: { rehearsal: boolean }): void {
   if (!options.rehearsal) return;
-  for (const [option, value] of Object.entries(options)) {
+  for (const [option, value] of Object.entries<unknown>(options)) {
     const isUnisolated = option === 'jobs.isolation' && value === 'off';
     const risk = isUnisolated ? "let jobs change the old server's files" : findRehearsalRisk(option, value);
     if (risk !== undefined) throw importRunErrors('rehearsal-option', { option, risk });

@@ -5,7 +5,6 @@
 import { type Clock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { NodeOptions } from '../../options.js';
 import type { ImportedUserPlan } from '../accounts/user-plan.js';
 import { type GalaxyUser, readGalaxyUsers } from '../accounts/user-rows.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
@@ -15,7 +14,7 @@ import type { GalaxySetupPlan } from '../setup/galaxy-setup.js';
 import { GALAXY_COLUMNS } from '../source/known-columns.js';
 import { readIfIntact } from '../units.js';
 import { findBrokenExportLinks, findBrokenItemLinks, findPrivateLinks } from './links.js';
-import { getPlannedOptions, loadPlannedTools } from './planned-node.js';
+import { getPlannedOptions, loadPlannedTools, type PlannedOptions } from './planned-node.js';
 import { findBlockedWorkflows } from './workflows.js';
 
 /** `user` is the `galaxy_user` row of the person whom a finding concerns. */
@@ -60,7 +59,11 @@ export async function forecastFirstDay(
   }
 }
 
-async function* findBlockedUsers(context: GalaxyImportContext, plan: ImportedUserPlan, options: NodeOptions): Findings {
+async function* findBlockedUsers(
+  context: GalaxyImportContext,
+  plan: ImportedUserPlan,
+  options: PlannedOptions,
+): Findings {
   for await (const page of readGalaxyUsers(context)) {
     for (const user of page) {
       const planned = plan.users.get(user.row);
@@ -73,7 +76,7 @@ async function* findBlockedUsers(context: GalaxyImportContext, plan: ImportedUse
 }
 
 /** Returns undefined if one of the user's ways to sign in works here. */
-function findSignInObstacle({ password, ldap, proxy, identities }: GalaxyUser, options: NodeOptions) {
+function findSignInObstacle({ password, ldap, proxy, identities }: GalaxyUser, options: PlannedOptions) {
   const issuers = options['openid.providers'].map(({ issuer }) => issuer);
   // Galaxy gives the users of a provider a random password, which they do not know.
   const knowsPassword = password !== undefined && identities.length === 0;

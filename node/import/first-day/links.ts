@@ -1,8 +1,8 @@
 /** Finds the addresses that others could open on the old server, and could not open here. */
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { NodeOptions } from '../../options.js';
 import type { GalaxyImportContext, ImportFinding } from '../context.js';
 import { indexRows, listNumbers } from '../records/row-values.js';
+import type { PlannedOptions } from './planned-node.js';
 
 type LinkFindings = AsyncIterable<ImportFinding & { user: number }>;
 
@@ -11,7 +11,7 @@ const LINK_LETTERS = { history: 'h', stored_workflow: 'w', page: 'p', visualizat
 
 export async function* findBrokenItemLinks(
   { database, settings, accountOf, encodeId }: GalaxyImportContext,
-  options: Pick<NodeOptions, 'sharing.visitors' | 'requireLogin'>,
+  options: Pick<PlannedOptions, 'sharing.visitors' | 'requireLogin'>,
 ): LinkFindings {
   const closing = options['sharing.visitors'] ? options.requireLogin && 'requireLogin' : 'sharing.visitors';
   const signIn = closing && !settings.requiresSignIn && `needs a sign-in, because of the option ${closing}`;

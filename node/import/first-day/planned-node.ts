@@ -2,10 +2,9 @@
 import { join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import type { NodeOptions } from '../../options.js';
 import { createDataTables, type DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
-import { createRequirementResolver } from '../../toolbox/requirements/programs.js';
+import { createRequirementResolver, type ToolDependencyOptions } from '../../toolbox/requirements/programs.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { TOOL_PATHS_IN_DATA_FOLDER } from '../../toolbox/tool-folders.js';
@@ -15,6 +14,19 @@ import { planDataTables } from '../setup/data-tables.js';
 import type { GalaxySetupPlan } from '../setup/galaxy-setup.js';
 import { IMPORT_SCRATCH_FOLDER } from '../state.js';
 
+/** The node's options that the forecast reads. */
+export interface PlannedOptions extends ToolDependencyOptions {
+  requireLogin: boolean | null;
+  'sharing.visitors': boolean;
+  'accounts.providerOnly': boolean;
+  'accounts.authConf': string | null;
+  'accounts.proxySignIn': object | null;
+  'openid.providers': { issuer: string }[];
+  'tools.folders': string[];
+  'tools.dataTables': string[];
+  'tools.userTools': string;
+}
+
 export interface PlannedTools {
   toolbox: Toolbox;
   tables: Pick<DataTables, 'table' | 'file'>;
@@ -23,7 +35,7 @@ export interface PlannedTools {
   hasDatatype(extension: string): boolean;
 }
 
-export function getPlannedOptions({ context, due }: GalaxySetupPlan): NodeOptions {
+export function getPlannedOptions({ context, due }: GalaxySetupPlan): PlannedOptions {
   return Object.fromEntries([
     ...Object.entries(context.config.inForce().options).map(([name, known]) => [name, (known.next ?? known).value]),
     ...due.flatMap(({ option }) => (option ? [[option.name, option.value]] : [])),
@@ -33,7 +45,7 @@ export function getPlannedOptions({ context, due }: GalaxySetupPlan): NodeOption
 export async function loadPlannedTools(
   clock: Clock,
   plan: GalaxySetupPlan,
-  options: NodeOptions,
+  options: PlannedOptions,
 ): Promise<PlannedTools> {
   const { dataFolder, datatypes, wrappers } = plan.context;
   const machine = { path: getJobSearchPath(), environment: process.env, dataFolder };

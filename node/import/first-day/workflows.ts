@@ -2,7 +2,6 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import type { NodeOptions } from '../../options.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -17,7 +16,7 @@ import { readUuid } from '../records/document-rows.js';
 import { listNumbers } from '../records/row-values.js';
 import { readWorkflowRows } from '../records/workflow-files.js';
 import { buildImportedVersion } from '../records/workflows.js';
-import type { PlannedTools } from './planned-node.js';
+import type { PlannedOptions, PlannedTools } from './planned-node.js';
 
 const WORKFLOWS_PER_PAGE = 20;
 const CAUSE_CHARS_MAX = 2000;
@@ -27,7 +26,7 @@ const PSEUDO_DATATYPES = new Set(['', 'auto', 'input', '_sniff_']);
 /** Checks the current version of each workflow in a user's list. `loadTools` is called only if there is one. */
 export async function* findBlockedWorkflows(
   context: GalaxyImportContext,
-  options: Pick<NodeOptions, 'tools.userTools'>,
+  options: Pick<PlannedOptions, 'tools.userTools'>,
   loadTools: () => Promise<PlannedTools>,
 ): AsyncIterable<ImportFinding & { user: number }> {
   const { database, idOf } = context;
@@ -78,7 +77,12 @@ function listMissingParts(
   const assigned = actions.map((one) => one.type === 'ChangeDatatypeAction' && one.arguments.newtype).filter(isNamed);
   const needed = accepted.some(hasDatatype) ? assigned : [...accepted, ...assigned];
   const missing = needed.filter((one) => !hasDatatype(one)).map((one) => `the datatype ${one} is missing`);
-  if (tool && tool.id !== UNREADABLE_WORKFLOW_TOOL_ID && !copied.has(tool.id) && !findStepTool(toolbox, undefined, tool))
+  if (
+    tool &&
+    tool.id !== UNREADABLE_WORKFLOW_TOOL_ID &&
+    !copied.has(tool.id) &&
+    !findStepTool(toolbox, undefined, tool)
+  )
     missing.push(`the tool ${tool.id || tool.uuid} is missing`);
   return missing;
 }
