@@ -134,7 +134,8 @@ export class FinishedJobFinalizer {
     const job = view.get('job', item.job);
     if (job === undefined) return this.clean(item);
     const base = this.baseOf(item, Math.max(1, item.attempt), this.epochOf(item));
-    const outcome = buildOutcomeWithoutRun(view, job, base, end, message);
+    const reason = end === 'deleted' && job.cancelReason !== message ? job.cancelReason : undefined;
+    const outcome = buildOutcomeWithoutRun(view, job, base, end, reason ? `${message} ${reason}` : message);
     await this.record(
       item,
       ran === undefined ? outcome : addLogsToOutcome(outcome, ran.result, await this.logsOf(ran)),

@@ -236,7 +236,7 @@ it('lists and cancels the jobs of all users', async () => {
   await eventually('the run has ended', () => scene.node.parts.jobs.running().length === 0);
   expect((await ask('job-list', { states: ['deleted'] })).jobs).toMatchObject([
     { reason: 'Too long.' },
-    { reason: 'Too long.' },
+    { reason: 'The job was cancelled while it was running. Too long.' },
   ]);
   expect((await ask('audit', { limit: 1, user: 'bob' })).events).toMatchObject([
     { action: 'job.cancelled', id: queued },
