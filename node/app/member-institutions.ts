@@ -46,6 +46,7 @@ export function createRoleGroupQuotaSyncServices(
     refresh: (id, maxAgeMs) => follower.refresh(id, maxAgeMs),
     isUnconfirmed: (id) => follower.isUnconfirmed(id),
     isUnanswered: (id) => follower.isUnanswered(id),
+    isWrittenElsewhere: (id) => follower.isWrittenElsewhere(id),
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
   };

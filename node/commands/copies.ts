@@ -21,6 +21,7 @@ import {
   readOriginalControl,
   refreshCopyControls,
 } from '../data/sharing/copy-control.js';
+import { getControlInstitution, isFollowedOriginal } from '../data/sharing/copy-guard.js';
 import { controlledCopyErrors } from '../data/sharing/errors.js';
 import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../data/sharing/restrictions.js';
 import { parseControlCommandArguments } from './users.js';
@@ -28,7 +29,7 @@ import { parseControlCommandArguments } from './users.js';
 export interface CopyCommandDeps {
   log: Pick<AccountLog, 'accounts' | 'append' | 'view'>;
   accounts: Pick<Accounts, 'isHome' | 'people' | 'remote' | 'rights'>;
-  institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf' | 'idOfNode' | 'refresh'>;
+  institutions: Pick<InstitutionRoleGroupQuotaLogs, 'id' | 'idOf' | 'idOfNode' | 'refresh' | 'fetcher'>;
   homeCalls: Pick<HomeCalls, 'serve'>;
   audit: Pick<AuditLog, 'record'>;
   /** Returns a current view of the account or library that has a dataset. */
@@ -56,12 +57,15 @@ const LISTED_MAX = 20_000;
 const CACHED_ORIGINALS_MAX = 1000;
 
 export function createCopyCommands(deps: CopyCommandDeps): Record<'copy-list' | 'copy-release', ControlCommandHandler> {
-  const { log, accounts, institutions } = deps;
+  const { log, institutions } = deps;
   const releaseAtHome = deps.homeCalls.serve(homeNodeAccountCalls.releaseCopy, async ({ account, dataset }, remote) => {
-    const { owner } = requireControl(await log.view(account), dataset);
+    const control = requireControl(await log.view(account), dataset);
+    const { owner } = control;
     await Promise.all([owner, account].map((one) => institutions.refresh(one)));
     const caller = remote ? institutions.idOfNode(remote.peer) : institutions.id;
-    if (caller === undefined || ![owner, account].some((one) => institutions.idOf(one) === caller))
+    const original = getControlInstitution(institutions, control);
+    const hasNode = original && (original === institutions.id || institutions.fetcher?.isWrittenElsewhere?.(original));
+    if (caller === undefined || caller !== (hasNode ? original : institutions.idOf(account)))
       throw controlledCopyErrors('other-institution', { id: dataset });
     let released = 0;
     await log.append(account, (now) => {
@@ -94,9 +98,6 @@ export function createCopyCommands(deps: CopyCommandDeps): Record<'copy-list' | 
       if (view === undefined) throw controlledCopyErrors('not-controlled', { id });
       await refreshCopyControls(view);
       const control = requireControl(view, id);
-      const { owner } = control;
-      if (isRoleGroupQuotaLogId(owner) ? owner !== institutions.id : await accounts.remote.isGuest(owner))
-        throw controlledCopyErrors('other-institution', { id });
       if (!force && (await new CopySurvey(deps).hasManager(control)))
         throw controlledCopyErrors('has-managers', { id });
       const result = await releaseAtHome({ account: view.account, dataset: id });
@@ -153,10 +154,11 @@ class CopySurvey {
   }
 
   /** Whether a user can still change the original's permissions. An original that is out of reach may have one. */
-  async hasManager({ original, owner, manage }: CopyControl): Promise<boolean> {
+  async hasManager(control: CopyControl): Promise<boolean> {
+    const { original, owner, manage } = control;
     const view = await this.findOriginal(original);
     if (view === 'unknown') return true;
-    if (view?.get('dataset', original)?.purged !== false) return false;
+    if (view?.get('dataset', original)?.purged !== false || !isFollowedOriginal(view, control)) return false;
     for (const id of [owner, ...manage]) {
       const rights = this.deps.accounts.rights.defining(id, owner);
       const role = rights?.role.get(id);

@@ -14,6 +14,8 @@ export const copyControlSchema = z.object({
   original: entityId,
   /** The log of the original or of its library. Its user is a manager, and its institution defines the roles. */
   owner: entityId,
+  /** PeerId of the node that imported the copy. It names the institution even if the owner is unknown or erased. */
+  node: z.string().max(128).optional(),
   /** One list for each access role of the original. A reader must satisfy all of them. */
   access: z.array(alternatives).max(ROLES_PER_PERMISSION_MAX),
   /** The access roles of the original's library. Absent in an imported copy, to which Galaxy did not apply them. */

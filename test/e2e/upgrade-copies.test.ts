@@ -58,7 +58,7 @@ it.skipIf(!hasRelease('0.4.0') && process.env.CI !== 'true')(
       misc_info: expect.stringContaining('0.5.0'),
     });
     expect([await isReadable(copy), await isReadable(released)]).toEqual([false, true]);
-    await cleo.work('at the older node');
+    await cleo.script.waitForDataset((await cleo.script.paste(history.id, 'notes')).id);
     await allSafe();
 
     await stop('freiburg');

@@ -26,6 +26,8 @@ export interface RoleGroupQuotaLogFetcher {
   isUnconfirmed(id: string): boolean;
   /** Whether no holder of another institution's log has responded since this node started. */
   isUnanswered?(id: string): boolean;
+  /** Whether the log is that of another institution which still has a node. */
+  isWrittenElsewhere?(id: string): boolean;
   /**
    * Whether any node of the institution is known to run a release new enough to write the institution's log of roles,
    * groups and quotas.

@@ -26,6 +26,7 @@ export interface ControlledCopyGuardDeps {
   institutions: {
     readonly id: string;
     idOf(account: string): string | undefined;
+    idOfNode(peer: string | undefined): string | undefined;
     idDefining(role: string, owner: string): string | undefined;
     isFetched(id: string): boolean;
     refresh(accountOrId: string): Promise<void>;
@@ -115,26 +116,28 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
 
   isManager(holder: string, control: CopyControl, user: string): boolean {
     const { institutions, isAdmin } = this.deps;
-    if (user === control.owner || (isAdmin(user) && institutions.idOf(control.owner) === institutions.id)) return true;
+    if (user === control.owner || (isAdmin(user) && getControlInstitution(institutions, control) === institutions.id))
+      return true;
     return this.checkAnyRole(holder, control, user, control.manage) === 'open';
   }
 
-  private checkAnyRole(holder: string, { owner }: CopyControl, user: string, roles: readonly string[]): CopyAccess {
+  private checkAnyRole(holder: string, control: CopyControl, user: string, roles: readonly string[]): CopyAccess {
     const { institutions, hasRole } = this.deps;
     if (roles.includes(user)) return 'open';
-    let isInDoubt = institutions.idOf(owner) === undefined && !this.holders.get(holder)?.settled.has(owner);
+    let isInDoubt =
+      !getControlInstitution(institutions, control) && !this.holders.get(holder)?.settled.has(control.owner);
     for (const role of roles) {
-      for (const institution of this.listDefiningLogs(role, owner, holder)) {
-        if (!institutions.isFetched(institution)) isInDoubt = true;
-        else if (hasRole(user, role, institution)) return 'open';
-      }
+      const institution = this.findDefiningLog(role, control, holder);
+      if (institution === undefined || !institutions.isFetched(institution)) isInDoubt = true;
+      else if (hasRole(user, role, institution)) return 'open';
     }
     return isInDoubt ? 'unconfirmed' : 'closed';
   }
 
-  /** The id of an imported role names no institution, and the owner's is unknown once the owner has been erased. */
-  private listDefiningLogs(role: string, owner: string, holder: string): string[] {
-    return [...new Set([owner, holder].flatMap((one) => this.deps.institutions.idDefining(role, one) ?? []))];
+  /** Ids from before a node joined name no institution, so that of such an owner is unknown after an erasure. */
+  private findDefiningLog(role: string, control: CopyControl, holder: string): string | undefined {
+    const { institutions } = this.deps;
+    return institutions.idDefining(role, getControlInstitution(institutions, control) ?? holder);
   }
 
   private stateOf(holder: string): HolderState {
@@ -236,7 +239,7 @@ export class ControlledCopyGuard implements CopyGuard, LifecycleService {
       if (current) state.newer.delete(JSON.stringify(current));
       const { access, library = [], manage } = current ?? stored;
       for (const role of [...access.flat(), ...library, ...manage])
-        for (const institution of this.listDefiningLogs(role, owner, holder)) state.institutions.add(institution);
+        state.institutions.add(this.findDefiningLog(role, current ?? stored, holder) ?? holder);
       if (source || failure === 'gone') state.compared.add(id);
     }
     if (failure !== 'unreachable') state.settled.add(owner);
@@ -278,5 +281,20 @@ function followOriginal(source: AccountView, stored: CopyControl, holder: string
   const original = hasOriginal(source, stored.original) ? source.get('dataset', stored.original) : undefined;
   // The import may have narrowed the roles of a dataset in a history, whereas its copies have those from Galaxy.
   if (original === undefined || (original.hasImportedRoles && original.grants === undefined)) return undefined;
-  return readOriginalControl(source, original, { holder, followsLibrary: stored.library !== undefined });
+  if (!isFollowedOriginal(source, stored)) return undefined;
+  const current = readOriginalControl(source, original, { holder, followsLibrary: stored.library !== undefined });
+  return stored.node === undefined ? current : { ...current, node: stored.node };
+}
+
+/** False for an imported original in the history of a user who did not manage it in Galaxy. */
+export function isFollowedOriginal(source: AccountView, { owner }: CopyControl): boolean {
+  return source instanceof MultiLogDataLibraryView || source.account === owner;
+}
+
+/** Returns the id of the log of the original's institution. */
+export function getControlInstitution(
+  institutions: Pick<ControlledCopyGuardDeps['institutions'], 'idOf' | 'idOfNode'>,
+  { node, owner }: CopyControl,
+): string | undefined {
+  return institutions.idOfNode(node) ?? institutions.idOf(owner);
 }

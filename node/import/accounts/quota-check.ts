@@ -77,6 +77,8 @@ export async function checkQuotas(
           Math.max(0, Number(row.disk_usage ?? (await measureOld(row.id)))),
         ];
         const hasPlace = before !== undefined || rights.own().quota.size + changes.length < ROLES_MAX;
+        // A user who had no limit gets the whole of this institution's as free space.
+        if (oldLimit === undefined && hasPlace) amount = used;
         // Galaxy blocks a user above the limit, and a node at the limit.
         if (oldLimit && oldUsed <= oldLimit && hasPlace)
           amount = used - limit + Math.max(1, Math.ceil(oldLimit - oldUsed));

@@ -43,7 +43,7 @@ export const ACCOUNT_IMPORT_RULES = {
   'quota-unusable':
     'A quota for one storage location, or one with a damaged amount, is not imported. The data of such a location is counted apart, without a limit.',
   'quota-exceeded':
-    'The user is over quota, and can neither upload nor run jobs. Either that was so in Galaxy, or Galaxy set no limit and this institution does. `galaxy-node user quota` raises it.',
+    'The user is over quota, and can neither upload nor run jobs. That was so in Galaxy too, unless the limit is 0 or the institution has too many quotas to add one. `galaxy-node user quota` raises it.',
   'quota-raised':
     'The user was within the quota in Galaxy, but would not be here. A personal addition gives the same free space as there.',
   'quota-disabled': 'The old server did not enforce quotas, so they arrive as deleted.',

@@ -56,12 +56,12 @@ export async function readSharedFileFields(
   for (const { file, managers, readers } of managedByOthers) {
     const [version, first] = [versionsOf(file)[0], firsts.get(file)];
     if (version === undefined && (first === undefined || getNumber(first.holder) === user.row.id)) continue;
-    // An original in a library, or of an anonymous session, has no user who manages it by owning it.
-    const owner = getNumber(first?.holder) ?? LIBRARY_ACCOUNT_ROW;
+    // The owner counts as a manager, so a user who had the original without managing it must not be named.
+    const owner = (Number(first?.manages) > 0 && getNumber(first?.holder)) || LIBRARY_ACCOUNT_ROW;
     const roles = {
       original: version ? idOf(LDDA, version.id) : idOf(HDA, Number(first?.item)),
       owner: context.accountOf(owner) ?? idOf('galaxy_user', owner),
-      ...{ access: readers.ids, manage: managers.ids },
+      ...{ access: readers.ids, manage: managers.ids, node: context.node },
     };
     const drafts = [...readers.drafts, ...managers.drafts];
     const usersOf = (role: string) =>
@@ -79,11 +79,15 @@ export async function readSharedFileFields(
   });
 }
 
-/** Returns the oldest history dataset (`item`) of each `dataset` row, with the user who has it (`holder`). */
+/** Returns the oldest history dataset (`item`) of each `dataset` row, with the user who has it (`holder`) and may manage it. */
 async function readFirstItems({ database }: GalaxyImportContext, files: readonly number[]) {
   if (files.length === 0) return indexRows([]);
   return indexRows(
-    await database.query(`SELECT i.dataset_id AS id, i.id AS item, h.user_id AS holder
+    await database.query(`SELECT i.dataset_id AS id, i.id AS item, h.user_id AS holder,
+        (SELECT COUNT(*) FROM dataset_permissions p WHERE p.dataset_id = i.dataset_id AND p.action = 'manage permissions'
+          AND p.role_id IN (SELECT role_id FROM user_role_association WHERE user_id = h.user_id
+            UNION SELECT granted.role_id FROM group_role_association granted
+            JOIN user_group_association joined ON joined.group_id = granted.group_id WHERE joined.user_id = h.user_id)) AS manages
       FROM ${HDA} i LEFT JOIN history h ON h.id = i.history_id
       WHERE i.id IN (SELECT MIN(id) FROM ${HDA} WHERE dataset_id IN (${files.join()}) GROUP BY dataset_id) ORDER BY i.id`),
   );

@@ -76,6 +76,7 @@ export function buildDuplicateJobRunLogDrafts(
       genomeBuild: original?.genomeBuild,
       tags: original?.tags,
       deleted: original?.deleted,
+      control: original?.control,
       access: deriveDatasetAccess(
         { kind: 'second-run', user: view.account, defaults: undefined },
         sources,

@@ -121,7 +121,7 @@ export class InstitutionLogFollower implements LifecycleService {
     return !this.copies.get(id)?.isAnswered && this.isWrittenElsewhere(id);
   }
 
-  private isWrittenElsewhere(id: string): boolean {
+  isWrittenElsewhere(id: string): boolean {
     const { self, nodesOf, hasLeft } = this.deps;
     const nodes = nodesOf(id);
     return !nodes.includes(self) && !nodes.every(hasLeft);

@@ -18,7 +18,13 @@ async function signUp(scene: SimScenarioDriver, name: string, node: NodeMachine)
   const user = await scene.user(name, node);
   const id = user.account as string;
   const key = await scene.world.until(node.ask(({ accounts }) => accounts.keys.create(id)));
-  const call = async (method: string, path: string, body?: object, at?: NodeMachine) =>
+  // The network's address does not serve a local-only user.
+  const call = async (
+    method: string,
+    path: string,
+    body?: object,
+    at = user.isLocalOnly ? scene.homeOf(user) : undefined,
+  ) =>
     (await scene.world.until(
       (scene.web as SimHttpServers).call(method, `/api/${path}`, { key, ...(body && { body }), ...(at && { at }) }),
     )) as { status: number; body: { id: string; root_folder_id: string } };

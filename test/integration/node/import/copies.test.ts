@@ -72,3 +72,18 @@ it('counts data as Galaxy did, and blocks only a user who was over quota there',
   expect((await run()).findings).toMatchObject({ 'quota-exceeded': 1 });
   expect(await usageOf('ada')).toMatchObject([{ quota_bytes: 20 }]);
 });
+
+it('gives no control of copies to a user who had the original without managing it', async () => {
+  const { galaxy, rows, node, run, ask } = await openScene();
+  const file = { dataset_id: rows.notes.dataset };
+  await galaxy.remove('dataset_permissions', file);
+  await galaxy.insert('dataset_permissions', { ...file, action: 'access', role_id: rows.bob.role });
+  await galaxy.insert('history_dataset_association', { ...file, history_id: rows.own, hid: 9, name: 'Copy' });
+  await run({ finish: true });
+  const lifted = await fetch(`${node.describe().url}/api/datasets/${galaxy.cipher.encode(rows.notes.id)}/permissions`, {
+    method: 'PUT',
+    headers: { 'x-api-key': OLD_API_KEYS.ada, 'content-type': 'application/json' },
+    body: JSON.stringify({ action: 'remove_restrictions' }),
+  });
+  expect([lifted.status, (await ask('copy-list')).copies]).toMatchObject([200, [{ state: 'orphaned' }]]);
+});
