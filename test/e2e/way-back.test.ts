@@ -152,7 +152,7 @@ it('writes only what is missing or has changed, and selects by date', async () =
   await expect(runExport('own', 'all', { since })).rejects.toMatchObject({ code: 'user-export/other-export' });
 });
 
-it('exports a restricted library with its roles', async () => {
+it("exports a restricted library with its roles, but not the content of a user's copy", async () => {
   const { script } = bea;
   const { id: role } = await send(script, 'POST', 'roles', {
     name: 'study',
@@ -167,10 +167,15 @@ it('exports a restricted library with its roles', async () => {
     'access_ids[]': [role],
     'manage_ids[]': [bea.id],
   });
+  const copy = await send(ada.script, 'POST', `histories/${ada.history}/contents`, { source: 'library', content: id });
   const { of } = await runExport('own', 'all');
   expect(of('role')).toMatchObject([{ name: 'study', users: expect.arrayContaining(['ada@example.org']) }]);
   expect(of('folder')).toMatchObject([{ name: 'Cohort', restrictions: 1, file: expect.any(String) }]);
   expect(of('restriction').find((line) => line.id === id)).toMatchObject({ access: [{ name: 'study' }] });
+  expect(of('restriction').find((line) => line.id === copy.id)).toMatchObject({
+    control: { original: id, access: [{ name: 'study' }] },
+  });
+  expect((await runExport('own', 'ada', { users: ['ada'] })).content).not.toContain('the patients');
 });
 
 it('works on a stopped node, and exports the rest of a history that has lost a file', async () => {

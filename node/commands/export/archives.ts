@@ -8,6 +8,7 @@ import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { buildOmissionNote, UNFINISHED_STATES } from '../../data/exports/omissions.js';
 import { buildHistoryArchiveMembers, type ExportArchiveFile } from '../../data/model-store/export.js';
+import { getCopyAccess, getCopyControl, mayLiftControl } from '../../data/sharing/copy-control.js';
 import { getRequiredRoles, isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
 import { toSharedCollection } from '../../data/sharing/withheld.js';
@@ -18,6 +19,11 @@ import type { ExportContext, ManifestLine } from './manifest.js';
 import { withoutDatasetSecrets, withoutJobSecrets } from './secrets.js';
 
 type Gap = { type: 'omitted' | 'problem'; reason: string };
+
+const CONTROLLED: Gap = {
+  type: 'omitted',
+  reason: "It is a copy of restricted data, which Galaxy would put under its holder's control.",
+};
 
 export class HistoryExport {
   private readonly yielder = new EventLoopYielder('exporting a history');
@@ -84,6 +90,7 @@ export class HistoryExport {
     const texts = withholdLinks({ name: history.name, annotation: history.annotation });
     const building = buildHistoryArchiveMembers(view, { ...history, ...texts }, items, (id) => this.prepare(id), {
       ...{ includeFiles: true, includeHidden: true, includeFailed: true, includeDeleted, places: undefined },
+      listsClosedCopies: true,
       redact: { job: withoutJobSecrets, collection: toSharedCollection },
       omissions: {
         add: (item) => note(item, this.withheld.get(item.id) ?? explainGap(item)),
@@ -107,8 +114,14 @@ export class HistoryExport {
   private prepare(id: string): ComputedDatasetState {
     const dataset = withoutDatasetSecrets(this.view, this.getDataset(id));
     if (dataset.isLost) this.withheld.set(id, { type: 'problem', reason: 'Its file is lost.' });
+    if (dataset.record.control && !dataset.purged && !this.isManagedByHolder(dataset))
+      this.withheld.set(id, CONTROLLED);
     if (!this.withheld.has(id)) return dataset;
     return { ...dataset, content: undefined, info: '', metadata: {}, state: 'discarded' };
+  }
+
+  private isManagedByHolder({ record }: ComputedDatasetState): boolean {
+    return mayLiftControl(this.view, record) && getCopyAccess(this.view, record) === 'open';
   }
 
   private async store(path: string, members: ExportArchiveFile[]): Promise<ExportedFile> {
@@ -160,9 +173,10 @@ export class HistoryExport {
       const { record } = item;
       const access = names.roles(view, getRequiredRoles(view, record));
       const [manage, modify] = [names.roles(view, record.manage), names.roles(view, record.modify)];
-      if (access.length + manage.length + modify.length === 0) return;
+      const control = names.control(view, getCopyControl(view, record));
+      if (!control && access.length + manage.length + modify.length === 0) return;
       const grantsAccess = isExplicitAccessGrant(view, record);
-      lines.push({ type: 'restriction', ...this.identify(item), access, manage, modify, grantsAccess });
+      lines.push({ type: 'restriction', ...this.identify(item), access, manage, modify, grantsAccess, control });
     });
     return lines;
   }

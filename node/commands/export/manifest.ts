@@ -1,4 +1,5 @@
 /** The lines of an export's manifest, which docs/operate/export.md describes. They list their fields, so that a new field of a record is left out by default. */
+import type { CopyControl } from '../../../protocol/account/copy-control.js';
 import type { AccountRecord, AccountView, SharingFields } from '../../../protocol/account/records.js';
 import type { ExportedFile, ExportFolder } from './folder.js';
 import type { UserExportDeps, UserExportRequest } from './request.js';
@@ -46,6 +47,20 @@ export class ManifestNames {
       if (sharing) return { id, users: sharing.users.map(this.user) };
       return { id, name: this.accounts.roles.get(id, owner)?.name ?? null };
     });
+  }
+
+  control(view: AccountView, control: CopyControl | undefined): object | undefined {
+    if (control === undefined) return undefined;
+    const { original, owner, access, library, manage } = control;
+    return {
+      original,
+      owner: this.user(owner),
+      access: access.flatMap(([id = '', ...users]) =>
+        users.length > 0 ? { id, users: users.map(this.user) } : this.roles(view, [id], owner),
+      ),
+      libraryAccess: this.roles(view, library, owner),
+      manage: this.roles(view, manage, owner),
+    };
   }
 
   sharing(view: AccountView, { published, importable, slug, audience, sharedWith }: SharingFields): object {

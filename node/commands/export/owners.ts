@@ -10,6 +10,7 @@ import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { listSubfolders, preloadLibraryFolders } from '../../data/libraries/folder-tree.js';
 import type { MultiLogDataLibraryView } from '../../data/libraries/library-view.js';
+import { refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
 import { prepareWorkflowForExport } from '../../workflows/editing/exported.js';
 import { serializeWorkflowForDownload } from '../../workflows/unsupported.js';
@@ -68,6 +69,7 @@ export async function exportUser(
     imported: record.importedFrom !== undefined,
     defaultAccess: names.roles(view, record.newAccess),
   };
+  await refreshCopyControls(view);
   const parts = [[user]];
   for (const history of [...view.list('history')]) {
     const { id, name, tags = [], deleted = false, archived = false } = history;
@@ -172,6 +174,7 @@ export async function exportLibrary(
   const parts: ManifestLine[][] = [
     [{ type: 'library', ...describe(library), ...top, ...common, synopsis: library.synopsis }],
   ];
+  await refreshCopyControls(view);
   await preloadLibraryFolders(view);
   const folders = new Map([[root.id, { record: root, ...top }]]);
   for (const [id, { record, name, deleted }] of folders) {

@@ -46,6 +46,8 @@ interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
   places: Pick<SourcePlaces, 'findSourceInstitution'> | undefined;
   /** Whether to include the files that failed jobs have left. */
   includeFailed?: boolean;
+  /** Whether closed copies keep their place in the history and its collections. The caller removes their content. */
+  listsClosedCopies?: boolean;
   /** Rewrites the records that are read from the view, before they are serialised. */
   redact?: { job(record: JobRecord): JobRecord; collection(record: CollectionRecord): CollectionRecord };
 }
@@ -89,7 +91,8 @@ export function* buildHistoryArchiveMembers(
   const { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions, places, redact } = options;
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
   const isReadable = (id: string) =>
-    isCopyOpen(view, view.get('dataset', id) ?? {}) && (mayRead?.('dataset', id) ?? true);
+    (options.listsClosedCopies || isCopyOpen(view, view.get('dataset', id) ?? {})) &&
+    (mayRead?.('dataset', id) ?? true);
   const collections: CollectionRecord[] = [];
   const listed = new Map<string, ComputedDatasetState>();
   const wanted = new Set<string>();
