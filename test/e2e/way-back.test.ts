@@ -176,9 +176,16 @@ it("exports a restricted library with its roles, but not the content of a user's
     control: { original: id, access: [{ name: 'study' }] },
   });
   expect((await runExport('own', 'ada', { users: ['ada'] })).content).not.toContain('the patients');
+  expect(of('problem')).toEqual([]);
+  await script.api(`/api/libraries/datasets/${id}`, { method: 'DELETE' });
+  expect((await runExport('own', 'ada', { users: ['ada'] })).of('problem')).toMatchObject([{ id: copy.id }]);
+  await script.api(`/api/libraries/datasets/${id}?undelete=true`, { method: 'DELETE' });
 });
 
 it('works on a stopped node, and exports the rest of a history that has lost a file', async () => {
+  const before = await runExport('own', 'bea', { users: ['bea'] });
+  const whole = join(before.folder, before.of('history').find(({ id }) => id === bea.history)?.file ?? '');
+  await bea.script.rename(bea.history, 'renamed!');
   await network.stopNode('own');
   const blobs = listFiles(join(network.folderOf('own'), 'blobs'));
   const blob =
@@ -186,13 +193,15 @@ it('works on a stopped node, and exports the rest of a history that has lost a f
   rmSync(blob);
   const { code, stdout } = await runProgram('bea', '--user', 'bea');
   expect([code, stdout]).toEqual([1, expect.stringContaining('bea@example.org, dataset, reads:')]);
-  const archive = listFiles(join(scratch.path, 'bea')).find((file) => /renamed.*gz$/.test(file)) ?? '';
+  const archive = listFiles(join(scratch.path, 'bea')).find((file) => /incomplete.*gz$/.test(file)) ?? '';
   expect(String(gunzipSync(readFileSync(archive)))).toMatch(/NOT_INCLUDED.*the patients/s);
+  expect(String(gunzipSync(readFileSync(whole)))).toContain('the data of bea\n');
   writeFileSync(blob, 'the data of bea\n');
   const again = new UpgradeTestUser('bea', bea.key, (await start('own')).ready.url);
   await paste(again.script, bea.history, 'the data of bea\n', 'again');
   expect((await runProgram('bea', '--user', 'bea')).code).toBe(0);
-  expect(String(gunzipSync(readFileSync(archive)))).not.toContain('NOT_INCLUDED');
+  expect(existsSync(archive)).toBe(false);
+  expect(String(gunzipSync(readFileSync(whole)))).not.toContain('NOT_INCLUDED');
 });
 
 it("exports the institution's users at any home, and nobody else", async () => {

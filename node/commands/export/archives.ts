@@ -8,29 +8,27 @@ import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { buildOmissionNote, UNFINISHED_STATES } from '../../data/exports/omissions.js';
 import { buildHistoryArchiveMembers, type ExportArchiveFile } from '../../data/model-store/export.js';
-import { getCopyAccess, getCopyControl, mayLiftControl } from '../../data/sharing/copy-control.js';
+import { getCopyControl } from '../../data/sharing/copy-control.js';
 import { getRequiredRoles, isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
 import { toSharedCollection } from '../../data/sharing/withheld.js';
 import { withholdLinks } from '../../workflows/withheld-links.js';
 import { hasHistoryChangedSince } from './changes.js';
+import { findCopyGap } from './copies.js';
 import { type ExportedFile, toExportFileName } from './folder.js';
-import type { ExportContext, ManifestLine } from './manifest.js';
+import type { ExportContext, ExportGap, ManifestLine } from './manifest.js';
 import { withoutDatasetSecrets, withoutJobSecrets } from './secrets.js';
 
-type Gap = { type: 'omitted' | 'problem'; reason: string };
+type ArchivePlan = { members: ExportArchiveFile[]; gaps: ManifestLine[] };
 
-const CONTROLLED: Gap = {
-  type: 'omitted',
-  reason: "It is a copy of restricted data, which Galaxy would put under its holder's control.",
-};
+const UNFINISHED: ExportGap = { type: 'problem', reason: 'Its job has not finished.' };
 
 export class HistoryExport {
   private readonly yielder = new EventLoopYielder('exporting a history');
   /** The history's items, and the elements that its collections have in other histories. */
   private readonly items = new Map<string, ComputedHistoryItemState>();
   /** The datasets that are listed without their content. */
-  private readonly withheld = new Map<string, Gap>();
+  private readonly withheld = new Map<string, ExportGap>();
 
   constructor(
     private readonly context: ExportContext,
@@ -49,13 +47,17 @@ export class HistoryExport {
         { ...head, type: 'omitted', kind: head.type, reason: `It was ${history.purged ? 'purged' : 'deleted'}.` },
       ];
     if (head.type === 'folder' && this.items.size === 0) return [head];
-    const path = `${subfolder}/${toExportFileName({ id: history.id, name: withholdLinks(history.name) }, 'tar.gz')}`;
+    for (const item of this.items.values()) {
+      const gap =
+        item.kind === 'dataset' && item.record.control && (await findCopyGap(this.context, view, item.record));
+      if (gap) this.withheld.set(item.id, gap);
+    }
     let plan = await this.plan();
-    const file = await this.store(path, plan.members).catch(async (error: unknown) => {
+    const file = await this.store(subfolder, plan).catch(async (error: unknown) => {
       if (isDomainError(error, 'user-export/cannot-write')) throw error;
       await this.findUnreadable(plan.members);
       plan = await this.plan();
-      return this.store(path, plan.members);
+      return this.store(subfolder, plan);
     });
     const restrictions = await this.listRestrictions();
     return [{ ...head, ...file, restrictions: restrictions.length }, ...restrictions, ...plan.gaps];
@@ -74,11 +76,11 @@ export class HistoryExport {
     }
   }
 
-  private async plan(): Promise<{ members: ExportArchiveFile[]; gaps: ManifestLine[] }> {
+  private async plan(): Promise<ArchivePlan> {
     const { view, history } = this;
     const { includeDeleted } = this.context.request;
     const gaps: ManifestLine[] = [];
-    const note = (item: ComputedHistoryItemState, gap: Gap) => void gaps.push({ ...gap, ...this.identify(item) });
+    const note = (item: ComputedHistoryItemState, gap: ExportGap) => void gaps.push({ ...gap, ...this.identify(item) });
     const items: ComputedHistoryItemState[] = [];
     await this.yielder.each(this.items.values(), (item) => {
       if (item.record.history !== history.id) return;
@@ -108,25 +110,27 @@ export class HistoryExport {
     // A running job has added an element since the items were loaded.
     const added = this.context.deps.datasets.get(this.view, id);
     this.items.set(id, added);
+    if (added.record.control) this.withheld.set(id, UNFINISHED);
     return added;
   }
 
   private prepare(id: string): ComputedDatasetState {
     const dataset = withoutDatasetSecrets(this.view, this.getDataset(id));
     if (dataset.isLost) this.withheld.set(id, { type: 'problem', reason: 'Its file is lost.' });
-    if (dataset.record.control && !dataset.purged && !this.isManagedByHolder(dataset))
-      this.withheld.set(id, CONTROLLED);
     if (!this.withheld.has(id)) return dataset;
     return { ...dataset, content: undefined, info: '', metadata: {}, state: 'discarded' };
   }
 
-  private isManagedByHolder({ record }: ComputedDatasetState): boolean {
-    return mayLiftControl(this.view, record) && getCopyAccess(this.view, record) === 'open';
-  }
-
-  private async store(path: string, members: ExportArchiveFile[]): Promise<ExportedFile> {
+  private async store(subfolder: string, { members, gaps }: ArchivePlan): Promise<ExportedFile> {
     const { deps, folder, signal } = this.context;
-    const { view } = this;
+    const { view, history } = this;
+    // An archive that lacks files must not replace an earlier one, which may be their last copy.
+    const missing = gaps
+      .filter((gap) => gap.type === 'problem' && gap.reason !== UNFINISHED.reason)
+      .map(({ id }) => id);
+    const mark =
+      missing.length > 0 ? `incomplete ${createHash('sha256').update(missing.join()).digest('hex').slice(0, 8)} ` : '';
+    const path = `${subfolder}/${toExportFileName({ id: history.id, name: mark + withholdLinks(history.name) }, 'tar.gz')}`;
     const hash = createHash('sha256');
     await this.yielder.each(members, (member) => {
       if ('text' in member) hash.update(member.text);
@@ -174,7 +178,8 @@ export class HistoryExport {
       const access = names.roles(view, getRequiredRoles(view, record));
       const [manage, modify] = [names.roles(view, record.manage), names.roles(view, record.modify)];
       const control = names.control(view, getCopyControl(view, record));
-      if (!control && access.length + manage.length + modify.length === 0) return;
+      const hasOtherManager = record.manage?.some((role) => role !== view.account);
+      if (!control && !hasOtherManager && access.length + modify.length === 0) return;
       const grantsAccess = isExplicitAccessGrant(view, record);
       lines.push({ type: 'restriction', ...this.identify(item), access, manage, modify, grantsAccess, control });
     });
@@ -188,15 +193,14 @@ export class HistoryExport {
   }
 }
 
-function explainGap(item: ComputedHistoryItemState): Gap {
-  const unfinished = { type: 'problem', reason: 'Its job has not finished.' } as const;
+function explainGap(item: ComputedHistoryItemState): ExportGap {
   if (item.kind === 'collection') {
     const isWaiting = item.population.is === 'new' && !item.jobs.paused;
-    return isWaiting ? unfinished : { type: 'omitted', reason: 'Its elements are unknown.' };
+    return isWaiting ? UNFINISHED : { type: 'omitted', reason: 'Its elements are unknown.' };
   }
   if (item.purged) return { type: 'omitted', reason: 'It was purged.' };
   if (item.staysAt !== undefined) return { type: 'problem', reason: `It is a linked file at ${item.staysAt}.` };
-  if (UNFINISHED_STATES.has(item.state)) return unfinished;
+  if (UNFINISHED_STATES.has(item.state)) return UNFINISHED;
   if (item.state !== 'deferred')
     return { type: 'omitted', reason: `It has no file, and its state is "${item.state}".` };
   const url = item.content?.origin?.uri === undefined ? 'its URL has a secret' : 'the archive has only its URL';

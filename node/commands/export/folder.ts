@@ -108,12 +108,12 @@ export class ExportFolder {
     return this.onDisk(names.catch((error) => (error.code === 'ENOENT' ? [] : Promise.reject(error))));
   }
 
-  /** Removes what earlier runs wrote for items that have since been renamed, deleted or closed. */
-  async keepOnly(subfolder: string, files: readonly string[]): Promise<void> {
+  /** Removes what earlier runs wrote for items that have since been renamed or deleted, except for the ids in `spared`. */
+  async keepOnly(subfolder: string, files: readonly string[], spared: ReadonlySet<string>): Promise<void> {
     const kept = new Set(files.flatMap((file) => [file, toHidden(file, 'done')]));
     for (const name of await this.list(subfolder)) {
-      const isOwn = /-[0-9a-f]{16}\.(tar\.gz|ga)(\.done)?(\.part)?$/.test(name);
-      if (isOwn && !kept.has(join(subfolder, name))) await this.remove(join(subfolder, name));
+      const id = /-([0-9a-f]{16})\.(tar\.gz|ga)(\.done)?(\.part)?$/.exec(name)?.[1];
+      if (id && !spared.has(id) && !kept.has(join(subfolder, name))) await this.remove(join(subfolder, name));
     }
   }
 

@@ -1,6 +1,7 @@
 /** The lines of an export's manifest, which docs/operate/export.md describes. They list their fields, so that a new field of a record is left out by default. */
 import type { CopyControl } from '../../../protocol/account/copy-control.js';
 import type { AccountRecord, AccountView, SharingFields } from '../../../protocol/account/records.js';
+import type { MultiLogDataLibraryView } from '../../data/libraries/library-view.js';
 import type { ExportedFile, ExportFolder } from './folder.js';
 import type { UserExportDeps, UserExportRequest } from './request.js';
 
@@ -22,7 +23,11 @@ export interface ManifestLine extends Partial<ExportedFile> {
   [field: string]: unknown;
 }
 
+/** Why an archive lacks an item's content. */
+export type ExportGap = { type: 'omitted' | 'problem'; reason: string };
+
 export interface ExportContext {
+  libraries: readonly MultiLogDataLibraryView[];
   deps: UserExportDeps;
   request: UserExportRequest;
   folder: ExportFolder;

@@ -75,6 +75,7 @@ export async function exportUser(
     const { id, name, tags = [], deleted = false, archived = false } = history;
     const head: ManifestLine = {
       ...{ type: 'history', id, name, tags, deleted, archived, localOnly },
+      archivedAt: archived ? view.get('export', history.archiveExport ?? '')?.uri : undefined,
       imported: history.importedUpdate !== undefined,
       sharing: names.sharing(view, history),
       defaultAccess: names.roles(view, history.newAccess),

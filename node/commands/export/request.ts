@@ -40,7 +40,9 @@ export interface UserExportDeps {
   workflows: Pick<Workflows, 'definition'>;
   pages: Pick<GalaxyPageService, 'list'>;
   /** Undefined on a standalone node, whose users are all its own. */
-  userHomes: Pick<RemoteUserAdministrationClient, 'isOwnUser' | 'fetch' | 'fetchAll'> | undefined;
+  userHomes:
+    | Pick<RemoteUserAdministrationClient, 'isOwnUser' | 'isAdministeredElsewhere' | 'fetch' | 'fetchAll'>
+    | undefined;
   /** The folders that the node manages or shows to users. */
   reservedFolders: readonly string[];
   hideFromJobs(folder: string): void;

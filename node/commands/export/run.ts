@@ -46,7 +46,8 @@ export async function runUserExport(
   };
   const folder = await ExportFolder.open(request.folder, selection, deps.reservedFolders);
   deps.hideFromJobs(folder.path);
-  const context = { deps, request, folder, signal, names: new ManifestNames(deps.accounts, users) };
+  const libraries = await deps.listOwnLibraries();
+  const context = { deps, libraries, request, folder, signal, names: new ManifestNames(deps.accounts, users) };
   const counts = { users: 0, archives: 0, workflows: 0, bytes: 0, restrictions: 0, omitted: 0, problems: 0 };
   const printed: string[] = [];
   let localOnly = 0;
@@ -137,7 +138,7 @@ async function* exportOwners(
   onProgress: ControlCommandProgressCallback,
 ): AsyncIterable<ManifestLine> {
   const { deps, request, folder, names } = context;
-  const libraries = request.users.length > 0 ? [] : await deps.listOwnLibraries();
+  const libraries = request.users.length > 0 ? [] : context.libraries;
   const progress = { done: 0, total: accounts.length + libraries.length };
   const visit = async (
     kind: 'user' | 'library',
@@ -154,6 +155,7 @@ async function* exportOwners(
         await folder.keepOnly(
           subfolder,
           written.flatMap(({ file }) => file ?? []),
+          new Set(written.filter(({ type }) => type === 'problem').map(({ parent }) => String(parent))),
         );
       return written;
     });

@@ -8,17 +8,21 @@ import { toSharedDataset } from '../../data/sharing/withheld.js';
 import { withholdLinks } from '../../workflows/withheld-links.js';
 
 /** Wrappers have no parameter type for credentials, so only the name shows that a text is one. */
-const SECRET_PARAMETER = /(?:passw(?:or)?d|passphrase|secret|token|(?:api|access|secret|private)[_-]?key)$/i;
+const SECRET_PARAMETER =
+  /passw(?:or)?d|passphrase|secrets?(?![a-z])|(?:api|access|secret|private)[_-]?key|(?:^|_)pwd|(?:ftp|ssh|smtp|db|user|login|proxy)_?pass$|token(?:_?(?:value|string|text|\d+))?$/i;
+/** The parts of a data reference, and Galaxy's markers such as `__class__`. */
+const STRUCTURAL_FIELD = /^(?:src$|id$|__)/;
 const OPENED_STATE = '__opened_state__';
 
 /** Empties the parameters that hold credentials. Returns the same object if there is none. */
-function blankSecretParameters<T>(value: T): T {
+function blankSecretParameters<T>(value: T, isInSecret = false): T {
   if (typeof value !== 'object' || value === null) return value;
   let hasChanged = false;
   const entries = Object.entries(value).map(([name, one]) => {
+    const isSecret = (isInSecret && !STRUCTURAL_FIELD.test(name)) || SECRET_PARAMETER.test(name);
     // A switch such as `use_token` selects a branch of the form.
-    const isSecret = typeof one === 'string' && SECRET_PARAMETER.test(name) && !/^(true|false|yes|no)$/i.test(one);
-    const blanked = isSecret ? '' : blankSecretParameters(one);
+    const isText = typeof one === 'string' && !/^(true|false|yes|no)$/i.test(one);
+    const blanked = isSecret && isText ? '' : blankSecretParameters(one, isSecret);
     hasChanged ||= blanked !== one;
     return [name, blanked];
   });

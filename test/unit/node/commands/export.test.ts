@@ -58,8 +58,16 @@ it("does not count an import as a user's change, but a later edit or result", ()
 });
 
 it('empties credentials, and keeps the other parameters', () => {
-  const params = { sites: [{ ftp_password: 'hush' }], use_token: 'true', key: '1', token_pattern: 'w+' };
-  const clean = { ...params, sites: [{ ftp_password: '' }] };
+  const site = (text: string) => ({ pwd: text, ftp_pass: text, password1: { value: text }, token_value: text });
+  const params = {
+    sites: [site('hush')],
+    two_pass: 'Basic',
+    secretion: 'III',
+    use_token: 'true',
+    key: '1',
+    token_pattern: 'w+',
+  };
+  const clean = { ...params, sites: [site('')] };
   const outcome = { commandLine: 'put hush', stdout: 'hush', stderr: 'hush' };
   const job = withoutJobSecrets({ tool: 'submit', params, outcome } as unknown as JobRecord);
   expect(job.params).toEqual(clean);
