@@ -217,8 +217,8 @@ export interface ToolInputDataset {
   record: DatasetRecord;
   content: DatasetContent | undefined;
   hid: number;
-  /** Reads the metadata that is too large for `content`, if the dataset has any. */
-  readLargeMetadata?(): JsonObject;
+  /** Reads the metadata that is too large for `content`, if the dataset has any. Undefined while it is elsewhere. */
+  readLargeMetadata?(): JsonObject | undefined;
 }
 
 /** A collection element: a dataset or a nested collection. */

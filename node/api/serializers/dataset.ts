@@ -6,6 +6,7 @@ import { getCreationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
+import { isLargeMetadataFile } from '../../data/datasets/large-metadata.js';
 import { addSuspectNotice } from '../../data/provenance/suspect-tag.js';
 import { correctBlurb } from '../../formats/datatypes/blurb.js';
 import { getColumnTitles } from '../../formats/datatypes/column-titles.js';
@@ -98,7 +99,7 @@ export function serializeDatasetDetails(
       file_size: facts.size,
       hashes: serializeDatasetHashes(facts),
       meta_files: (content?.files ?? [])
-        .filter(({ role }) => role === 'metadata')
+        .filter((file) => file.role === 'metadata' && !isLargeMetadataFile(file))
         .map(({ path }) => ({
           file_type: path,
           download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,

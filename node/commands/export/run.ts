@@ -20,6 +20,7 @@ const UNCONFIRMED = "No node confirmed that this node's copy of the account is c
 const NEVER_EXPORTED = [
   'passwords, API keys, sign-in identities, preferences and favourites',
   "jobs' command lines, metrics and credentials, and the secrets of URLs",
+  'metadata values that are too large for the log, which Galaxy can detect again',
   'anonymous users, courses, the audit log, tools, reference data and settings',
 ];
 

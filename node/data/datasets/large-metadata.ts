@@ -23,12 +23,12 @@ export function isLargeMetadataFile({ role, path }: Pick<DatasetContentFile, 'ro
   return role === 'metadata' && path === LARGE_METADATA_FILE;
 }
 
-/** Returns no values while the file is on another node. A job fetches it with the dataset's other files. */
+/** Returns undefined while the file is on another node. A job fetches it with the dataset's other files. */
 export function readLargeMetadata(
   blobs: Pick<BlobStore, 'path'>,
   content: DatasetContent,
   extension: string,
-): JsonObject {
+): JsonObject | undefined {
   const file = content.files.find(isLargeMetadataFile);
   if (file === undefined || file.size > LARGE_METADATA_BYTES_MAX) return {};
   try {
@@ -37,6 +37,6 @@ export function readLargeMetadata(
     return data?.extension === extension ? (data.values as JsonObject) : {};
   } catch (error) {
     if (!isDomainError(error) && getErrnoCode(error) !== 'ENOENT') throw error;
-    return {};
+    return undefined;
   }
 }

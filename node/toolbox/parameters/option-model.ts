@@ -109,7 +109,7 @@ function columnNames(
   { record, content, readLargeMetadata }: ToolInputDataset,
   { context }: DynamicOptionsContext,
 ): string[] {
-  const known = content?.metadata.column_names ?? readLargeMetadata?.().column_names;
+  const known = content?.metadata.column_names ?? readLargeMetadata?.()?.column_names;
   if (Array.isArray(known) && known.length > 0) return known.map((name) => String(name ?? ''));
   const [first] = context?.lines?.(record.id) ?? [];
   return first === undefined ? [] : first.replace(/^#/, '').split('\t');

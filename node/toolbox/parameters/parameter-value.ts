@@ -47,6 +47,7 @@ export function getToolParameterDefault(
         return parameter.multiple ? String(parameter.value).split(',') : String(parameter.value);
       if (parameter.optional) return null;
       const first = firstColumn(parameter, source);
+      if (first === undefined) return undefined;
       return parameter.multiple ? [first] : first;
     }
     case 'integer':
@@ -63,9 +64,14 @@ export function getToolParameterDefault(
 }
 
 /** Returns the default column as Galaxy does: the first selectable column of the `data_ref` dataset. */
-function firstColumn({ attributes }: LoadedToolParameter, { scope, context }: DynamicOptionsContext): string {
+function firstColumn(
+  { attributes }: LoadedToolParameter,
+  { scope, context }: DynamicOptionsContext,
+): string | undefined {
   const [dataset] = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
   const isNumerical = parseXmlBoolean(attributes.numerical, false);
+  // Without the columns' types, a guess could run the tool on another column than Galaxy would.
+  if (isNumerical && dataset?.readLargeMetadata && dataset.readLargeMetadata() === undefined) return undefined;
   return String((dataset ? listSelectableColumns(dataset, isNumerical)[0] : undefined) ?? 1);
 }
 

@@ -6,7 +6,7 @@ import { findHistoriesWithoutOwner } from '../../../../node/import/records/histo
 import { GalaxyIdCipher } from '../../../../node/import/source/id-cipher.js';
 import { createToolParameterDataLookup } from '../../../../node/jobs/submit/tool-context.js';
 import { getEffectiveMetadata } from '../../../../node/toolbox/dataset-attributes.js';
-import { listSelectableColumns } from '../../../../node/toolbox/parameters/parameter-value.js';
+import { getToolParameterDefault, listSelectableColumns } from '../../../../node/toolbox/parameters/parameter-value.js';
 import type { ToolInputDataset } from '../../../../node/toolbox/tool.js';
 import { buildImportedAccountDraft, buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
@@ -139,6 +139,13 @@ describe('datasets', () => {
     expect(dataset.record.genomeBuild).toBe('hg19');
     expect(getEffectiveMetadata(dataset)).toEqual({ ...fields, dbkey: undefined, range: ['nan', '-inf'] });
     expect(listSelectableColumns(dataset, true)).toEqual([2]);
+    const column = { type: 'data_column', attributes: { data_ref: 'table', numerical: 'true' } };
+    const scope = { find: () => ({ src: 'hda', id: table }) };
+    const getDefault = (input: ToolInputDataset) =>
+      getToolParameterDefault(column as never, { scope, context: { dataset: () => input } } as never);
+    expect(getDefault(dataset)).toBe('2');
+    expect(getDefault({ ...dataset, readLargeMetadata: () => undefined })).toBeUndefined();
+    expect((await server.as(ada).get(`/api/datasets/${table}`)).body).toMatchObject({ meta_files: [] });
     await server.as(ada).put(`/api/datasets/${table}`, { datatype: 'txt' });
     expect(getEffectiveMetadata(await read()).column_types).toBeUndefined();
   });
