@@ -174,7 +174,7 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
     databaseUrl: flags.database,
     environment: Object.fromEntries(variables) as Record<string, string>,
   };
-  const run = async (mode: ImportRequest['mode']) => {
+  const run = async (mode: ImportRequest['mode'] | 'rehearsal') => {
     let stage: { doing: string; bar: ProgressBar } | undefined;
     const onProgress: ControlCommandProgressCallback = (progress) => {
       const { doing, done, total } = progress as ImportProgress;
@@ -194,7 +194,8 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
     process.stderr.write(`${(await run('preview')).text.join('\n')}\n`);
     await promptConfirmation(finish ? 'Finish the import?' : 'Import it?', signal);
   }
-  const result = await run(flags.dryRun ? 'dry-run' : 'import');
+  // An older node rejects an unknown mode, whereas it would ignore the flag and make a real import.
+  const result = await run(flags.dryRun ? 'dry-run' : flags.rehearsal ? 'rehearsal' : 'import');
   printResult(flags, result, () => result.text);
   return result.isMatched || result.isFinished ? 0 : 1;
 }

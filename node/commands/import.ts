@@ -43,8 +43,8 @@ export class GalaxyImportCommands {
       this.exclusively(async () => {
         const { importRequestSchema } = await import('../import/request.js');
         const { runGalaxyImport } = await import('../import/run.js');
-        const request = parseControlCommandArguments(importRequestSchema, args);
-        // The command does not send these, because an older node would ignore `rehearsal` and finish the real import.
+        const given = args.mode === 'rehearsal' ? { ...args, mode: 'import', rehearsal: true } : args;
+        const request = parseControlCommandArguments(importRequestSchema, given);
         if (request.rehearsal) Object.assign(request, { finish: true, acceptDifferences: true });
         const deps = { ...(await this.deps.openRunDeps()), reportLock: this.reportLock };
         const onProgress = (at: ImportProgress) => {

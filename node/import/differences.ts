@@ -5,7 +5,9 @@ import { IMPORT_RULES } from './rules.js';
 /** Numbers by kind. A finding's kind is its rule, unless it states another. */
 export type DifferenceCounts = Record<string, number>;
 
-const KINDS_WITHOUT_RULE = ['index-missing', 'extra-files-missing', 'table-changed'];
+const KINDS_WITHOUT_RULE = ['index-missing', 'extra-files-missing'];
+/** One of these stands for any number of rows, which the report does not list. */
+const UNLISTED_KINDS = ['table-changed', 'unit-failed', 'withdrawals-skipped'];
 
 /** @throws `import/unknown-kind` */
 export function assertKnownKinds(accepted: DifferenceCounts): void {
@@ -22,7 +24,9 @@ export function listUnacceptedDifferences(found: DifferenceCounts, accepted: Dif
     .map(([kind, count]) => `${count} × ${kind} (${accepted[kind] ?? 'none'} accepted)`);
 }
 
-export function formatAcceptFlags(found: DifferenceCounts): string {
+/** Returns undefined if the report does not show what accepting would lose. */
+export function formatAcceptFlags(found: DifferenceCounts): string | undefined {
+  if (UNLISTED_KINDS.some((kind) => found[kind])) return undefined;
   return Object.entries(found)
     .map(([kind, count]) => `--accept ${kind}=${count}`)
     .join(' ');

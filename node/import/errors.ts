@@ -69,7 +69,7 @@ export const importRunErrors = defineErrors('import', {
   },
   'unknown-kind': {
     kind: 'bad-request',
-    say: '"{kind}" is not a kind of difference.',
+    say: '"{kind}" is not a kind of difference that can be accepted by count.',
     mend: 'Give --accept the kinds that the last run has printed.',
   },
   'not-rehearsal': {

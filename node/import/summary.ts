@@ -177,8 +177,10 @@ function formatConclusion(summary: ImportSummary): string[] {
       outcome,
       `The import is finished, and the accounts are writable.${isInNetwork ? ' They are local-only until `galaxy-node import release`.' : ''}`,
     ];
+  const flags = formatAcceptFlags(differences);
+  const otherwise = flags ? ` To switch without what the report lists, give --finish ${flags}` : '';
   const next = isMatched
     ? 'To switch, stop the old server and run the command with --finish.'
-    : `Solve the problems and run the command again. To switch without what the report lists, give --finish ${formatAcceptFlags(differences)}`;
+    : `Solve the problems and run the command again.${otherwise}`;
   return [outcome, `The accounts are read-only. ${next}`];
 }

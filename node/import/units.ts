@@ -26,6 +26,8 @@ export const UNIT_IMPORT_RULES = {
   'entry-invalid':
     'A row gives a record that this node cannot store. The record is left out, or keeps its earlier state.',
   'unit-failed': 'Reading or converting a group of rows failed. The others are imported, and the next run tries again.',
+  'withdrawals-skipped':
+    "Some of an account's rows could not be read, so its items whose rows are gone stay, and stay shared. The next run tries again.",
   'row-vanished':
     'The row of an imported item is gone, or now belongs to another user. The item is marked as deleted, and is no longer shared.',
 };
@@ -173,10 +175,10 @@ export class AccountUnitWriter {
 
   /** Withdraws the records whose rows have vanished. Call it after all of the account's units. */
   async removeVanished(options: RemovalOptions = {}): Promise<void> {
-    // After a failure, a record that no unit has described may still have its row.
-    if (!this.isComplete) return;
     const stale = [...this.rows].filter(([key, { former }]) => !this.seen.has(key) || former.length > 0);
     if (stale.length === 0) return;
+    // After a failure, a record that no unit has described may still have its row.
+    if (!this.isComplete) return this.report('withdrawals-skipped', `${stale.length} groups of rows`, true);
     const vanished = new Set(
       stale.flatMap(([key, row]) => (this.seen.has(key) ? row.former : row.former.concat(row.records))),
     );

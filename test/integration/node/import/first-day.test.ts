@@ -158,6 +158,19 @@ it('accepts a lost index without accepting a lost disk', async () => {
   expect(await run(last)).toMatchObject({ isMatched: false, isFinished: true });
 });
 
+it('does not suggest accepting what the report cannot list', async () => {
+  const { galaxy, run } = await openScene();
+  await run();
+  await galaxy.execute('ALTER TABLE default_history_permissions RENAME COLUMN history_id TO other');
+  await galaxy.update('history', {}, { name: 'Renamed' });
+  const { isFinished, differences, text } = await run({ finish: true, accept: { 'unit-failed': 9 } });
+  expect([isFinished, differences?.['withdrawals-skipped']]).toEqual([false, 2]);
+  expect(text.join()).not.toContain('--finish --accept');
+  await expect(run({ finish: true, accept: { 'table-changed': 1 } })).rejects.toMatchObject({
+    code: 'import/unknown-kind',
+  });
+});
+
 describe('a rehearsal', () => {
   it('needs a node of its own', async () => {
     const { run, accountOf } = await openScene();
@@ -188,7 +201,9 @@ describe('a rehearsal', () => {
     await expect(run()).rejects.toMatchObject({ code: 'import/rehearsal' });
     await expect(run({ rehearsal: true, inPlace: true })).rejects.toMatchObject({ code: 'import/rehearsal-in-place' });
     await expect(run({ rehearsal: true, only: ['eve'] })).rejects.toMatchObject({ code: 'import/no-such-user' });
-    expect(await run({ rehearsal: true, only: ['Bob@example.org'] })).toMatchObject({
+    expect(
+      await ask('import-galaxy', { file: galaxy.file, mode: 'rehearsal', only: ['Bob@example.org'] }),
+    ).toMatchObject({
       isFinished: true,
       findings: { 'setup-not-rehearsed': 3 },
     });
