@@ -60,9 +60,10 @@ function getRemainingMs(name: string, now: number): number {
 }
 
 /** Names an account at a server. It omits the source's id, because each test of an unsaved source has a new one. */
-function getLoginPrefix({ id, owner = '', connection }: RemoteFileSource): string {
+function getLoginPrefix({ id, owner = '', root, connection }: RemoteFileSource): string {
   if (connection.type === 'rclone') return toPrefix(owner, id);
-  const server = 'url' in connection ? connection.url : `${connection.host} ${connection.port}`;
+  // A web server may answer 401 for one folder, and accept the same password for another.
+  const server = 'url' in connection ? `${connection.url} ${root}` : `${connection.host} ${connection.port}`;
   return toPrefix(owner, `${server} ${connection.user}`);
 }
 

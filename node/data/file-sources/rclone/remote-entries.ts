@@ -102,7 +102,8 @@ export class RemoteEntries {
 
   /**
    * Does the work of `rejectLinks` and `findFile`, without listing a folder for each of its files. A recent listing
-   * counts only while the path leads to a file of the listed size and time, which a new link would change.
+   * counts only while the path leads to a file of the listed size and time. Only the server can stop a writer who
+   * swaps a file for a link after a listing.
    */
   async findUnlinkedFile(path: string): Promise<RemoteEntry | undefined> {
     if (!hidesLinks(this.location.source)) return this.findFile(path);
