@@ -25,7 +25,7 @@ import type { ApiServer } from './api/server.js';
 import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeSystemInterfaces, openNodeCore, systemRuntime } from './app/core.js';
 import { createNodeAccountErasureServices } from './app/erasure.js';
-import { followFileSourceConf } from './app/file-source-catalog.js';
+import { followFileSourceConf, listOptionSources } from './app/file-source-catalog.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
 import { createGalaxyImportCommands } from './app/import.js';
 import { joinNetworkAndSaveRecord } from './app/join-command.js';
@@ -193,11 +193,10 @@ async function createServices(
   disconnect: () => Promise<void>,
 ): Promise<NodeServices> {
   const { options, folder, lifecycle, membership, neighbours } = core;
-  await rejectDataFolderOverlap(options['uploads.fileSources'], folder.path);
+  await rejectDataFolderOverlap(listOptionSources(options), folder.path);
   const sharedFolder = options['storage.sharedFolder'];
-  if (sharedFolder !== null) await rejectDataFolderOverlap(options['uploads.fileSources'], sharedFolder);
-  for (const added of core.blobs.folders?.paths ?? [])
-    await rejectDataFolderOverlap(options['uploads.fileSources'], added);
+  if (sharedFolder !== null) await rejectDataFolderOverlap(listOptionSources(options), sharedFolder);
+  for (const added of core.blobs.folders?.paths ?? []) await rejectDataFolderOverlap(listOptionSources(options), added);
 
   await followFileSourceConf(core);
 

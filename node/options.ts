@@ -14,7 +14,7 @@ import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProvidersSchema } from './accounts/openid/options.js';
 import { proxySignInSchema } from './accounts/vouching/proxy-header.js';
-import { fileSourcesSchema } from './data/file-sources/file-sources.js';
+import { fileSourcesSchema, linkedFoldersSchema } from './data/file-sources/file-sources.js';
 import { ANY_BATCH_SYSTEM } from './jobs/batch-systems.js';
 import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
 import { TIME_WINDOW_PATTERN } from './network/replication/hours.js';
@@ -192,6 +192,11 @@ export const NODE_OPTIONS = {
     fileSourcesSchema,
     [],
     'Local folders and S3-compatible buckets that signed-in users may browse and import files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}]. The key file holds the access key and its secret; omit it for a public bucket.\n`doc` (a description), `prefix` and `region` are optional. Files are copied unless the user chooses to link a file in a folder.\nWith `linked: true`, a folder\'s files are linked unless the user chooses a copy.\n`groups: [NAME]` restricts a source to administrators and the members of these groups.',
+  ),
+  'uploads.linkedFolders': defineLiveOption(
+    linkedFoldersSchema,
+    [],
+    'The folders whose files `import galaxy --keep-linked` has left in place, as [{id, folder}]. Users cannot browse them.\nIf one moves, change its `folder` and keep its `id`. Removing one makes its datasets unreadable.',
   ),
   'uploads.fileSourceTemplates': defineLiveOption(
     z.string().min(1).nullable(),
@@ -375,6 +380,11 @@ export const NODE_OPTIONS = {
     z.array(absolutePath).max(100),
     [],
     'Paths of tool_data_table_conf.xml files from another Galaxy or a shared folder. They are read in place.',
+  ),
+  'tools.datatypesConf': defineLiveOption(
+    z.array(absolutePath).max(100),
+    [],
+    "Paths of Galaxy datatypes_conf.xml files. Their subclasses of built-in datatypes are added, also at the network's other nodes.\n`galaxy-node config validate` checks them.",
   ),
   'tools.dataManagerFolder': defineOption(
     absolutePath.nullable(),

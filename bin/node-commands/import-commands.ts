@@ -33,6 +33,8 @@ interface ImportFlags extends CommonCliFlags {
   acceptOpenRegistration?: boolean;
   yes?: boolean;
   inPlace?: boolean;
+  followLinks: string[];
+  keepLinked: string[];
   root?: string;
   path: [string, string][];
   database?: string;
@@ -81,6 +83,18 @@ export function addImportCommands(program: Command, optionsOf: OptionsResolver<N
     )
     .option('--mapping <file>', 'decisions about users whose address or name is taken')
     .option('--in-place', 'adopt the files as hard links instead of copying them')
+    .option(
+      '--follow-links <folder>',
+      'follow symbolic links that lead into this folder; may be repeated',
+      collectRepeatedFlag,
+      [],
+    )
+    .option(
+      '--keep-linked <folder>',
+      "leave Galaxy's linked files in this folder where they are, without any copy; may be repeated",
+      collectRepeatedFlag,
+      [],
+    )
     .addHelpText(
       'after',
       `
@@ -169,6 +183,8 @@ async function importGalaxy(ask: Ask, file: string, flags: ImportFlags, signal: 
     acceptUnknownSchema: flags.acceptUnknownSchema ?? false,
     acceptOpenRegistration: flags.acceptOpenRegistration ?? false,
     ...{ accept: flags.accept ?? {}, rehearsal: flags.rehearsal ?? false, only: flags.only },
+    followLinks: flags.followLinks.map((folder) => resolve(folder)),
+    keepLinked: flags.keepLinked.map((folder) => resolve(folder)),
     root: flags.root && resolve(flags.root),
     mapping: flags.mapping && resolve(flags.mapping),
     databaseUrl: flags.database,

@@ -27,6 +27,11 @@ import {
   isLinkWithoutServer,
   selectServersAtHost,
 } from '../../protocol/wire/imported-links.js';
+import {
+  type ImportedServerAddresses,
+  mayHaveImportedPrefix,
+  removeImportedPrefix,
+} from '../../protocol/wire/imported-prefixes.js';
 import type { AccountDirectoryEntry, CoordinatorAccountDirectory } from '../directory/directory.js';
 import type { GatewayBrowserSessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
@@ -77,7 +82,7 @@ export interface CoordinatorHttpGatewayDeps extends HttpProxyDeps {
   /** Records traffic flows from users to nodes, for the dashboard's map. */
   ways?: Pick<GeoTrafficFlowCounter, 'add'>;
   /** Lists the Galaxy servers that members have imported. Their host names may lead to this gateway. */
-  importedServers?: () => Promise<{ hosts: readonly string[] }[]>;
+  importedServers?: () => Promise<ImportedServerAddresses[]>;
   clock: Clock;
   log: Logger;
 }
@@ -120,6 +125,14 @@ export class CoordinatorHttpGateway {
 
   /** Handles every path that the coordinator does not serve itself. */
   async serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+    const target = mayHaveImportedPrefix(request.url)
+      ? removeImportedPrefix((await this.deps.importedServers?.()) ?? [], request.raw)
+      : undefined;
+    if (target?.isRedirect) {
+      redirect(reply, target.url);
+      return reply;
+    }
+    if (target !== undefined) request.raw.url = target.url;
     const facts: GatewayRequestInfo = { method: request.method, url: request.raw.url ?? '/', headers: request.headers };
     const isPage = classifyGatewayRequest(facts) === 'page';
     const client = this.clientOf(request);

@@ -1,7 +1,7 @@
 /** The coordinator's handlers for `/galaxy/directory/1`. Only an account's home node may change the account. */
 
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
-import { IMPORTED_SERVERS_INDEX_KEY } from '../../protocol/account/kinds/imported.js';
+import { IMPORT_INDEX_SECTIONS } from '../../protocol/account/kinds/imported.js';
 import {
   ACCOUNT_LEASES_PER_PAGE_MAX,
   type AccountDirectoryWireRecord,
@@ -185,8 +185,12 @@ export async function serveAccountDirectoryRpc(deps: AccountDirectoryRpcDeps): P
       homes: await Promise.all(accounts.map(async (id) => (await directory.byId(id))?.home ?? null)),
     })),
     defineRpcHandler(accountDirectoryCalls.importLogs, async ({ after }) => {
-      const sections = [[IMPORTED_SERVERS_INDEX_KEY, 'importedServer']] as const;
-      const { owners, next } = await readOwnerPage(deps.logs(), sections, DIRECTORY_ACCOUNTS_PER_CALL_MAX, after);
+      const { owners, next } = await readOwnerPage(
+        deps.logs(),
+        IMPORT_INDEX_SECTIONS,
+        DIRECTORY_ACCOUNTS_PER_CALL_MAX,
+        after,
+      );
       return { logs: owners, next };
     }),
     defineRpcHandler(accountDirectoryCalls.libraryLogs, async ({ libraries, after }) => {

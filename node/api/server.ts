@@ -54,7 +54,11 @@ import { isAccountMovedError, sendAccountMoved } from './http/moved.js';
 import { installFairScheduling } from './http/request-share.js';
 import type { ApiRouteDepsAndOptions, ApiServerOptions } from './http/route-file.js';
 import { installJsonStreaming } from './http/streamed-responses.js';
-import { installImportedHostMarking, installImportedIdTranslation } from './imported/old-ids.js';
+import {
+  installImportedHostMarking,
+  installImportedIdTranslation,
+  installImportedPrefixes,
+} from './imported/old-ids.js';
 import { API_ROUTE_MODULES } from './routes.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
 import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
@@ -116,6 +120,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
+  installImportedPrefixes(app, deps, options.opening);
   installJobRequestCheck(app, deps);
   app.addHook('onSend', addDefaultCspHeader);
   if (options.monitor) installHealthAndMetricsRoutes(app, options.monitor);

@@ -72,6 +72,13 @@ const checkProxySignIn: ConfigFileCheck = async (options) => {
   return { subject: 'sign-in by a proxy', problems };
 };
 
+const checkDatatypes: ConfigFileCheck = async ({ 'tools.datatypesConf': files = [] }, adminFiles) => {
+  if (files.length === 0) return undefined;
+  const { DatatypesConf } = await import('../toolbox/datatypes-conf.js');
+  const { datatypes, problems } = await DatatypesConf.read(files, adminFiles);
+  return { subject: 'datatypes', entries: datatypes.length, problems };
+};
+
 export const JOB_ROUTING_SUBJECT = 'job routing';
 
 const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
@@ -81,6 +88,7 @@ const CONFIG_FILE_CHECKS: readonly ConfigFileCheck[] = [
   checkProxySignIn,
   checkJobRouting,
   checkSourceTemplates,
+  checkDatatypes,
 ];
 
 /** Reads every configured file, and reports its problems. */

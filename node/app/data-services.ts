@@ -191,7 +191,7 @@ interface HistoryServicesDeps {
 
 export function createLinkedFileReader({ live, key, fileSourceCatalog }: NodeCore): LinkedDatasetFileReader {
   return new LinkedDatasetFileReader(
-    live.follow(() => ({ node: key.peerId, sources: fileSourceCatalog.sharedFolders })),
+    live.follow(() => ({ node: key.peerId, sources: fileSourceCatalog.linkedFolders })),
   );
 }
 

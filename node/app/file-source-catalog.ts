@@ -8,6 +8,7 @@ import { EMPTY_SOURCE_CONF, FileSourceCatalog, type FileSourceConf } from '../da
 import type { FileSourceConfOptions } from '../data/file-sources/configured/conf-file.js';
 import { type CurrentUserNames, SourceNameRegistry } from '../data/file-sources/configured/name-registry.js';
 import { PersonalSources } from '../data/file-sources/configured/personal-sources.js';
+import { type FileSource, toLinkedFolderSources } from '../data/file-sources/file-sources.js';
 import { getFileSourceDeps } from '../data/file-sources/source-access.js';
 import { forgetSourceLogins } from '../data/file-sources/source-logins.js';
 import { SourcePlaces } from '../data/file-sources/source-places.js';
@@ -42,7 +43,10 @@ export function createFileSourceCatalog(core: CoreParts): FileSourceCatalog {
   });
   return new FileSourceCatalog(
     { membershipsOf: (account) => accounts.membershipsOf(account), isAnonymous, personal, places },
-    live.follow(() => ({ sources: options['uploads.fileSources'] })),
+    live.follow(() => ({
+      sources: options['uploads.fileSources'],
+      linkedFolders: toLinkedFolderSources(options['uploads.linkedFolders']),
+    })),
   );
 }
 
@@ -63,6 +67,11 @@ function getCurrentNames({ accounts }: CoreParts, record: AccountRecord | undefi
 export function listOwnFolders(options: NodeOptions): string[] {
   const added = listAddedFolders(options.dataFolder).map(({ path }) => path);
   return [options.dataFolder, options['storage.sharedFolder'] ?? [], added].flat();
+}
+
+/** Returns the sources in the options, none of which may overlap the node's own folders. */
+export function listOptionSources(options: NodeOptions): FileSource[] {
+  return [...options['uploads.fileSources'], ...toLinkedFolderSources(options['uploads.linkedFolders'])];
 }
 
 /** Returns undefined if neither option is set. */

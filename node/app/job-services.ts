@@ -113,7 +113,7 @@ export async function createJobManager(
         sharedJobsFolder: sharedFolder === null ? undefined : getSharedJobsFolder(sharedFolder, key.peerId),
         peerId: key.peerId,
         ...getJobLimits(options),
-        fileSources: core.fileSourceCatalog.sharedFolders,
+        fileSources: core.fileSourceCatalog.linkedFolders,
         startsClosed: true,
       })),
     ),

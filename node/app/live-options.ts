@@ -14,6 +14,7 @@ import { NODE_OPTIONS, type NodeOptions } from '../options.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { NodeCore } from './core.js';
+import { listOptionSources } from './file-source-catalog.js';
 import { JOB_LIMIT_AND_ROUTING_OPTION_NAMES, loadJobRules, logJobRoutingProblems } from './job-options.js';
 
 const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter((name) => name.startsWith('mail.'));
@@ -41,9 +42,9 @@ export function registerOptionChangeHandlers(
       };
     }),
   );
-  live.prepare(['uploads.fileSources'], async (next) => {
+  live.prepare(['uploads.fileSources', 'uploads.linkedFolders'], async (next) => {
     for (const own of [folder.path, next['storage.sharedFolder'], ...(blobs.folders?.paths ?? [])]) {
-      if (own !== null) await rejectDataFolderOverlap(next['uploads.fileSources'], own);
+      if (own !== null) await rejectDataFolderOverlap(listOptionSources(next), own);
     }
     return () => {};
   });

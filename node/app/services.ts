@@ -38,6 +38,7 @@ import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
+import { followSiteDatatypes } from './site-datatypes.js';
 import { addFileMoving } from './storage.js';
 import { createToolServices } from './tool-services.js';
 import { createNodeUsageStatisticsService } from './usage.js';
@@ -67,6 +68,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   // The usage tables stop after the jobs, so that they read the jobs' last entries.
   const usage = lifecycle.add('usage tables', createNodeUsageStatisticsService(core));
   const tools = await createToolServices(core);
+  await followSiteDatatypes(core, tools.datatypes.site);
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
   const exportTransfers = createExportTransfers(core);

@@ -7,7 +7,7 @@ import type { JobManager } from '../jobs/manager.js';
 import { listJobRunFolders, readPersistedJobRunState } from '../jobs/run-folder/run-state.js';
 import { getLocalRunPath } from '../jobs/run-folder/shared-run.js';
 import type { NodeCore } from './core.js';
-import { readFileSourceConf } from './file-source-catalog.js';
+import { listOptionSources, readFileSourceConf } from './file-source-catalog.js';
 
 /** Adds the service that moves files. It must start after the jobs, whose inputs it may not delete. */
 export function addFileMoving({ blobs, folder, lifecycle, runtime }: NodeCore, jobs?: Pick<JobManager, 'listRuns'>) {
@@ -47,7 +47,7 @@ export function createNodeStorageCommands(core: NodeCore): StorageCommands | und
       const configured = [...(conf?.sources ?? []), ...core.fileSourceCatalog.conf.sources].flatMap((source) =>
         source.folder === undefined ? [] : [{ ...source.identity, folder: source.folder }],
       );
-      await rejectDataFolderOverlap([...options['uploads.fileSources'], ...configured], path);
+      await rejectDataFolderOverlap([...listOptionSources(options), ...configured], path);
     },
     hasCluster: () => options['storage.sharedFolder'] !== null || options['jobs.conf'] !== null,
   });

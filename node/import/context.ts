@@ -1,5 +1,5 @@
 /** The interfaces between an import's run and the parts that turn Galaxy's rows into log entries. */
-import type { DatasetContentFile } from '../../protocol/account/entries.js';
+import type { DatasetContentFile, LinkedFile } from '../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
 import type { GalaxyTableWithIds } from '../../protocol/account/imported-ids.js';
 import type { AccountView } from '../../protocol/account/records.js';
@@ -54,10 +54,12 @@ export interface DatasetFileRequest {
 export interface DatasetFileResult {
   /** The primary file, then the indexes and extra files. Empty if the primary file cannot be read. */
   files: DatasetContentFile[];
+  /** Set if the primary file stays where it is, and so is not in `files`. */
+  linked?: LinkedFile | undefined;
   /** Why each file that is absent from `files` could not be read. A later run tries again. */
   problems: string[];
-  /** Permanent differences between the files and their rows, such as a checksum mismatch, for the report. */
-  findings?: Pick<ImportFinding, 'rule' | 'detail'>[];
+  /** Differences between the files and their rows, such as a checksum mismatch, for the report. */
+  findings?: Pick<ImportFinding, 'rule' | 'detail' | 'isTemporary'>[];
 }
 
 export interface DatasetFileSource {

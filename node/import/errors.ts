@@ -20,7 +20,12 @@ export const importRunErrors = defineErrors('import', {
   'other-secret': {
     kind: 'conflict',
     say: 'The id_secret in {file} is not the one of the earlier runs, so every item would get another id.',
-    mend: 'Put the earlier id_secret into that file, or into a copy of it.',
+    mend: 'Put the earlier id_secret into that file, or into a copy of it. If the earlier one was wrong, see "Start again" in docs/start/from-galaxy.md.',
+  },
+  'not-erased': {
+    kind: 'conflict',
+    say: 'This server was imported with another id_secret, and {count} of those accounts still exist, such as {accounts}.',
+    mend: 'To import it again, first erase each with `galaxy-node user erase ID --yes`. What their users have done here is lost.',
   },
   'older-database': {
     kind: 'conflict',

@@ -30,11 +30,13 @@ const NO_PARENT = '0000000000000000';
 /**
  * Derives the server's id from when its first user and role were created. Galaxy never removes or changes these, they
  * differ between installations, and they say nothing about `id_secret`.
+ * An import that starts again with another secret gets an id of its own.
  * @throws `import/no-users`
  */
 export async function identifyGalaxyServer(
   database: GalaxyDatabase,
   { idSecret }: Pick<GalaxyServerSettings, 'idSecret'>,
+  { isStartedAgain = false } = {},
 ): Promise<GalaxyServerIds & { idCheck: string }> {
   const readFirst = async (table: string) => {
     const [first] = await database.query(`SELECT MIN(id) AS id FROM ${table}`);
@@ -43,9 +45,10 @@ export async function identifyGalaxyServer(
   };
   const facts = [await readFirst('galaxy_user'), await readFirst('role')];
   if (facts[0] === undefined) throw importRunErrors('no-users');
+  const cipher = new GalaxyIdCipher(idSecret);
+  if (isStartedAgain) facts.push([cipher.encode(1)]);
   // The server's id is also that of a role.
   const server = deriveImportedId(NO_PARENT, 'role', JSON.stringify(facts));
-  const cipher = new GalaxyIdCipher(idSecret);
   return {
     server,
     idOf: (table: GalaxyTableWithIds, row: number) => deriveImportedId(server, table, cipher.encode(row)),

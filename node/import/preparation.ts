@@ -3,16 +3,15 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { isUsablePrefix } from '../../protocol/wire/imported-prefixes.js';
 import { readUserMapping, type UserMapping } from './accounts/user-mapping.js';
 import { LIBRARY_ACCOUNT_ROW } from './accounts/user-plan.js';
 import { assertKnownKinds } from './differences.js';
 import { importRunErrors } from './errors.js';
-import {
-  assertPermittedToRead,
-  describeProcessUser,
-  type GalaxyServerIds,
-  identifyGalaxyServer,
-} from './old-server.js';
+import type { LinkFolders } from './files/found-file.js';
+import { resolveLinkFolders } from './link-folders.js';
+import { identifyImport } from './old-addresses.js';
+import { assertPermittedToRead, describeProcessUser, type GalaxyServerIds } from './old-server.js';
 import type { GalaxyImportDeps, ImportRequest } from './request.js';
 import type { GalaxyDatabase } from './source/database.js';
 import { openGalaxyDatabase } from './source/open-database.js';
@@ -37,6 +36,7 @@ export interface PreparedImport {
   /** The state as it is once this run has begun. It is not saved yet. */
   state: ImportedServerState;
   mapping: UserMapping;
+  linkFolders: LinkFolders;
 }
 
 /** @throws the errors of `importRunErrors` and `galaxySourceErrors`, `import/bad-mapping` */
@@ -65,7 +65,7 @@ export async function withPreparedImport<T>(
   try {
     const database = await open(settings.databaseUrl);
     const { name: schema, warnings: schemaWarnings } = await checkGalaxySchema(database, request);
-    const { idCheck, ...ids } = await identifyGalaxyServer(database, settings);
+    const { idCheck, firstServer, ...ids } = await identifyImport(deps, { database, settings });
     if (deps.isInNetwork) await assertNetworkReady(deps, signal);
     const before = (await listImportStates(deps.store)).find(({ server }) => server === ids.server);
     if (before === undefined) {
@@ -74,19 +74,32 @@ export async function withPreparedImport<T>(
     } else if (before.stage === 'finished') throw importRunErrors('finished');
     else if (before.stage === 'finishing' && (!request.finish || request.mode === 'dry-run'))
       throw importRunErrors('finishing');
-    else if (before.idCheck !== idCheck) throw importRunErrors('other-secret', { file: settings.file });
     const state: ImportedServerState = {
       ...{ stage: 'importing', ...before, server: ids.server, file: settings.file, idCheck },
       // A name that was given once stays, so that a run without --host does not break links.
       hosts: [...new Set([...(before?.hosts ?? []), ...settings.hosts])],
+      prefixes: [...new Set([...(before?.prefixes ?? []), ...(settings.prefixes ?? [])])].filter(isUsablePrefix),
+      ...(firstServer && { firstServer }),
       libraryAccount: ids.idOf('galaxy_user', LIBRARY_ACCOUNT_ROW),
       runs: (before?.runs ?? 0) + 1,
       isHeld: deps.isInNetwork,
       ...(request.rehearsal && { isRehearsal: true }),
     };
+    const linkFolders = await resolveLinkFolders(deps, request, settings.file);
     const isLimited = request.rehearsal && request.only.length > 0;
     const decisions = isLimited ? await skipOtherUsers(database, request.only, mapping) : mapping;
-    return await work({ settings, environment, database, open, schema, schemaWarnings, ids, state, mapping: decisions });
+    return await work({
+      settings,
+      environment,
+      database,
+      open,
+      schema,
+      schemaWarnings,
+      ids,
+      state,
+      mapping: decisions,
+      linkFolders,
+    });
   } finally {
     await Promise.allSettled(opened.map((database) => database.close()));
     await rm(scratch, { recursive: true, force: true });

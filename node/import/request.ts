@@ -29,6 +29,8 @@ export const importRequestSchema = z.object({
   acceptUnknownSchema: z.boolean().default(false),
   acceptOpenRegistration: z.boolean().default(false),
   inPlace: z.boolean().default(false),
+  followLinks: z.array(path).max(100).optional(),
+  keepLinked: z.array(path).max(100).optional(),
   root: path.optional(),
   paths: z
     .array(z.tuple([path, path]))

@@ -30,6 +30,8 @@ import type { DatasetFileProbe } from './files/totals.js';
 import { bringAccountHome, finishImport } from './finish.js';
 import { forecastFirstDay } from './first-day/forecast.js';
 import { assertRoomToHold, holdImportedAccounts } from './holding.js';
+import { listNodeFolders, saveLinkedFolders } from './link-folders.js';
+import { listAddressWarnings } from './old-addresses.js';
 import { type GalaxyTableMarks, measureDatabaseAge, readTableMarks } from './old-server.js';
 import { type PreparedImport, withPreparedImport } from './preparation.js';
 import { ImportProgressReporter } from './progress.js';
@@ -153,14 +155,15 @@ class GalaxyImportRun {
     private readonly inputs: RunInputs,
   ) {
     const { request, ids, settings, environment, database, plan, state, progress, signal } = inputs;
-    const { clock, blobs, store, dataFolder, sharedFolder } = deps;
+    const { clock, blobs, store } = deps;
     this.isDryRun = request.mode !== 'import';
     this.digests = { conversion: digestConversion(request), catalogue: database.digestCatalogue() };
     this.files = createDatasetFileSource(
       { clock, blobs, store, settings, environment, database, signal, onProgress: progress.addBytes },
       {
         ...{ server: ids.server, isDryRun: this.isDryRun, isInPlace: request.inPlace },
-        nodeFolders: [dataFolder, sharedFolder ?? [], deps.storageFolders ?? []].flat(),
+        nodeFolders: listNodeFolders(deps),
+        links: inputs.linkFolders,
       },
     );
     const base = { ...ids, settings, database, accountOf: plan.accountOf, signal };
@@ -181,13 +184,15 @@ class GalaxyImportRun {
       throw importRunErrors('conflicts', { users: pluralise(plan.conflicts.length, 'user'), file: conflicts });
     if (deps.isInNetwork) assertRoomToHold(deps, listNewAccounts(plan));
     const probe = await this.files.probe();
+    probe.warnings.unshift(...(await listAddressWarnings(context)));
     if (request.mode === 'preview') return { text: this.describePlan(probe), isMatched: true };
     // An unusable object store must stop the run before its first change.
     await this.files.bring([]);
     if (!isDryRun) {
+      await saveLinkedFolders(deps, this.inputs.linkFolders);
       await saveImportState(deps.store, state);
       await deps.institutions.append((view) =>
-        reconcileDrafts(view, [buildImportedServerDraft(state.server, state.hosts)], state.runs),
+        reconcileDrafts(view, [buildImportedServerDraft(state.server, state.hosts, state.prefixes)], state.runs),
       );
     }
     for (const finding of plan.findings) this.note(finding);
@@ -269,7 +274,7 @@ class GalaxyImportRun {
     const { dataFolder, config, toolbox, datatypes } = this.deps;
     const { findings, ...setup } = await bring(
       { dataFolder, config, toolbox, datatypes },
-      { server, settings, installDatabase, now, signal },
+      { server, settings, database, installDatabase, now, signal },
     );
     for (const finding of findings)
       this.note(finding.rule === 'setup-failed' ? { ...finding, isTemporary: true } : finding);

@@ -20,8 +20,12 @@ export interface ImportedServerState {
   /** The `galaxy.yml` of the latest run. */
   file: string;
   hosts: string[];
+  /** Absent up to 0.4.0. */
+  prefixes?: string[];
   /** A digest of an id that the server shows, which changes with its `id_secret`. */
   idCheck: string;
+  /** If the import was started again with another `id_secret`: the id that the server had at first. */
+  firstServer?: string;
   /** The id of the account for the libraries, which cannot be derived without the old server. */
   libraryAccount: string;
   /** How new the database was when the latest run began. See `measureDatabaseAge`. */

@@ -42,7 +42,7 @@ const CONCERNS_FILE = /^(extra-)?file-/;
 /** The row among an account's units in which version 0.4.0 stores its last comparison. */
 const COMPARISON_KEY = 'comparison';
 /** The arguments that change no entry, or do so only through the context. Any other one converts all rows again. */
-const NEUTRAL_ARGUMENT = /^(mode|finish|accept.*|file|databaseUrl|environment|hosts|mapping)$/;
+const NEUTRAL_ARGUMENT = /^(mode|finish|accept.*|file|databaseUrl|environment|hosts|mapping|followLinks|keepLinked)$/;
 
 /** Returns a digest of what decides how rows are converted: this program and its flags. */
 export function digestConversion(request: ImportRequest): string {

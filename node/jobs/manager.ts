@@ -72,7 +72,7 @@ export interface JobManagerDeps
   store: KeyValueStore;
   leases: AccountLogWriteLeaseSource;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room' | 'verify'>;
-  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
+  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions' | 'siteDatatypes'> &
     Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table' | 'untilCurrent'>;
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */

@@ -18,6 +18,7 @@ import {
 } from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { matchedToolRulesSchema } from '../../protocol/account/kinds/job.js';
+import type { SiteDatatype } from '../../protocol/account/kinds/site-datatypes.js';
 import type { OfferedFileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
 import type { ContentScan } from '../formats/datatypes/content-scan.js';
@@ -246,6 +247,8 @@ export interface JobRunSpec {
   /** The run's path in the data folder, if `folder` is in the shared folder (see run-folder/shared-run.ts). */
   localPath?: string | undefined;
   work: JobRunWorkload;
+  /** The sites' own datatypes, which a handler does not know by itself. */
+  datatypes?: SiteDatatype[] | undefined;
   limits: JobRunResourceLimits;
   /** Number of cores announced to the tool. */
   cores: number;

@@ -1,6 +1,6 @@
 /** A node's client and server of `/galaxy/sharing/1`, which finds the owners of shared items. */
 import { PUBLISHED_RECORDS_INDEX_KEY } from '../../protocol/account/kind.js';
-import { IMPORTED_SERVERS_INDEX_KEY } from '../../protocol/account/kinds/imported.js';
+import { IMPORT_INDEX_SECTIONS } from '../../protocol/account/kinds/imported.js';
 import { SHARING_OWNERS_LISTED_MAX } from '../../protocol/calls/directory.js';
 import {
   type ExpectedAccountLogPositions,
@@ -63,7 +63,7 @@ export class SharedItemLookupRpcEndpoint implements LifecycleService {
     }
     const sections =
       query.of === 'imported'
-        ? ([[IMPORTED_SERVERS_INDEX_KEY, 'importedServer']] as const)
+        ? IMPORT_INDEX_SECTIONS
         : listSharingSections(query.of === 'shared' ? query.with : PUBLISHED_RECORDS_INDEX_KEY, query.kind);
     return readOwnerPage(accountLog, sections, SHARING_OWNERS_LISTED_MAX, query.after);
   }

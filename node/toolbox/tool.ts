@@ -6,6 +6,7 @@
 import type { DatasetContent, SampleSheet } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
+import type { SiteDatatypes } from '../formats/datatypes/site-datatypes.js';
 import type { PythonInterpreterStepBudget } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
@@ -438,6 +439,8 @@ export interface AdminAddedTool {
 export type DatasetHeadReader = (dataset: ToolInputDataset, bytes: number) => Promise<string>;
 
 export interface Toolbox {
+  /** The sites' own datatypes, which are sent along with a job. */
+  siteDatatypes?: SiteDatatypes | undefined;
   tools(): Tool[];
   /** Returns the tool panel sections. `hidden` sections contain test tools and are not displayed. */
   sections(): ToolboxSection[];

@@ -11,6 +11,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
+import type { SiteDatatypes } from '../formats/datatypes/site-datatypes.js';
 import {
   createCompressedInputRejecter,
   createConverterFinder,
@@ -78,7 +79,7 @@ import {
 import { createLazyTool, readWrapper, ToolBodyCache } from './wrapper/wrapper-file.js';
 
 export interface ToolboxDeps {
-  datatypes: Pick<Datatypes, 'accepts' | 'get'>;
+  datatypes: Pick<Datatypes, 'accepts' | 'get'> & { site?: SiteDatatypes };
   log: Logger;
   /** Resolves tool requirements, so that missing ones can be shown with each tool. */
   programs?: Pick<ToolDependencyResolver, 'lacks' | 'resolve'> & Partial<Pick<ToolDependencyResolver, 'packageImage'>>;
@@ -134,6 +135,7 @@ export const BUNDLED_TOOL_LOAD_CACHE_PATH = join(packageRoot(), '.cache', 'bundl
 export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions): Promise<Toolbox> {
   const { log } = deps;
   const accepts = (formats: readonly string[], extension: string) => deps.datatypes.accepts(formats, extension);
+  accepts.baseOf = (extension: string) => deps.datatypes.get(extension)?.base;
   const isolate = deps.isolate ?? new WorkerJsIsolate({ clock: systemClock });
   const remoteChoices = new UrlSelectOptionsLoader({
     clock: systemClock,
@@ -211,6 +213,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   };
   await load();
   return {
+    siteDatatypes: deps.datatypes.site,
     tools: () => [...catalogue.versions.values()].flat(),
     sections: () => catalogue.sections,
     lacks: (tool) => deps.programs?.lacks(tool),

@@ -25,6 +25,7 @@ import { galaxyPageRecordKind, pageRevisionRecordKind } from './kinds/page.js';
 import { institutionRoleRecordKind, quotaRecordKind, userGroupRecordKind } from './kinds/rights.js';
 import { sharingRoleKind } from './kinds/role.js';
 import { sealedSecretKind } from './kinds/secret.js';
+import { siteDatatypesKind } from './kinds/site-datatypes.js';
 import { toolCredentialRecordKind } from './kinds/tool-credential.js';
 import { toolRequestRecordKind } from './kinds/tool-request.js';
 import { handedOverUploadKind } from './kinds/upload.js';
@@ -76,6 +77,7 @@ export const ACCOUNT_RECORD_KIND_DEFINITIONS = {
   importedServer: importedServerKind,
   importedAlias: importedAliasKind,
   importedAliasTable: importedAliasTableKind,
+  siteDatatypes: siteDatatypesKind,
 };
 
 export type AccountRecordKind = keyof typeof ACCOUNT_RECORD_KIND_DEFINITIONS;

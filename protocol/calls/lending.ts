@@ -8,6 +8,7 @@ import { datasetContentSchema } from '../account/content.js';
 import { logEntrySchemas } from '../account/entries.js';
 import { jsonObject } from '../account/kind.js';
 import { collectionElementSchema } from '../account/kinds/collection.js';
+import { SITE_DATATYPES_MAX, siteDatatypeSchema } from '../account/kinds/site-datatypes.js';
 import { requiredDataTableRowsSchema, toolCodeDigestSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, shortTextSchema, signedTokenSchema } from './shapes.js';
@@ -65,6 +66,8 @@ export const lentJobAccountDataSchema = z.object({
   collections: z
     .array(collectionFields.extend({ elements: z.array(collectionElementSchema).max(10_000) }))
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
+  /** The sites' own datatypes that the job may use. Nodes up to 0.4.0 drop them, and so are not offered such a job. */
+  datatypes: z.array(siteDatatypeSchema).max(SITE_DATATYPES_MAX).optional(),
 });
 export type LentJobAccountData = z.output<typeof lentJobAccountDataSchema>;
 
@@ -104,6 +107,7 @@ export const slotRequestSchema = z.object({
   references: requiredDataTableRowsSchema.optional(),
   resources: jobResourcesSchema.optional(),
   mayUseVolunteers,
+  needsDatatypes: z.boolean().optional(),
   files: z
     .array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }))
     .max(DATA_ITEMS_PER_LENT_JOB_MAX),
@@ -117,6 +121,8 @@ const slotResponse = z.union([
     toolDigest,
     /** Confirms that the lender accepts a job only with its `resources`. Nodes up to 0.3.0 omit it. */
     hasResources: z.boolean().optional(),
+    /** Confirms that the lender reads the `datatypes` of a job that `needsDatatypes`. Nodes up to 0.4.0 omit it. */
+    readsDatatypes: z.boolean().optional(),
     /** The expected wait in the queue of the lender's cluster. Absent if the job would start at once. */
     waitMs: z.number().nonnegative().optional(),
   }),

@@ -16,15 +16,19 @@ type Store = Pick<KeyValueStore, 'get' | 'iterate'>;
 const SERVERS_MAX = 10_000;
 
 /** Lists the imported servers, each with the id of the institution's log that records it. */
-export async function listStoredImportedServers(store: Store): Promise<{ log: string; hosts: string[] }[]> {
+export async function listStoredImportedServers(
+  store: Store,
+): Promise<{ id: string; log: string; hosts: string[]; prefixes: string[] }[]> {
   const range = keyRangeUnder(`${IMPORTED_SERVERS_INDEX_KEY}/importedServer`);
   const servers = [];
   for await (const [key, value] of store.iterate(ACCOUNT_LOG_DB_NAMESPACES.listed, { ...range, limit: SERVERS_MAX })) {
     const log = Buffer.from(value).toString('latin1');
     if (!isRoleGroupQuotaLogId(log)) continue;
-    const row = getAccountRecordDbKey(log, 'importedServer', key.slice(range.gte.length));
+    const id = key.slice(range.gte.length);
+    const row = getAccountRecordDbKey(log, 'importedServer', id);
     const record = parseStoredJson<StampedAccountRecord>(await store.get(ACCOUNT_LOG_DB_NAMESPACES.record, row));
-    servers.push({ log, hosts: (record?.last.hosts?.[1] ?? []) as string[] });
+    const readList = (field: string) => (record?.last[field]?.[1] ?? []) as string[];
+    servers.push({ id, log, hosts: readList('hosts'), prefixes: readList('prefixes') });
   }
   return servers;
 }

@@ -16,7 +16,11 @@ export function selectServersAtHost<S extends { hosts: readonly string[] }>(serv
 
 /** Whether a path with its query may name an item of an imported server, and does not say which server. */
 export function isLinkWithoutServer(url: string): boolean {
-  return NAMES_ITEM.test(url) && !NAMES_SERVER.test(url);
+  return NAMES_ITEM.test(url) && !namesImportedServer(url);
+}
+
+export function namesImportedServer(url: string): boolean {
+  return NAMES_SERVER.test(url);
 }
 
 export function addImportedServerToLink(url: string, host: string): string {

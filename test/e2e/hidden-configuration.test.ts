@@ -60,6 +60,7 @@ function writeConfiguration(edition: string): Record<string, unknown> {
         </options></authenticator>
       </auth>`,
     ),
+    'tools.datatypesConf': [put('datatypes_conf.xml', '<datatypes><registration/></datatypes>')],
     'mail.passwordFile': put('mail-password'),
     'tools.dataTables': [put('tables.xml', '<tables/>')],
   };

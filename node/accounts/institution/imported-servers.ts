@@ -12,6 +12,7 @@ import type { InstitutionRoleGroupQuotaLogs } from './institutions.js';
 export interface ImportedServer {
   id: string;
   hosts: readonly string[];
+  prefixes?: readonly string[] | undefined;
   /** The id of the institution's log that records the server. */
   log: string;
 }
@@ -91,8 +92,8 @@ export class ImportedServerRegistry {
   }
 
   private read(log: string): void {
-    for (const { id, hosts } of this.deps.institutions.loaded(log)?.list('importedServer') ?? []) {
-      this.servers.set(id, { id, hosts, log });
+    for (const { id, hosts, prefixes } of this.deps.institutions.loaded(log)?.list('importedServer') ?? []) {
+      this.servers.set(id, { id, hosts, prefixes, log });
     }
   }
 }

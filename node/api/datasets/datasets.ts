@@ -14,6 +14,7 @@ import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { findDatasetsInUse } from '../../data/datasets/in-use.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { DatasetRowReader } from '../../data/datasets/row-reader.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { isBamDatatype } from '../../formats/datatypes/preview-kind.js';
 import { readBamPreview } from '../../formats/datatypes/text-preview.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
@@ -224,7 +225,7 @@ export const datasetRoutes: ApiRouteRegistrar<Uses | 'userCopies' | 'accounts' |
     const { view, facts: found } = await facts(request);
     const url = `/datasets/${found.id}/display`;
     // Pages and reports embed this text.
-    if (isWebClient(request) && isBamDatatype(found.extension)) {
+    if (isWebClient(request) && isBamDatatype(getBaseExtension(deps.datatypes, found.extension))) {
       await getCallerFairShare(request).turn();
       const { text, cut } = await readBamPreview(await datasets.open(view, found.id));
       return { item_data: text, truncated: cut !== undefined, item_url: url };

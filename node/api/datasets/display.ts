@@ -16,6 +16,7 @@ import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { readBamAsText } from '../../formats/datatypes/bam-text.js';
 import { isCompositeDatatype } from '../../formats/datatypes/composite.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { getPreviewKind, isBamDatatype } from '../../formats/datatypes/preview-kind.js';
 import { decodeFileStartAsText } from '../../formats/datatypes/text-encoding.js';
 import { isCompressedFile, PREVIEW_BYTES_MAX } from '../../formats/datatypes/text-preview.js';
@@ -130,14 +131,18 @@ export async function sendDatasetContent(
   const { extension } = open.facts;
   if (query.offset !== undefined) {
     if (query.offset === END_OFFSET) return { ck_data: '', offset: END_OFFSET, data_line_offset: 0 };
-    if (!file && isBamDatatype(extension)) return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
+    if (!file && isBamDatatype(getBaseExtension(deps.datatypes, extension)))
+      return readBamChunk(open, query.offset, query.ck_size ?? BAM_CHUNK_LINES);
     return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX, deps.options['api.strictGalaxy']);
   }
-  const isZip = !file && !query.raw && wantsZip(request, extension, query.to_ext, deps.options['api.strictGalaxy']);
+  const isZip =
+    !file &&
+    !query.raw &&
+    wantsZip(request, getBaseExtension(deps.datatypes, extension), query.to_ext, deps.options['api.strictGalaxy']);
   const extra = isZip ? listExtraZipEntries(deps, view, id, '', signal) : [];
   if (extra.length > 0) {
     const name = sanitizePathSegment(record.name);
-    const path = `${name}_${extension}.${isCompositeDatatype(extension) ? 'html' : extension}`;
+    const path = `${name}_${extension}.${isCompositeDatatype(getBaseExtension(deps.datatypes, extension)) ? 'html' : extension}`;
     const zip = streamZipArchive([{ path, size: open.size, open: () => open.stream() }, ...extra]);
     reply.type('application/zip').header('content-disposition', formatContentDisposition(`${name}.zip`));
     return reply.send(

@@ -23,6 +23,9 @@ const BY_ID = new Map([
   ['/dataset/show_params', '/datasets/ID/details'],
 ]);
 
+/** Lists, such as `/history/list_published`, are now below the plural. */
+const CLASSIC_LIST = /^\/(history|workflow|page|visualization)\/(list|list_published|list_shared)\/?$/;
+
 /** `path` and `query` must already have the ids of this network. */
 export function findPresentAddress(path: string, query: Readonly<Record<string, unknown>>): string | undefined {
   const text = (name: string) => (typeof query[name] === 'string' ? encodeURIComponent(query[name]) : '');
@@ -31,6 +34,9 @@ export function findPresentAddress(path: string, query: Readonly<Record<string, 
     const address = `/u/${text('username')}/${letter}/${text('slug')}`;
     return letter === 'w' && query.format === 'json' ? `${address}/json` : address;
   }
+  const [, kind, list] = CLASSIC_LIST.exec(path) ?? [];
+  if (kind)
+    return `/${kind.replace(/y$/, 'ie')}s/${kind === 'workflow' && list === 'list_shared' ? 'list_shared_with_me' : list}`;
   const id = text('id') || text('dataset_id');
   return id ? BY_ID.get(path.replace(/\/$/, ''))?.replace('ID', id) : undefined;
 }

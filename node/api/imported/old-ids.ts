@@ -13,6 +13,7 @@ import {
   IMPORTED_SERVER_PARAMETER,
   isLinkWithoutServer,
 } from '../../../protocol/wire/imported-links.js';
+import { mayHaveImportedPrefix } from '../../../protocol/wire/imported-prefixes.js';
 import type { ImportedIdResolver, ImportedIdTranslator } from '../../data/imported/id-resolver.js';
 import { createParameterFinder, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { isDataParameter } from '../../workflows/invocations/step-state.js';
@@ -30,6 +31,32 @@ import {
   replaceParameterIds,
 } from './id-fields.js';
 import { toText } from './id-kinds.js';
+
+/**
+ * Serves the addresses below the prefix of an imported server. Call this before installing any other hook: the request
+ * is routed again from the start, and so passes the same checks as one without the prefix.
+ */
+export function installImportedPrefixes(
+  app: FastifyInstance,
+  { importedIds: resolver }: Pick<ApiDeps, 'importedIds'>,
+  opening: Promise<unknown> | undefined,
+): void {
+  if (resolver === undefined) return;
+  const serve = async ({ raw }: FastifyRequest, reply: FastifyReply) => {
+    await opening;
+    const target = resolver.isNeeded ? await resolver.removePrefix(raw) : undefined;
+    if (target === undefined) return false;
+    reply.hijack();
+    raw.url = target.url;
+    if (target.isRedirect) reply.raw.writeHead(307, { location: target.url, 'cache-control': 'no-store' }).end();
+    else app.routing(raw, reply.raw);
+    return true;
+  };
+  app.addHook('onRequest', (request, reply, done) => {
+    if (!request.is404 || !mayHaveImportedPrefix(request.url)) return done();
+    serve(request, reply).then((isAnswered) => isAnswered || done(), done);
+  });
+}
 
 /** Keeps an old host name in a link. Call this before installing the hooks that redirect a browser to another host. */
 export function installImportedHostMarking(

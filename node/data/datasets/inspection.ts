@@ -9,6 +9,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Datatypes, FileLineCountingLimits } from '../../formats/datatypes/datatypes.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { COMPRESSION_HEAD_BYTES, detectCompression, readLeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { datasetErrors } from './errors.js';
@@ -77,7 +78,7 @@ export async function findCompressionMismatch(
 
 /** Returns the compression that a datatype implies, or undefined if that is unspecified. */
 function getDatatypeCompression(datatypes: Pick<Datatypes, 'get'>, extension: string): Compression | undefined {
-  const name = extension.toLowerCase();
+  const name = getBaseExtension(datatypes, extension).toLowerCase();
   if (/(?:^|\.)(?:t?gz)$|bgzip$/.test(name)) return 'gzip';
   if (/(?:^|\.)bz2$/.test(name)) return 'bzip2';
   if (/(?:^|\.)xz$/.test(name)) return 'xz';

@@ -21,6 +21,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
+import { type DatatypeFinder, getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { detectExtraFileMetadata } from '../../formats/datatypes/metadata/extra-file-metadata.js';
 import { findMetadataFile, type MetadataFile } from '../../formats/datatypes/metadata/metadata-files.js';
 import { findCollectionElementById, iterateCollectionDatasets } from '../collections/traversal.js';
@@ -82,7 +83,7 @@ export class MetadataRefresher {
 
   /** Whether a job must call `refreshForJob` before it reads the dataset. */
   isOutdated(view: AccountView, record: DatasetRecord): boolean {
-    return this.listRepairs(subjectOf(view, record)).length > 0;
+    return this.listRepairs(subjectOf(this.deps, view, record)).length > 0;
   }
 
   /**
@@ -92,7 +93,7 @@ export class MetadataRefresher {
   async refreshForJob(account: string, ids: readonly string[], signal: AbortSignal): Promise<void> {
     const view = await this.deps.log.view(account);
     for (const id of ids) {
-      const subject = subjectOf(view, view.get('dataset', id));
+      const subject = subjectOf(this.deps, view, view.get('dataset', id));
       for (const repair of this.listRepairs(subject))
         if (subject) await raceWithAbortSignal(this.begin(account, subject, repair), signal);
     }
@@ -107,7 +108,7 @@ export class MetadataRefresher {
     const { account } = view;
     const outdated: Subject[] = [];
     await new EventLoopYielder('checking metadata').each(iterateSelectedDatasets(view, selection), (record) => {
-      const subject = subjectOf(view, record);
+      const subject = subjectOf(this.deps, view, record);
       if (subject && this.listFormRepairs(subject).length > 0) outdated.push(subject);
     });
     if (outdated.length === 0) return false;
@@ -124,7 +125,7 @@ export class MetadataRefresher {
   /** Indexes the datasets that lack the index of their datatype. Indexing continues after the request's wait. */
   async indexAfterEdit(view: AccountView, ids: Iterable<string>): Promise<void> {
     const local = [...ids].flatMap((id) => {
-      const subject = subjectOf(view, view.get('dataset', id));
+      const subject = subjectOf(this.deps, view, view.get('dataset', id));
       const file = getPrimaryFile(subject?.content);
       const isLocal = file && (file.linked || this.deps.blobs.has(file.id));
       return isLocal && subject?.wanted?.use === 'index' && mayLackFile(subject) ? [subject] : [];
@@ -192,10 +193,10 @@ export class MetadataRefresher {
     if (toDrafts) {
       const { view } = await this.deps.log.append(account, (now) => {
         // The dataset may have been edited or purged while its file was read.
-        const current = subjectOf(now, now.get('dataset', id));
+        const current = subjectOf(this.deps, now, now.get('dataset', id));
         return current && keyOf(current, repair) === key ? toDrafts(current, now) : [];
       });
-      const after = subjectOf(view, view.get('dataset', id));
+      const after = subjectOf(this.deps, view, view.get('dataset', id));
       if (!after || keyOf(after, repair) !== key || !this.listRepairs(after).includes(repair)) return;
     }
     this.setAttempts(key, toDrafts ? ATTEMPTS_MAX : (this.attempts.get(key) ?? 0) + 1);
@@ -214,7 +215,10 @@ export class MetadataRefresher {
     const extra = subject.content.files.flatMap(({ role, path, blob }) =>
       role === 'extra' && blobs.has(blob) ? [{ path, file: blobs.path(blob) }] : [],
     );
-    const detected = { ...found.metadata, ...(await detectExtraFileMetadata(subject.extension, extra)) };
+    const detected = {
+      ...found.metadata,
+      ...(await detectExtraFileMetadata(getBaseExtension(this.deps.datatypes, subject.extension), extra)),
+    };
     return ({ record, content, extension }: Subject): DraftLogEntry[] => {
       const metadata = repairMetadata(extension, content, detected);
       if (isDeepStrictEqual(metadata, content.metadata)) return [];
@@ -259,8 +263,9 @@ export async function findUnfitIndex(
   view: AccountView,
   record: DatasetRecord | undefined,
   blobs: Pick<BlobStore, 'path'>,
+  datatypes?: DatatypeFinder,
 ): Promise<string | undefined> {
-  const subject = subjectOf(view, record);
+  const subject = subjectOf({ datatypes }, view, record);
   return subject && (await checkStoredFile(subject, blobs)) === false ? subject.wanted?.name : undefined;
 }
 
@@ -271,14 +276,18 @@ async function checkStoredFile(subject: Subject, blobs: Pick<BlobStore, 'path'>)
 }
 
 /** Returns undefined for a dataset that has no file to read. */
-function subjectOf(view: AccountView, record: DatasetRecord | undefined): Subject | undefined {
+function subjectOf(
+  { datatypes }: { datatypes: DatatypeFinder },
+  view: AccountView,
+  record: DatasetRecord | undefined,
+): Subject | undefined {
   const content = record && !record.purged ? getDatasetContent(view, record) : undefined;
   if (record === undefined || content?.state !== 'ok') return undefined;
   if (content.size === 0 && !content.files.some(({ role }) => role === 'extra')) return undefined;
   const extension = ['', 'auto', '_sniff_'].includes(record.extension) ? content.extension : record.extension;
   const file = getPrimaryFile(content);
   if (file === undefined) return undefined;
-  const wanted = findMetadataFile(extension, () => getMergedMetadata(content, record));
+  const wanted = findMetadataFile(getBaseExtension(datatypes, extension), () => getMergedMetadata(content, record));
   const key = `${view.account} ${record.id} ${file.id} ${extension}`;
   return { record, content, extension, wanted, key };
 }

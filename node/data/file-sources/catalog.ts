@@ -38,6 +38,8 @@ export interface FileSourceCatalogDeps {
 }
 
 export interface FileSourceCatalogOptions {
+  /** Folders from which only linked datasets are read. */
+  linkedFolders?: readonly FolderFileSource[];
   /** The value of `uploads.fileSources`. */
   sources: readonly FileSource[];
 }
@@ -175,9 +177,19 @@ export class FileSourceCatalog {
     return [...shared.map(({ build }) => build({})), ...this.options.sources].filter((source) => 'folder' in source);
   }
 
+  /** The folders in which the file of a linked dataset may be. */
+  get linkedFolders(): FolderFileSource[] {
+    return [...(this.options.linkedFolders ?? []), ...this.sharedFolders];
+  }
+
   /** Every local folder that a source exposes, or would expose without its error. */
   get exposedFolders(): string[] {
-    const all = [...this.conf.sources, ...this.options.sources, ...(this.provider?.templates ?? [])];
+    const all = [
+      ...this.conf.sources,
+      ...this.options.sources,
+      ...(this.options.linkedFolders ?? []),
+      ...(this.provider?.templates ?? []),
+    ];
     return [...all.flatMap((one) => ('folder' in one && one.folder) || []), ...(this.conf.closedFolders ?? [])];
   }
 

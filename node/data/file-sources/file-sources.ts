@@ -93,6 +93,17 @@ export const fileSourcesSchema = z
   .max(100)
   .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not contain duplicate ids');
 
+export const linkedFoldersSchema = z
+  .array(z.strictObject({ id: common.id, folder: z.string().startsWith('/', 'must be an absolute path') }))
+  .max(100);
+
+/** Returns the sources through which linked datasets are read. No group has them, and they are offered to nobody. */
+export function toLinkedFolderSources(
+  folders: Readonly<z.output<typeof linkedFoldersSchema>> = [],
+): FolderFileSource[] {
+  return folders.map(({ id, folder }) => ({ id, folder, label: id, doc: '', groups: [] }));
+}
+
 export interface FileSourceEntry {
   /** Path relative to the root of the file source, without a leading slash. */
   path: string;

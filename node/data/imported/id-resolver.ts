@@ -7,6 +7,7 @@ import { listImportedServers } from '../../../protocol/account/read-only.js';
 import type { AccountRecordKind, AccountView } from '../../../protocol/account/records.js';
 import { defineErrors, isDomainError } from '../../../protocol/runtime/errors.js';
 import { selectServersAtHost } from '../../../protocol/wire/imported-links.js';
+import { type ImportedServerAddresses, removeImportedPrefix } from '../../../protocol/wire/imported-prefixes.js';
 import { SharedItemOwnerLookup, type SharedItemOwnerLookupDeps } from '../sharing/owners.js';
 
 export const importedIdErrors = defineErrors('imported', {
@@ -22,9 +23,8 @@ export const importedIdErrors = defineErrors('imported', {
   },
 });
 
-interface Server {
+interface Server extends ImportedServerAddresses {
   id: string;
-  hosts: readonly string[];
   log: string;
 }
 
@@ -109,6 +109,14 @@ export class ImportedIdResolver {
 
   isImportedHost(host: string): boolean {
     return this.hasServers && selectServersAtHost(this.deps.servers.list(), host).length > 0;
+  }
+
+  /** Returns the address of a request without the prefix of an imported server, if it has one. */
+  async removePrefix(request: Parameters<typeof removeImportedPrefix>[1]) {
+    const { servers, isStandalone } = this.deps;
+    // A server that this node has yet to discover may have the same prefix, or the request's host name.
+    if (!isStandalone()) await servers.discover();
+    return removeImportedPrefix(servers.list(), request);
   }
 
   /** Returns the translator for one request. */

@@ -49,7 +49,8 @@ export function getAcceptingFormats(
 ): string[] {
   const lineage = [extension, ...(types.get(extension)?.parents ?? [])];
   // Tabix files descend from `interval`, but a text tool needs them decompressed.
-  if (lineage.includes('interval_tabix.gz')) return [extension, 'interval_tabix.gz', 'data'];
+  if (lineage.includes('interval_tabix.gz'))
+    return [...lineage.slice(0, lineage.indexOf('interval_tabix.gz') + 1), 'data'];
   const others = Object.keys(ALSO_ACCEPTS).filter((format) =>
     ALSO_ACCEPTS[format]?.some((one) => lineage.includes(one)),
   );

@@ -18,6 +18,10 @@ export interface Datatype {
   displayInUpload: boolean;
   edamFormat?: string;
   edamData?: string;
+  /** For a site's own datatype: the built-in one whose metadata, index and preview it has. */
+  base?: string;
+  /** Set if an input of this format accepts all that one of its parent's does. */
+  isAlias?: true;
 }
 
 /** Limits on how much of a file is read to count lines. Beyond them, the file size is shown instead. */
@@ -44,6 +48,14 @@ export interface DatasetFileInspectionResult {
   /** A message that describes why the content is corrupt or truncated. */
   fault?: string;
   validation?: DatatypeValidationResult;
+}
+
+/** Programs written against earlier releases may give no registry, or one that only inspects. */
+export type DatatypeFinder = Partial<Pick<Datatypes, 'get' | 'inspect'>> | undefined;
+
+/** Returns the extension under which the tables of metadata, indexes and previews know a datatype. */
+export function getBaseExtension(datatypes: DatatypeFinder, extension: string): string {
+  return datatypes?.get?.(extension)?.base ?? extension;
 }
 
 export interface Datatypes {

@@ -62,9 +62,13 @@ export function createThreadedFileInspector(
     },
     async inspect(file, extension, limits) {
       if (await isSmall(file)) return datatypes.inspect(file, extension, limits);
-      const response = await send({ file, inspect: { extension, limits } });
-      if ('inspection' in response) return response.inspection;
-      throw new Error('unexpected response from the inspection thread');
+      // The thread knows only the built-in datatypes.
+      const base = datatypes.get(extension)?.base;
+      const response = await send({ file, inspect: { extension: base ?? extension, limits } });
+      if (!('inspection' in response)) throw new Error('unexpected response from the inspection thread');
+      if (base === undefined) return response.inspection;
+      const { validation } = response.inspection;
+      return { ...response.inspection, extension, ...(validation && { validation: { ...validation, extension } }) };
     },
   };
 }

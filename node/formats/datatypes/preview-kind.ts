@@ -1,5 +1,6 @@
 /** Decides how a datatype is shown in a browser. */
 import type { Datatypes } from './datatypes.js';
+import { getBaseExtension } from './datatypes.js';
 import { stripCompressionSuffix } from './metadata-names.js';
 
 /**
@@ -26,7 +27,8 @@ export function isBamDatatype(extension: string): boolean {
 }
 
 /** Returns undefined for a datatype that can only be downloaded. */
-export function getPreviewKind(datatypes: Pick<Datatypes, 'get'>, extension: string): PreviewKind | undefined {
+export function getPreviewKind(datatypes: Pick<Datatypes, 'get'>, given: string): PreviewKind | undefined {
+  const extension = getBaseExtension(datatypes, given);
   if (isBamDatatype(extension)) return 'bam';
   const kind = KINDS_BY_MIMETYPE.get(datatypes.get(extension)?.mimetype ?? '');
   if (kind !== undefined) return kind;

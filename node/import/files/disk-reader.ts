@@ -1,30 +1,46 @@
 /**
  * Finds the old server's files on disk. Users' jobs wrote these folders, and the node may be able to read more than
- * Galaxy could. A symbolic link is therefore followed only to the file of a dataset, which Galaxy served through it too.
+ * Galaxy could. A symbolic link is therefore followed only to the file of a dataset, which Galaxy served through it too,
+ * or into a folder that the administrator has named.
  */
+
+import { isUtf8 } from 'node:buffer';
 import { accessSync, constants, lstatSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { access, lstat, opendir, readlink } from 'node:fs/promises';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { getErrnoCode } from '../../../protocol/blobs/disk.js';
 import type { SmallFileIo } from '../../../protocol/blobs/small-files.js';
+import { formatFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { getSizeAndMtime } from '../../data/file-sources/linked-files.js';
 import type { GalaxyServerSettings } from '../source/server.js';
-import { UnreadableFileError } from './errors.js';
+import { decodeBytePath, findFileByBytes } from './byte-paths.js';
+import { toUnreadableError, UnreadableFileError } from './errors.js';
 import {
   addExtraFile,
   type ExtraFileListing,
   type FoundFile,
+  IMPORTED_EXTRA_FILES_MAX,
+  type LinkFolders,
   type ObjectStoreReader,
   omitExtraFile,
 } from './found-file.js';
 import { isDatasetFilePath } from './layout.js';
+import { hasOnlyLinksOf, isReadableByAll } from './link-owners.js';
 
 const SYSTEM_FOLDERS = ['/proc', '/sys'];
 const READABLE_BY_GROUP_OR_OTHERS = 0o044;
 const WRITABLE = 0o222;
 const LINK_HOPS_MAX = 8;
+const ROOT_USER = 0;
 
 /** The entry exists, but is nothing that may be imported. */
 class RejectedFileError extends UnreadableFileError {}
+/** The entry leads to data that would be left behind. */
+class UnfollowedLinkError extends RejectedFileError {
+  constructor(problem: string) {
+    super(`${problem} To import it, name its folder with --follow-links.`);
+  }
+}
 
 export class DiskFileFinder {
   /** The real paths of the object stores' folders. */
@@ -39,7 +55,7 @@ export class DiskFileFinder {
       settings: Pick<GalaxyServerSettings, 'root' | 'relocate'>;
       signal: AbortSignal;
     },
-    options: { nodeFolders: readonly string[] },
+    private readonly options: { nodeFolders: readonly string[]; links?: LinkFolders | undefined },
   ) {
     this.forbiddenFolders = [...SYSTEM_FOLDERS, ...options.nodeFolders.map(getRealPathIfExists)];
   }
@@ -72,11 +88,27 @@ export class DiskFileFinder {
     if (real === undefined || stats === undefined) return undefined;
     if (this.forbiddenFolders.some((folder) => isInside(real, folder)))
       throw new RejectedFileError(`The linked file ${path} belongs to this node or its system.`);
-    if ((stats.mode & READABLE_BY_GROUP_OR_OTHERS) === 0 && !this.storeOwners.has(stats.uid))
+    if (this.isPrivate(stats))
       throw new RejectedFileError(`The linked file ${path} is private to a user other than Galaxy's.`);
-    if (real !== path && stats.size !== recordedSize)
-      throw new RejectedFileError(`The linked file ${path} leads to ${real}, whose size is not the recorded one.`);
-    return { ...describeFile(real, stats), isEditable: (stats.mode & WRITABLE) !== 0 };
+    if (real !== path && !this.isFollowed(real)) {
+      const leads = `The linked file ${path} leads to ${real}`;
+      if (stats.size !== recordedSize) throw new UnfollowedLinkError(`${leads}, whose size is not the recorded one.`);
+      // The size alone proves nothing, since the user may have chosen it.
+      const isHarmless =
+        (await hasOnlyLinksOf([ROOT_USER, stats.uid], path).catch(ignoreMissing(path))) ||
+        (await isReadableByAll(real, stats).catch(ignoreMissing(real)));
+      if (!isHarmless) throw new UnfollowedLinkError(`${leads}, which the link's owner may not be allowed to read.`);
+    }
+    return { ...describeOutsideFile(real, stats), linked: await this.describeLink(real, stats) };
+  }
+
+  private async describeLink(real: string, stats: Stats): Promise<FoundFile['linked']> {
+    const { links } = this.options;
+    const source = links?.kept.find(({ folder }) => isInside(real, folder));
+    if (links === undefined || source === undefined) return undefined;
+    await this.assertReadable(real);
+    const uri = formatFileSourceUri(source, real.slice(source.folder.length + 1));
+    return { node: links.node, nodeName: links.nodeName, uri, ...getSizeAndMtime(stats) };
   }
 
   /** Lists the folder that an absolute `_extra_files_path` names. */
@@ -105,9 +137,16 @@ export class DiskFileFinder {
       return real === undefined ? undefined : describeFile(real, stats);
     }
     const target = await this.followLink(path);
-    if (!((ownFolder !== undefined && isInside(target.path, ownFolder)) || this.isInDataset(target.path)))
-      throw new RejectedFileError(`${path} is a symbolic link to ${target.path}, which is not the file of a dataset.`);
-    return describeFile(target.path, target.stats);
+    if ((ownFolder !== undefined && isInside(target.path, ownFolder)) || this.isInDataset(target.path))
+      return describeFile(target.path, target.stats);
+    if (this.isFollowed(target.path)) return this.describeFollowedFile(target.path, target.stats);
+    throw new UnfollowedLinkError(`${path} is a symbolic link to ${target.path}, which is not the file of a dataset.`);
+  }
+
+  private describeFollowedFile(real: string, stats: Stats): FoundFile {
+    if (this.isPrivate(stats)) throw new UnreadableFileError(`${real} is private to a user other than Galaxy's.`);
+    if (!stats.isFile()) throw new UnreadableFileError(`${real} is not a regular file.`);
+    return describeOutsideFile(real, stats);
   }
 
   private async listFolder(path: string, isExternal = false): Promise<ExtraFileListing | undefined> {
@@ -116,26 +155,38 @@ export class DiskFileFinder {
     const listing: ExtraFileListing = { files: new Map(), findings: [], problems: [] };
     try {
       const { path: root, stats: real } = await this.followLink(path);
-      if (!real.isDirectory() || ((isExternal || stats.isSymbolicLink()) && !this.isInDataset(`${root}/`)))
-        throw new RejectedFileError(`${path} is not a folder of extra files in an object store.`);
-      await this.walk(root, listing);
+      const problem = `${path} is not a folder of extra files in an object store.`;
+      const isOutside = (isExternal || stats.isSymbolicLink()) && !this.isInDataset(`${root}/`);
+      if (!real.isDirectory()) throw new RejectedFileError(problem);
+      if (isOutside && !this.isFollowed(`${root}/`)) throw new UnfollowedLinkError(problem);
+      await this.walk(root, listing, isOutside);
     } catch (error) {
       noteFailure(listing, error);
     }
     return listing;
   }
 
-  private async walk(root: string, listing: ExtraFileListing): Promise<void> {
+  private async walk(root: string, listing: ExtraFileListing, isOutside: boolean): Promise<void> {
+    // Relative paths have one character for each byte, because they need not be UTF-8.
+    const toBytes = (inner: string) => Buffer.concat([Buffer.from(`${root}/`), Buffer.from(inner, 'latin1')]);
+    const undecodable: string[] = [];
+    const folderNames = new Set<string>();
     const folders = [''];
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
       this.deps.signal.throwIfAborted();
       try {
-        for await (const entry of await opendir(join(root, folder), { bufferSize: 256 })) {
-          const inner = folder + entry.name;
+        for await (const entry of await opendir(toBytes(folder), { bufferSize: 256, encoding: 'latin1' })) {
+          const raw = folder + entry.name;
+          const inner = decodeBytePath(raw);
           const path = join(root, inner);
-          const find = () => this.findExtraFile(path, root);
-          if (entry.isDirectory()) folders.push(`${inner}/`);
-          else if (entry.isFile() && !inner.includes('\ufffd')) {
+          const find = () => this.findExtraFile(path, root, isOutside);
+          if (entry.isDirectory()) {
+            folders.push(`${raw}/`);
+            folderNames.add(inner);
+          } else if (!isUtf8(toBytes(raw))) {
+            if (entry.isFile() && undecodable.length < IMPORTED_EXTRA_FILES_MAX) undecodable.push(raw);
+            else omitExtraFile(listing, `The name of ${path} is not valid UTF-8.`, true);
+          } else if (entry.isFile()) {
             if (!addExtraFile(listing, inner, find)) return;
           } else {
             const found = await find().catch((error: unknown) => noteFailure(listing, error));
@@ -144,15 +195,24 @@ export class DiskFileFinder {
         }
       } catch (error) {
         if (getErrnoCode(error) === undefined) throw error;
-        noteFailure(listing, toUnreadableError(join(root, folder), error));
+        noteFailure(listing, toUnreadableError(join(root, decodeBytePath(folder)), error));
       }
+    }
+    // These come last and in order, so that every run gives the same names, and no other file loses its own.
+    const isAllowed = (stats: Stats) => !isOutside || !this.isPrivate(stats);
+    for (const raw of undecodable.sort()) {
+      const decoded = decodeBytePath(raw);
+      let name = decoded;
+      for (let number = 2; listing.files.has(name) || folderNames.has(name); number++) name = `${decoded}.${number}`;
+      if (!addExtraFile(listing, name, () => findFileByBytes(toBytes(raw), isAllowed))) return;
+      listing.findings.push({ rule: 'extra-file-renamed', detail: name });
     }
   }
 
-  private async findExtraFile(path: string, root: string): Promise<FoundFile> {
+  private async findExtraFile(path: string, root: string, isOutside: boolean): Promise<FoundFile> {
     const found = await this.findFile(path, root);
+    if (isOutside && found && 'disk' in found) return this.describeFollowedFile(found.disk.path, found.disk.stats);
     if (found !== undefined) return found;
-    if (path.includes('\ufffd')) throw new RejectedFileError(`The name of ${path} is not valid UTF-8.`);
     throw new UnreadableFileError(`${path} was deleted while it was read.`);
   }
 
@@ -170,6 +230,15 @@ export class DiskFileFinder {
       at = isAbsolute(text) ? settings.relocate(resolve(text)) : resolve(real, text);
     }
     throw new RejectedFileError(`${path} is a symbolic link to nothing.`);
+  }
+
+  private isFollowed(real: string): boolean {
+    const isInAny = (folders: readonly string[] = []) => folders.some((folder) => isInside(real, folder));
+    return isInAny(this.options.links?.followed) && !isInAny(this.forbiddenFolders);
+  }
+
+  private isPrivate({ mode, uid }: Stats): boolean {
+    return (mode & READABLE_BY_GROUP_OR_OTHERS) === 0 && !this.storeOwners.has(uid);
   }
 
   private isInDataset(real: string): boolean {
@@ -191,8 +260,12 @@ function describeFile(path: string, stats: Stats): FoundFile {
   return { size: stats.size, version: String(stats.mtimeMs), shown: path, disk: { path, stats } };
 }
 
+function describeOutsideFile(path: string, stats: Stats): FoundFile {
+  return { ...describeFile(path, stats), isEditable: (stats.mode & WRITABLE) !== 0 };
+}
+
 function noteFailure(listing: ExtraFileListing, error: unknown): undefined {
-  if (error instanceof RejectedFileError) omitExtraFile(listing, error.message);
+  if (error instanceof RejectedFileError) omitExtraFile(listing, error.message, error instanceof UnfollowedLinkError);
   else if (error instanceof UnreadableFileError) listing.problems.push(error.message);
   else throw error;
   return undefined;
@@ -203,10 +276,6 @@ function ignoreMissing(path: string): (error: unknown) => undefined {
     if (['ENOENT', 'ENOTDIR'].includes(getErrnoCode(error) ?? '')) return undefined;
     throw toUnreadableError(path, error);
   };
-}
-
-function toUnreadableError(path: string, cause: unknown): UnreadableFileError {
-  return new UnreadableFileError(`${path} cannot be read (${getErrnoCode(cause)}).`, { cause });
 }
 
 function isInside(path: string, folder: string): boolean {

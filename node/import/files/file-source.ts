@@ -16,7 +16,7 @@ import type { GalaxyServerSettings } from '../source/server.js';
 import { DiskFileFinder } from './disk-reader.js';
 import { type FileFinding, importFileErrors, UnreadableFileError } from './errors.js';
 import { type CachedFile, ImportedFileCache } from './file-cache.js';
-import type { ExtraFileListing } from './found-file.js';
+import type { ExtraFileListing, LinkFolders } from './found-file.js';
 import { DatasetFileLocator, type FoundPrimaryFile, getRecordedSize } from './locator.js';
 import { measureReadRate, type SampledFile, sampleFiles } from './probe.js';
 import { readObjectStoreConfig } from './store-config.js';
@@ -49,6 +49,7 @@ export interface DatasetFileSourceOptions {
   isInPlace: boolean;
   /** The node's data folder and shared folder. A linked file inside them is never imported. */
   nodeFolders: readonly string[];
+  links?: LinkFolders;
 }
 
 export interface GalaxyFileSource extends DatasetFileSource {
@@ -68,6 +69,7 @@ export function createDatasetFileSource(
 /** The files of a `dataset` row, which all its items share. */
 interface SharedFiles {
   primary: DatasetContentFile | undefined;
+  linked?: DatasetFileResult['linked'];
   extra: DatasetContentFile[];
   place: Omit<FoundPrimaryFile, 'file'>;
   problems: string[];
@@ -103,6 +105,8 @@ class ObjectStoreFileSource implements GalaxyFileSource {
   async probe(): Promise<DatasetFileProbe> {
     const samples = await this.getSamples();
     const warnings = [...this.locator.warnings];
+    for (const { folder } of this.options.links?.kept ?? [])
+      warnings.push(`The linked files in ${folder} stay there, and have no copies. Back that folder up yourself.`);
     const obstacle = await this.findInPlaceObstacle();
     const copied = samples.find(({ method }) => method === 'copy');
     if (obstacle !== undefined) warnings.push(describeError(obstacle));
@@ -165,10 +169,10 @@ class ObjectStoreFileSource implements GalaxyFileSource {
       if (dataset.purged) return { files: [], problems: [] };
       const sharing = datasets.get(dataset.id) ?? this.bringShared(dataset, hashesOf(dataset.id));
       datasets.set(dataset.id, sharing);
-      const { primary, extra, place, findings, ...shared } = await sharing;
+      const { primary, linked, extra, place, findings, ...shared } = await sharing;
       const problems = [...shared.problems];
       if (primary === undefined) return { files: [], problems };
-      const files = [primary];
+      const files = linked ? [] : [primary];
       for (const [name, row] of Object.entries(indexes)) {
         const file = await this.transfers.bring({
           key: this.cache.getIndexKey(row.id),
@@ -182,7 +186,12 @@ class ObjectStoreFileSource implements GalaxyFileSource {
         if (typeof file === 'string') problems.push(`The index ${name} is left out. ${file}`);
         else files.push(toContentFile('metadata', name, file));
       }
-      return { files: files.concat(extra), problems, ...(findings.length > 0 && { findings }) };
+      return {
+        files: files.concat(extra),
+        problems,
+        ...(linked && { linked }),
+        ...(findings.length > 0 && { findings }),
+      };
     });
   }
 
@@ -203,7 +212,9 @@ class ObjectStoreFileSource implements GalaxyFileSource {
       find: async () => {
         const found = await locator.findPrimary(dataset);
         shared.place = found;
+        shared.linked = found.file.linked;
         shared.findings = found.isElsewhere ? [{ rule: 'file-found-elsewhere', detail: found.file.shown }] : [];
+        if (shared.linked) shared.findings.push({ rule: 'linked-file-kept', detail: found.file.shown });
         return found.file;
       },
     });
@@ -235,7 +246,7 @@ class ObjectStoreFileSource implements GalaxyFileSource {
         shared.findings.push(...compareHashes(getHashes(path), file));
       }
     }
-    const isExplained = shared.problems.length > 0 || listing.findings.length > 0;
+    const isExplained = shared.problems.length > 0 || listing.findings.some(({ isTemporary }) => isTemporary);
     if (!isExplained) shared.problems = compareTotalSize(dataset, primary, shared.extra);
     return shared;
   }

@@ -40,7 +40,7 @@ export async function sampleFiles(
     if (row === undefined || sizeOf(row) <= SMALL_BLOB_BYTES_MAX) continue;
     try {
       const { file } = await locator.findPrimary(row);
-      if (file.size <= SMALL_BLOB_BYTES_MAX || (mayLink && file.isEditable)) continue;
+      if (file.linked || file.size <= SMALL_BLOB_BYTES_MAX || (mayLink && file.isEditable)) continue;
       samples.push({ file, method: 'disk' in file ? await blobs.tryForeignFileMethod(file.disk, mayLink) : 'copy' });
     } catch (error) {
       rethrowUnlessUnreadable(error);

@@ -1,10 +1,11 @@
 /** Brings one file into the blob store, unless the cache shows that it is there. A dry run only measures it. */
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { getPrimaryFile } from '../../../protocol/account/content.js';
 import type { BlobStore, ForeignFile, ForeignFileMethod } from '../../../protocol/blobs/blob.js';
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import { blobErrors } from '../../../protocol/blobs/errors.js';
-import { computeBlobId, hashSmallBlob } from '../../../protocol/blobs/manifest.js';
+import { computeBlobId, hashSmallBlob, isBlobId } from '../../../protocol/blobs/manifest.js';
 import { ManifestHasher } from '../../../protocol/blobs/manifest-hasher.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
@@ -118,16 +119,29 @@ export class FileTransfers {
     return stored.blob;
   }
 
-  private async bringCurrent(request: FileTransferRequest, reach: (bytes: number) => void) {
+  private async bringCurrent(
+    request: FileTransferRequest,
+    reach: (bytes: number) => void,
+  ): Promise<CachedFile | string> {
     const { cache, blobs, signal } = this.deps;
     const row = await cache.get(request.key);
-    const isSameRow = row?.uuid === request.uuid && row.blobs[1] === request.extra?.primaryBlob;
+    const isSameRow =
+      row?.uuid === request.uuid && row.blobs[1] === request.extra?.primaryBlob && isBlobId(row.blobs[0]);
     if (isSameRow) await blobs.checkFiles?.([row.blobs[0]]);
     let cached = isSameRow && blobs.has(row.blobs[0]) ? row : undefined;
     for (let attempt = 1; ; attempt++) {
       signal.throwIfAborted();
       try {
         const found = await request.find();
+        // Its id stands in for a blob, so that the cache can tell which file the extra files belong to.
+        const kept = getPrimaryFile({ files: [], linked: found.linked });
+        if (kept) {
+          const file: CachedFile = { blobs: [kept.id], size: kept.size, version: found.version, uuid: request.uuid };
+          if (row === undefined || row.blobs[0] === kept.id) return row ?? file;
+          // An earlier run's copy may become outdated, and must not return when the file is out of reach.
+          if (!this.options.isDryRun) cache.set(request.key, file);
+          return file;
+        }
         if (cached?.size !== found.size || cached.version !== found.version) cached = undefined;
         const hasDigests = this.options.isDryRun || request.algorithms.every((name) => cached?.digests?.[name]);
         if (cached !== undefined && hasDigests) return cached;

@@ -68,7 +68,7 @@ export async function loadPlannedTools(
     if (found === undefined || !wrappers.leftOut.has(found.file)) return found;
     return version === undefined ? newest.get(stripToolIdVersion(found.id)) : undefined;
   };
-  const added = new Set((plan.report as { datatypes?: string[] }).datatypes);
+  const added = new Set(plan.report.datatypes);
   return {
     toolbox: { ...all, tool },
     tables: await loadPlannedTables(plan, options['tools.dataTables']),

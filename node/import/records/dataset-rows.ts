@@ -251,11 +251,11 @@ export async function buildDatasetDrafts(
     notes.findings.forEach(report);
     for (const finding of brought.get(placed)?.findings ?? []) report({ ...finding, table, row: row.id });
     const record = view.get('dataset', placed.fields.id);
-    const earlier = (record && getOriginalDatasetContent(record, () => undefined))?.files ?? [];
+    const earlier = record && getOriginalDatasetContent(record, () => undefined);
     const held = decideContent(placed, brought.get(placed) ?? NO_FILES, earlier, context.isFinal, note);
     const fitted = fitMetadata(placed, note);
     held.files = held.files.filter((file) => !isLargeMetadataFile(file));
-    if (held.files.length > 0 && Object.keys(fitted.large).length > 0) {
+    if ((held.files.length > 0 || held.linked) && Object.keys(fitted.large).length > 0) {
       const text = formatLargeMetadata(getText(row.extension) ?? '', fitted.large);
       const blob = await context.files.storeText(text);
       held.files.push({ role: 'metadata', path: LARGE_METADATA_FILE, blob, size: Buffer.byteLength(text) });
@@ -266,12 +266,12 @@ export async function buildDatasetDrafts(
 }
 
 type Note = (rule: keyof typeof DATASET_IMPORT_RULES, detail?: string, isTemporary?: true, kind?: string) => void;
-type HeldContent = Pick<DatasetContent, 'files' | 'size' | 'state'> & { notice?: string };
+type HeldContent = Pick<DatasetContent, 'files' | 'linked' | 'size' | 'state'> & { notice?: string };
 
 function decideContent(
   placed: PlacedGalaxyDataset,
   brought: DatasetFileResult,
-  earlier: DatasetContent['files'],
+  earlier: DatasetContent | undefined,
   isFinal: boolean,
   note: Note,
 ): HeldContent {
@@ -295,15 +295,26 @@ function decideContent(
   }
   const state = declared as DatasetContent['state'];
   if (isPurged(placed)) return { files: [], size, state };
-  const files = brought.problems.length > 0 ? addEarlierFiles(brought.files, earlier) : brought.files;
-  const primary = files.find(({ role }) => role === 'primary');
+  // A link stays while its file is out of reach, as a copy does.
+  const linked = brought.linked ?? (brought.files.length === 0 ? earlier?.linked : undefined);
+  const files =
+    brought.problems.length > 0 && !brought.linked
+      ? addEarlierFiles(brought.files, earlier?.files ?? [])
+      : brought.files;
+  const primary = linked ?? files.find(({ role }) => role === 'primary');
   // A job that failed early has written no file.
   if (primary === undefined && state === 'error' && size === 0) return { files: [], size: 0, state };
   for (const problem of brought.problems) {
     const kind = problem.startsWith('The index ') ? 'index-missing' : 'extra-files-missing';
-    note('dataset-file-missing', problem, true, brought.files.length > 0 ? kind : undefined);
+    note('dataset-file-missing', problem, true, brought.files.length > 0 || brought.linked ? kind : undefined);
   }
-  if (primary) return { files, size: primary.size, state: state === 'ok' && primary.size === 0 ? 'empty' : state };
+  if (primary)
+    return {
+      files,
+      ...(linked && { linked }),
+      size: primary.size,
+      state: state === 'ok' && primary.size === 0 ? 'empty' : state,
+    };
   return { files: [], size: 0, state: state === 'error' ? state : 'discarded', notice: NOTICES.missing };
 }
 

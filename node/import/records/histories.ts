@@ -20,6 +20,7 @@ import { DATASET_IMPORT_RULES, listPermittedRoles } from './dataset-rows.js';
 import { generateDrsAliasUnits } from './drs-aliases.js';
 import { COLLECTION_IMPORT_RULES, generateCollectionUnits } from './history-collections.js';
 import { generateDatasetUnits } from './history-datasets.js';
+import { buildHistoryExports, EXPORT_IMPORT_RULES, readHistoryExports } from './history-exports.js';
 import { HistoryGroup } from './history-group.js';
 import { generateJobUnits, JOB_IMPORT_RULES } from './history-jobs.js';
 import { readHistoryOutline } from './history-outline.js';
@@ -35,6 +36,7 @@ export const HISTORY_IMPORT_RULES = {
     "A dataset, collection, job or invocation belongs to no history, as a library's upload job does. It is left out, but a collection gets copies of its elements.",
   'item-renumbered':
     "An item has no number, or that of another item, as a conversion has. It gets a number after the history's last.",
+  ...EXPORT_IMPORT_RULES,
   ...NOTES_IMPORT_RULES,
   ...DATASET_IMPORT_RULES,
   ...DATASET_ACCESS_IMPORT_RULES,
@@ -99,6 +101,7 @@ export async function* findItemsWithoutHistory(database: Pick<GalaxyDatabase, 's
 interface GalaxyHistory {
   row: GalaxyRow;
   notes: RowNotes;
+  exports: GalaxyRow[];
   updatedAt: number;
   newAccess: TranslatedRoles;
   hasOtherManagers: boolean;
@@ -112,6 +115,7 @@ async function readHistories(
   const rows = await database.select('history', { id: ids });
   const notes = await readTagsAndAnnotations(database, 'history', rows, user.row.id);
   const defaultsOf = groupRows(await database.select('default_history_permissions', { history_id: ids }), 'history_id');
+  const exportsOf = await readHistoryExports(database, ids);
   const audited = await readAuditedTimes(database, ids);
   const histories: GalaxyHistory[] = [];
   for (const row of rows) {
@@ -120,6 +124,7 @@ async function readHistories(
     histories.push({
       row,
       notes: notes[row.id] as RowNotes,
+      exports: exportsOf(row.id),
       updatedAt: getTime(typeof time === 'string' ? parseTimestampToMs(time) : time, row.update_time, row.create_time),
       newAccess: await access.translate(listPermittedRoles(defaultsOf(row.id), 'access')),
       hasOtherManagers: managers.length > Number(access.hasAnyRole(managers)),
@@ -152,7 +157,7 @@ async function* generateBlockUnits(
     build: async (view, report) => [
       ...rows.flatMap((row) => buildWithdrawalDrafts(context, view, 'history', row, shares)),
       ...listRoleDrafts(histories.map(({ newAccess }) => newAccess)),
-      ...histories.map((history) => buildHistory(context, view, history, report)),
+      ...histories.flatMap((history) => buildHistory(context, view, history, report)),
     ],
   };
   const isLarge = (row: GalaxyRow) => Number(row.hid_counter) > SMALL_HISTORY_ITEMS_MAX;
@@ -203,17 +208,18 @@ async function* generateBlockUnits(
 }
 
 function buildHistory(
-  { idOf }: GalaxyImportContext,
+  { idOf, node }: GalaxyImportContext,
   view: AccountView,
-  { row, notes, newAccess, hasOtherManagers }: GalaxyHistory,
+  { row, notes, exports, newAccess, hasOtherManagers }: GalaxyHistory,
   report: (finding: ImportFinding) => void,
-): DraftLogEntry {
+): DraftLogEntry[] {
   const id = idOf('history', row.id);
   const before = view.get('history', id);
   const genomeBuild = clipText(getText(row.genome_build) ?? '', 255);
   notes.findings.forEach(report);
   if (newAccess.isNarrowed || hasOtherManagers) report({ rule: 'permissions-narrowed', table: 'history', row: row.id });
-  return createDraftEntry('history.created', {
+  const { drafts, archiveExport } = buildHistoryExports({ idOf, node }, row, exports, report);
+  const created = createDraftEntry('history.created', {
     id,
     createdAt: getTime(row.create_time, row.update_time),
     name: clipText(getText(row.name) || 'Unnamed history', 1024),
@@ -221,10 +227,12 @@ function buildHistory(
     tags: notes.tags,
     deleted: Boolean(row.deleted || row.purged),
     archived: Boolean(row.archived),
+    ...((archiveExport ?? before?.archiveExport) && { archiveExport }),
     ...((genomeBuild !== '' || before?.genomeBuild) && { genomeBuild }),
     // Even an empty default would mark new datasets as opened on purpose.
     ...((newAccess.ids.length > 0 || before?.newAccess) && { newAccess: newAccess.ids }),
   });
+  return [...drafts, created];
 }
 
 function buildUpdateTime({ idOf, now }: GalaxyImportContext, view: AccountView, history: GalaxyHistory) {

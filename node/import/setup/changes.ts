@@ -78,7 +78,10 @@ export function readOption(config: GalaxySetupDeps['config'], name: string): unk
   return (known?.next ?? known)?.value;
 }
 
-export function readPathsOption(config: GalaxySetupDeps['config'], name: 'tools.dataTables' | 'jobs.tpv'): string[] {
+export function readPathsOption(
+  config: GalaxySetupDeps['config'],
+  name: 'tools.dataTables' | 'tools.datatypesConf' | 'jobs.tpv',
+): string[] {
   return z.array(z.string()).parse(readOption(config, name));
 }
 

@@ -21,6 +21,7 @@ import {
 } from './changes.js';
 import { readConfigXml, readEachFile } from './config-files.js';
 import { planDataTables } from './data-tables.js';
+import { planDatatypes } from './datatypes.js';
 import { planFileSources } from './file-sources.js';
 import { planJobRules } from './job-rules.js';
 import { planLocalTools } from './local-tools.js';
@@ -40,6 +41,8 @@ export interface GalaxySetupReport {
     'repositories' | 'tools' | 'panelSections' | 'dataTables' | 'dataTableRows' | 'condaEnvironments',
     number
   >;
+  /** The extensions of the server's own datatypes. */
+  datatypes: string[];
   hasJobRules: boolean;
   hasWelcomePage: boolean;
   /** The size of what this run copies. */
@@ -120,6 +123,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
       if (reported.size < reported.add(`${rule} ${detail}`).size) findings.push({ rule, table, row, detail });
     },
   };
+  const datatypes = await planDatatypes(context);
   // Tables come first, so that a repository's sample defines only those that the old server lacks.
   const { tables, rows } = await planDataTables(context);
   const configuration = await readToolConfiguration(context);
@@ -161,6 +165,7 @@ async function plan(deps: GalaxySetupDeps, source: GalaxySetupSource) {
       dataTableRows: rows,
       condaEnvironments,
     },
+    datatypes,
     hasJobRules: rules !== undefined,
     hasWelcomePage,
     bytes: due.reduce((sum, { bytes }) => sum + bytes, 0),

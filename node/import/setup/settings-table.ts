@@ -102,7 +102,8 @@ const IMPORTED = words(`
   file_path object_store_config object_store_config_file object_store_store_by admin_users enable_quotas
   galaxy_infrastructure_url galaxy_url_prefix tool_config_file shed_tool_config_file migrated_tools_config tool_path
   integrated_tool_panel_config data_manager_config_file shed_data_manager_config_file tool_data_path shed_tool_data_path
-  tool_data_table_config_path shed_tool_data_table_config builds_file_path len_file_path welcome_url static_dir`);
+  tool_data_table_config_path shed_tool_data_table_config builds_file_path len_file_path welcome_url static_dir
+  datatypes_config_file`);
 /** The settings that a part of the import turns into an option, if they name anything. */
 const CONSUMED: [string, Set<string>][] = [
   ['brand', words('brand')],

@@ -23,6 +23,8 @@ export interface GalaxySetupSource {
   settings: GalaxyServerSettings;
   /** The database with `tool_shed_repository`, which is often the main one. */
   installDatabase: Pick<GalaxyDatabase, 'select'>;
+  /** The main database, in which the datasets of a datatype are counted. */
+  database?: Pick<GalaxyDatabase, 'query'>;
   now: number;
   signal: AbortSignal;
 }

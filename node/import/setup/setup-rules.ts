@@ -18,6 +18,9 @@ export const SETUP_IMPORT_RULES = {
     "This node has its own version of one of Galaxy's stock tools, and uses that to rerun the jobs of the old version.",
   'tool-needs-galaxy':
     "A tool comes along, but uses Galaxy's Python code, its folders or its compiled packages. Test it before you remove the old server.",
+  'datatype-left-out':
+    'A datatype needs Python code, or is not valid. Its datasets keep their extension and metadata, but only tools that name it or take any data accept them, and it cannot be uploaded. Declare it as a subclass in a file of tools.datatypesConf.',
+  'datatype-setting': 'A datatype arrives without its own converters, display applications or composite files.',
   'panel-item': 'The tool panel cannot show workflows. They are left out of it.',
   'table-left-out': 'A data table, or one of its files, cannot be imported. Tools do not offer its rows.',
   'data-in-place':

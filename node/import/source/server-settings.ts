@@ -37,7 +37,7 @@ export async function readGalaxyServerSettings(
   overrides: GalaxyServerOverrides = {},
 ): Promise<GalaxyServerSettings> {
   const file = resolve(path);
-  const { written, statedRoot } = await readSections(file);
+  const { written, statedRoot, mount } = await readSections(file);
   const relocate = createRelocator(overrides.paths ?? []);
   const root = resolve(overrides.root ?? (statedRoot === undefined ? findRoot(file) : relocate(statedRoot)));
   const locate = createPathResolver(written, { file, root, exists: (path) => existsSync(relocate(path)) });
@@ -64,6 +64,7 @@ export async function readGalaxyServerSettings(
     installDatabaseUrl: installUrl === ownUrl ? databaseUrl : installUrl,
     idSecret,
     hosts: listHosts(file, written, overrides.hosts ?? []),
+    prefixes: listPrefixes(written, mount, overrides.hosts ?? []),
     // With the last two, a proxy or the machine's own sign-in stood before every page.
     requiresSignIn: isTrue(written.require_login) || isTrue(written.use_remote_user) || Boolean(written.single_user),
   };
@@ -73,7 +74,9 @@ export const isTrue = (value: unknown) => parseXmlBoolean(String(value), false);
 const isSection = (value: unknown): value is Section =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-async function readSections(file: string): Promise<{ written: Section; statedRoot: string | undefined }> {
+async function readSections(
+  file: string,
+): Promise<{ written: Section; statedRoot: string | undefined; mount: unknown }> {
   const fail = (reason: string) => galaxySourceErrors('bad-configuration', { file, reason });
   if (file.endsWith('.ini'))
     throw fail("it is in the INI format, which Galaxy's `make config-convert` turns into YAML");
@@ -108,6 +111,7 @@ async function readSections(file: string): Promise<{ written: Section; statedRoo
   return {
     written: isNumeric ? { ...galaxy, id_secret: secret.source } : galaxy,
     statedRoot: typeof stated === 'string' && isAbsolute(stated) ? stated : undefined,
+    mount: isSection(uwsgi) ? uwsgi.mount : undefined,
   };
 }
 
@@ -215,4 +219,22 @@ function listHosts(file: string, written: Section, stated: readonly string[]): s
     // A loopback name or a variable does not tell this server from another.
     .filter((host) => !/^(?:|localhost|127\..*|0\.0\.0\.0|\[::1?\]|.*\$.*)$/.test(host));
   return [...new Set([...stated.map(hostOf), ...configured])];
+}
+
+/** Under uWSGI, the prefix was in its setting `mount`, as `/galaxy=MODULE`. */
+function listPrefixes(written: Section, mount: unknown, stated: readonly string[]): string[] {
+  const urls = [written.galaxy_external_url, written.galaxy_infrastructure_url, ...stated];
+  const paths = [
+    written.galaxy_url_prefix,
+    /^(\/[^=]*)=/.exec(String(mount))?.[1],
+    ...urls.map((url) => /^(?:\w+:\/\/)?[^/]*([^?#]*)/.exec(String(url))?.[1]),
+  ];
+  const prefixes = paths.map(
+    (path) =>
+      `/${String(path ?? '')
+        .split('/')
+        .filter(Boolean)
+        .join('/')}`,
+  );
+  return [...new Set(prefixes)].filter((prefix) => prefix !== '/');
 }

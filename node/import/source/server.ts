@@ -19,6 +19,8 @@ export interface GalaxyServerSettings {
   idSecret: string;
   /** The host names under which users reached the server, in lower case. */
   hosts: string[];
+  /** The paths below which it was served, such as `/galaxy`. */
+  prefixes?: string[];
   /** Whether the server showed nothing to anonymous users. */
   requiresSignIn: boolean;
 }

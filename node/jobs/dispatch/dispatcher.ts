@@ -70,7 +70,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   executor: JobExecutor;
   log: AccountLog;
   leases: AccountLogWriteLeaseSource;
-  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
+  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions' | 'siteDatatypes'>;
   tables: Pick<DataTables, 'table' | 'untilCurrent'>;
   /** Resolves the environment in which a tool runs. Undefined if no tool has requirements. */
   programs: ToolProgramResolver | undefined;

@@ -95,7 +95,10 @@ export function isUnrunnableOnThisNodeError(error: unknown): boolean {
  */
 export async function prepareJobRun(
   deps: {
-    toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
+    toolbox: Pick<
+      Toolbox,
+      'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions' | 'siteDatatypes'
+    > &
       Partial<Pick<Toolbox, 'expand'>>;
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolParameterDataLookupDeps['tables'];
@@ -122,7 +125,8 @@ export async function prepareJobRun(
       return path;
     },
   };
-  const base = { ...run, job: job.id };
+  const datatypes = toolbox.siteDatatypes?.select() ?? [];
+  const base = { ...run, job: job.id, ...(datatypes.length > 0 && { datatypes }) };
   const outputFile = (name: string) => {
     const id = job.outputs[name];
     if (id === undefined) throw new Error(`the job has no output named ${name}`);
@@ -147,7 +151,7 @@ export async function prepareJobRun(
     const main = getPrimaryFile(content);
     if (content === undefined || main === undefined) continue;
     inputBlobs[id] = main.id;
-    unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps.blobs));
+    unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps.blobs, toolbox.siteDatatypes));
     const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
     const isText = !tool.bundled && mayHaveTextEncoding(content.extension);
     if (isText && !main.linked) textFiles.push(deps.blobs.path(main.id));

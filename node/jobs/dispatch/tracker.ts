@@ -211,6 +211,8 @@ export class JobTracker {
     const item = createTrackedJob(note, { attempt, crashes: Math.max(0, this.countAttempts(record) - note.forgiven) });
     this.table.set(note.job, item);
     if (note.loan !== undefined) this.loans.add(item);
+    // After a restart, only the loan still has them.
+    this.deps.toolbox.siteDatatypes?.borrow(note.loan?.records.datatypes);
     if (!isReserved) this.deps.queue.admit(1);
     return item;
   }

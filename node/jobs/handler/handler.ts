@@ -10,6 +10,7 @@ import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { EnvironmentVariables } from '../../../protocol/runtime/outgoing/proxy-settings.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import type { SiteDatatypes } from '../../formats/datatypes/site-datatypes.js';
 import { RetryAfterPausesByHost } from '../../remote/host-pauses.js';
 import { BATCH_SYSTEM_IDS, type BatchSystemId, pickBatchVariables } from '../batch-systems.js';
 import type { JobDestination } from '../destination.js';
@@ -70,7 +71,7 @@ export interface JobRunSupervisorChannel {
 export interface JobRunSupervisorDeps {
   channel: JobRunSupervisorChannel;
   clock: Clock;
-  datatypes: Datatypes;
+  datatypes: Datatypes & { site?: SiteDatatypes };
   log: Logger;
   /** Resolves a host name to all its IP addresses, for URL uploads. */
   resolve?: (host: string) => Promise<string[]>;
@@ -188,6 +189,7 @@ export class JobRunSupervisor {
   private async execute(spec: JobRunSpec, isReattach: boolean): Promise<void> {
     const { clock, log } = this.deps;
     const { work, job, attempt, request } = spec;
+    this.deps.datatypes.site?.borrow(spec.datatypes);
     log.debug({ request, job, attempt }, isReattach ? 'reattaching to run' : 'starting run');
     const startedAt = clock.now();
     const active = new ActiveJobRun(spec.folder);

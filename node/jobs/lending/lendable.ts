@@ -7,6 +7,7 @@
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
+import { SITE_DATATYPES_MAX, type SiteDatatype } from '../../../protocol/account/kinds/site-datatypes.js';
 import {
   type AccountView,
   type CollectionRecord,
@@ -38,7 +39,7 @@ import { restrictTablesToRows, usesDataTables } from '../../toolbox/data-tables/
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
+import { computeNodeSpecificToolDigest, mayProvideMetadata } from '../../toolbox/tool-digest.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import type { JobDestination } from '../destination.js';
 import { type PreparedJobRun, prepareJobRun } from '../dispatch/prepared-run.js';
@@ -50,7 +51,7 @@ import { getRequiredConversions, isDeferredDatasetDownload } from '../submit/con
 import { createToolParameterDataLookup, type ToolParameterDataLookupDeps } from '../submit/tool-context.js';
 
 export interface JobOffloadCheckDeps {
-  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
+  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions' | 'siteDatatypes'> &
     Partial<Pick<Toolbox, 'expand'>>;
   tables: ToolParameterDataLookupDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
@@ -251,7 +252,22 @@ function packRecords(
   const records = lentJobAccountDataSchema.safeParse(recordsOf(deps, view, job)).data;
   if (records === undefined || getJsonByteLength(records) > LENT_JOB_ACCOUNT_DATA_BYTES_MAX) return { why: TOO_MANY };
   if (listLentJobInputFiles(records).length > DATA_ITEMS_PER_LENT_JOB_MAX) return { why: TOO_MANY };
-  return { records };
+  const datatypes = listJobDatatypes(deps, records);
+  if (datatypes.length > SITE_DATATYPES_MAX) return { why: TOO_MANY };
+  return { records: datatypes.length > 0 ? { ...records, datatypes } : records };
+}
+
+/** Returns the sites' datatypes that the job's datasets have or its wrapper names, or all if the run chooses one. */
+function listJobDatatypes({ toolbox }: JobOffloadCheckDeps, { job, datasets }: LentJobAccountData): SiteDatatype[] {
+  const all = toolbox.siteDatatypes?.select() ?? [];
+  if (all.length === 0) return all;
+  const tool = toolbox.tool(job.tool, job.toolVersion);
+  const source = tool?.source ?? '';
+  if (tool && (mayProvideMetadata(tool) || asLoadedTool(tool).outputs.some(({ discover }) => discover.length > 0)))
+    return all;
+  const used = datasets.flatMap(({ extension, content }) => [extension, content?.extension ?? extension]);
+  const named = Array.from(source.matchAll(/\bformat=["']([^"']*)/g), ([, list = '']) => list.split(/[\s,]+/));
+  return toolbox.siteDatatypes?.select([...used, ...named.flat()]) ?? [];
 }
 
 function checkInputs(deps: JobOffloadCheckDeps, view: AccountView, job: JobRecord): string | undefined {

@@ -115,6 +115,7 @@ export class JobSlotLender implements LifecycleService {
       lackingBytes: this.missingBytes(query.files),
       toolDigest: getLocalToolDigest(this.deps.side, query),
       ...(query.resources && { hasResources: true }),
+      ...(query.needsDatatypes && { readsDatatypes: true }),
     };
   }
 
@@ -297,6 +298,10 @@ export class JobSlotLender implements LifecycleService {
     const view = createLentJobAccountView(item.account, records);
     const [job] = view.openJobs();
     if (job === undefined) throw new Error('the offered records contain no job');
+    const others = records.datatypes ? [...side.jobs.loans, ...this.accepting] : [];
+    const inUse = others.flatMap(({ note }) => note.loan?.records.datatypes ?? []);
+    const differing = side.toolbox.siteDatatypes?.borrow(records.datatypes, inUse);
+    if (differing !== undefined) return refuse('job', `it defines the datatype ${differing} differently`);
     try {
       const ready = checkInputReadiness(view, job, {
         peerId: side.self,

@@ -191,7 +191,7 @@ export class JobOffloader implements LifecycleService {
       ...listInputMakers(view, job),
     ]);
     const files = listLentJobInputFiles(packed.records);
-    const query = this.queries.build(job, files, getRequestedResources(route.destination));
+    const query = this.queries.build(job, files, getRequestedResources(route.destination), packed.records.datatypes);
     const responses = await Promise.all(open.map((peer) => this.queries.ask(item, peer, query, limit)));
     if (item.phase !== 'waiting' || side.queue.findReachedLimit(route.destination.claim)) return;
     router.place(item, route.destination);
@@ -234,7 +234,7 @@ export class JobOffloader implements LifecycleService {
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : listLentJobInputFiles(records);
-    const query = this.queries.build(job, files, getRequestedResources(item.destination));
+    const query = this.queries.build(job, files, getRequestedResources(item.destination), records?.datatypes);
     const responses = await Promise.all(open.map((peer) => this.queries.ask(item, peer, query, signal)));
     // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.estimates.waitOf(item);

@@ -121,6 +121,7 @@ export class RequiredOffloads {
       job,
       listLentJobInputFiles(packed.records),
       getRequestedResources(destination, true),
+      packed.records.datatypes,
     );
     const responses = await Promise.all(
       open.map((peer) => this.deps.queries.ask(item, peer, query, signal, nodes !== undefined)),

@@ -39,6 +39,7 @@ export class LenderSlotQueries {
     job: JobRecord,
     files: JobSlotAvailabilityRequest['files'],
     resources: JobResources | undefined,
+    datatypes?: readonly unknown[],
   ): JobSlotAvailabilityRequest {
     const { tool, toolVersion, toolCode, references } = job;
     return {
@@ -49,6 +50,7 @@ export class LenderSlotQueries {
       references,
       resources,
       files,
+      ...(datatypes && { needsDatatypes: true }),
     };
   }
 
@@ -105,6 +107,8 @@ export class LenderSlotQueries {
       response = {
         refusal: { of: 'job', reason: "it runs an earlier version, which cannot confirm the job's resources" },
       };
+    if (!('refusal' in response) && query.needsDatatypes && !response.readsDatatypes)
+      response = { refusal: { of: 'job', reason: "it runs an earlier version, which lacks a site's own datatypes" } };
     if (!('refusal' in response)) {
       this.deps.refusals.forget(peer);
       return {

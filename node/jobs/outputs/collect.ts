@@ -15,6 +15,7 @@ import type {
   Datatypes,
   FileLineCountingLimits,
 } from '../../formats/datatypes/datatypes.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { detectExtraFileMetadata } from '../../formats/datatypes/metadata/extra-file-metadata.js';
 import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import {
@@ -52,7 +53,7 @@ export async function collectJobOutputs(
         ? []
         : await extraFiles(folder, output, EXTRA_FILES_PER_JOB_MAX - extraCount, inRoom);
       extraCount += extra.length;
-      const fromExtra = await detectExtraFileMetadata(inspection.extension, extra);
+      const fromExtra = await detectExtraFileMetadata(getBaseExtension(deps.datatypes, inspection.extension), extra);
       results.push({
         ...inspection,
         // An output with extra files is not empty, even if its main file is.

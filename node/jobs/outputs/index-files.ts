@@ -5,6 +5,7 @@
 import { chmod, lstat, rm, stat, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Datatypes, getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { getDatatypeLineage, withMetadataDefaults } from '../../formats/datatypes/metadata-names.js';
 import type { JobRunOutputResult } from '../run-spec.js';
 import { type LocalProcessHandle, runLocalProcess } from '../runners/local.js';
@@ -76,7 +77,7 @@ export class JobOutputFileIndexer {
   private tooLate = 0;
 
   constructor(
-    private readonly deps: { clock: Clock },
+    private readonly deps: { clock: Clock; datatypes?: Pick<Datatypes, 'get'> },
     private readonly options: JobOutputFileIndexerOptions,
   ) {}
 
@@ -89,7 +90,7 @@ export class JobOutputFileIndexer {
 
   /** Returns the output with its index file added, or unchanged if no index was created. */
   async indexed<T extends IndexableJobOutputFile>(result: T): Promise<T> {
-    const index = findOutputIndex(result.extension);
+    const index = findOutputIndex(getBaseExtension(this.deps.datatypes, result.extension));
     if (index === undefined || result.file === undefined || result.state !== 'ok') return result;
     if (this.options.run.signal.aborted) return result;
     const target = `${result.file}.${index.name}`;

@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { packagesUsedByJobSchema } from '../../../protocol/account/kinds/job.js';
+import { siteDatatypeSchema } from '../../../protocol/account/kinds/site-datatypes.js';
 import { CONTAINER_ENGINES } from '../../toolbox/requirements/requirement-engine.js';
 import type {
   DatasetDiscoveryRule,
@@ -174,6 +175,7 @@ export const savedJobRunSpecSchema: z.ZodType<JobRunSpec> = z.looseObject({
   request: z.string().optional(),
   folder: z.string(),
   localPath: z.string().optional(),
+  datatypes: z.array(siteDatatypeSchema).optional(),
   work: z.looseObject({
     kind: z.literal('command'),
     command,

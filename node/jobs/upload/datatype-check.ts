@@ -3,6 +3,7 @@
  * error or sign-in pages that a server sent instead of the file.
  */
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import type { LeadingFileBytes } from '../../formats/datatypes/prefix.js';
 import { classifyHtmlOrXmlResponse } from '../../formats/datatypes/server-responses.js';
@@ -18,7 +19,8 @@ const TAKES_ANY_TEXT = /^(?:txt|html|markdown|xml|svg)$/;
 const NEVER_XML = ['tabular', 'csv', 'fasta', 'fastq', 'bam', 'cram', 'bcf', 'bigwig', 'bigbed'];
 const OFFICE_SIGNATURE = Buffer.from('d0cf11e0a1b11ae1', 'hex');
 
-export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extension: string): boolean {
+export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, given: string): boolean {
+  const extension = getBaseExtension(deps.datatypes, given);
   // A compressed type can descend from a text type: `bed_tabix.gz` is an `interval`.
   if (stripCompressionSuffix(extension) !== extension) return false;
   return extension === 'txt' || (deps.datatypes.get(extension)?.parents.includes('txt') ?? false);

@@ -24,6 +24,7 @@ const REVISIONS = {
   /** Discovered datasets and tool-provided metadata. */
   discovery: 1,
   sniffing: 1,
+  'site-datatypes': 1,
   'datatype-table': digestOfJson(DATATYPE_TABLE.map(({ extension, parent }) => [extension, parent])).slice(0, 12),
   /** The metadata, peek and index of a datatype and its descendants. Add a key such as `metadata:bam` to change one. */
   'metadata:data': 1,
@@ -39,6 +40,7 @@ export interface JobFeatureNeeds {
   isBundled: boolean;
   /** Whether the job discovers datasets, or describes its own outputs. */
   hasDiscovery: boolean;
+  hasSiteDatatypes?: boolean;
   /** The outputs' datatypes with their ancestors, or `any` if the run decides on one. */
   datatypes: readonly string[] | 'any';
 }
@@ -63,9 +65,13 @@ export function checkJobFeatures(report: VolunteerProgram, job: JobFeatureNeeds)
   );
 }
 
-function isNeeded(feature: string, { isBundled, hasDiscovery, datatypes }: JobFeatureNeeds): boolean {
+function isNeeded(
+  feature: string,
+  { isBundled, hasDiscovery, hasSiteDatatypes = false, datatypes }: JobFeatureNeeds,
+): boolean {
   const [name, datatype = ''] = feature.split(':');
   if (name === 'wrappers') return !isBundled;
+  if (name === 'site-datatypes') return hasSiteDatatypes;
   if (name === 'discovery') return hasDiscovery;
   if (name === 'sniffing' || name === 'datatype-table') return datatypes === 'any';
   return name === 'metadata' && (datatypes === 'any' || datatypes.includes(datatype));

@@ -10,6 +10,7 @@ import type { LendingRejection } from '../../../protocol/calls/lending.js';
 import type { VolunteerAssignment, VolunteerReport } from '../../../protocol/calls/volunteer.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
+import { getBaseExtension } from '../../formats/datatypes/datatypes.js';
 import { DATATYPE_TABLE } from '../../formats/datatypes/datatypes-table.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { digestOfJson } from '../../toolbox/data-tables/line-files.js';
@@ -46,6 +47,7 @@ export async function checkWorkDigest(
   job: AssignedJob,
 ): Promise<LendingRejection | undefined> {
   if (job.workDigest === undefined) return undefined;
+  toolbox.siteDatatypes?.borrow(job.records.datatypes);
   const path = (blob: string) => (blobs.has(blob) ? blobs.path(blob) : `/nonexistent/${blob}`);
   const own = await describeWork({ toolbox, tables, blobs: { path } }, job).catch(() => undefined);
   const reason = `its release ${packageVersion()} does not build the same command and outputs as the sponsor's; its owner can install the sponsor's release`;
@@ -81,11 +83,14 @@ async function describeWork(
     ...work.outputs.map(({ extension }) => extension),
     ...rules.map((rule) => rule.fixedFormat ?? (rule.pattern.includes('<ext>') ? 'auto' : rule.format)),
   ];
-  const datatypes = [...new Set(extensions)].flatMap((one) => listLineage(one.toLowerCase()));
+  const datatypes = [...new Set(extensions)].flatMap((one) =>
+    listLineage(getBaseExtension(toolbox.siteDatatypes, one.toLowerCase())),
+  );
   const providesMetadata = mayProvideMetadata(tool);
   return {
     digest: digestOfJson([canonicalJson(JSON.parse(portable)), datatypes]),
     needs: {
+      hasSiteDatatypes: records.datatypes !== undefined,
       isBundled: Boolean(tool.bundled),
       hasDiscovery: providesMetadata || rules.length > 0,
       datatypes: providesMetadata || extensions.some(isAutoDetectExtension) ? 'any' : datatypes,

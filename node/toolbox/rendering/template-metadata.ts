@@ -123,7 +123,8 @@ export function createInputMetadata(
   dataset: ToolInputDataset,
   clean: ToolParameterSanitizer,
   file: (name: string) => string | undefined,
+  extension = getEffectiveExtension(dataset),
 ): TemplateMetadata {
   const values = { ...getEffectiveMetadata(dataset), dbkey: getEffectiveGenomeBuild(dataset) };
-  return new TemplateMetadata(values, clean, getEffectiveExtension(dataset), file);
+  return new TemplateMetadata(values, clean, extension, file);
 }

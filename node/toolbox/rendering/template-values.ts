@@ -31,7 +31,11 @@ import { createInputMetadata, jsonToPyValue, TemplateMetadata } from './template
 export { jsonToPyValue } from './template-metadata.js';
 
 /** Whether a dataset of `extension` is one of `formats`. */
-export type DatatypeMatcher = (formats: readonly string[], extension: string) => boolean;
+export interface DatatypeMatcher {
+  (formats: readonly string[], extension: string): boolean;
+  /** Returns the built-in datatype whose metadata a site's own one has. */
+  baseOf?(extension: string): string | undefined;
+}
 
 /** Lookups for dataset details that are not in its record, such as the path of a BAM index. */
 export interface TemplateDatasetDetailLookups {
@@ -165,7 +169,12 @@ export class TemplateInputDataset extends TemplateHostObject {
       case 'extra_files_path':
         return `${this.path}_files`;
       case 'metadata':
-        return createInputMetadata(this.dataset, this.clean, (file) => this.files.metadataPath?.(record.id, file));
+        return createInputMetadata(
+          this.dataset,
+          this.clean,
+          (file) => this.files.metadataPath?.(record.id, file),
+          this.accepts.baseOf?.(this.extension),
+        );
       case 'get_metadata':
         return defineBuiltin(name, '', () => this.attribute('metadata') ?? null);
       case 'history_id':
@@ -369,7 +378,11 @@ export class TemplateOutputDataset extends TemplateHostObject {
       case 'dataset':
         return this;
       case 'metadata':
-        return new TemplateMetadata({ dbkey: '?' }, sanitizeDatasetName, this.output.extension);
+        return new TemplateMetadata(
+          { dbkey: '?' },
+          sanitizeDatasetName,
+          this.accepts.baseOf?.(this.output.extension) ?? this.output.extension,
+        );
       case 'is_of_type':
         return isOfType(this.output.extension, this.accepts);
       default:

@@ -17,12 +17,19 @@ import { SHAREABLE_ITEM_KINDS, type ShareableItemKind } from './shareable.js';
 
 /** The `listedFor` index key of all imported servers. */
 export const IMPORTED_SERVERS_INDEX_KEY = 'imported';
+/** The parts of that index which name the institutions' logs that any node may need. */
+export const IMPORT_INDEX_SECTIONS = [
+  [IMPORTED_SERVERS_INDEX_KEY, 'importedServer'],
+  [IMPORTED_SERVERS_INDEX_KEY, 'siteDatatypes'],
+] as const;
 export const HOSTS_PER_IMPORTED_SERVER_MAX = 100;
 
 const serverImported = z.object({
   id: entityId,
   /** The host names under which users reached the server, in lower case. */
   hosts: z.array(z.string().max(255)).max(HOSTS_PER_IMPORTED_SERVER_MAX),
+  /** The paths below which it was served, such as `/galaxy`. Absent up to 0.4.0. */
+  prefixes: z.array(z.string().max(255)).max(HOSTS_PER_IMPORTED_SERVER_MAX).optional(),
 });
 type ServerImported = Omit<z.output<typeof serverImported>, 'id'>;
 
@@ -121,8 +128,15 @@ export function buildImportedAliasTableDrafts(
 }
 
 /** Builds the entry for the institution's log. Write it before the first account, since it keeps older nodes out. */
-export function buildImportedServerDraft(server: string, hosts: readonly string[]): DraftLogEntry {
-  return { type: 'server.imported', payload: { id: server, hosts: [...hosts] } };
+export function buildImportedServerDraft(
+  server: string,
+  hosts: readonly string[],
+  prefixes: readonly string[] = [],
+): DraftLogEntry {
+  return {
+    type: 'server.imported',
+    payload: { id: server, hosts: [...hosts], ...(prefixes.length > 0 && { prefixes: [...prefixes] }) },
+  };
 }
 
 export function buildImportedAccountDraft(

@@ -114,4 +114,5 @@ export const NETWORK_E2E_FILES = [
   'usage',
   'volunteer-rights',
   'way-back',
+  'imported-site',
 ];

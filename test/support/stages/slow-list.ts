@@ -38,6 +38,7 @@ export const SLOW_INTEGRATION_FILES = [
   'node/import/further-runs',
   // A new SeaweedFS server can take twenty seconds to accept a second object.
   'node/import/files/bucket',
+  'options/imported-site',
   'node/data/file-sources/bucket',
   // Each step of a transfer starts rclone.
   'node/data/file-sources/remote-servers',

@@ -10,7 +10,7 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
   [
     'run',
     /^jobs\/(handler\/(collector|run-environment|tool-exit)|outputs\/(collect|failure-detection|outcome))\.ts/,
-    '4470e3db',
+    '85132ecf',
   ],
   ['wrappers', /^jobs\/(runners\/wrapper-environment|outputs\/encoding-note)\.ts/, 'e1cbd95b'],
   ['discovery', /^jobs\/(outputs\/(discover|fitted-list|provided-metadata)|run-folder\/glob)/, 'fd0c2fcc'],
@@ -18,7 +18,7 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
   [
     'metadata',
     /^formats\/datatypes\/(metadata|inspect\.|blurb|(interval-)?columns|line-|\w+-header|datatype-registry)|^jobs\/outputs\/index-files/,
-    'f0004026',
+    '48d7f11b',
   ],
 ];
 const IMPORTS_AND_COMMENTS = /^import [^;]*;|^ *\/\*[\s\S]*?\*\/|^ *\/\/.*/gm;

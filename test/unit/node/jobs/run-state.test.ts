@@ -57,6 +57,7 @@ const work: Required<Omit<Extract<JobRunWorkload, { kind: 'command' }>, 'credent
 };
 const spec: Required<JobRunSpec> = {
   isOnVolunteer: true,
+  datatypes: [{ extension: 'plate', parent: 'tabular' }],
   request: 'ticket-4711',
   localPath: folder,
   ...{ job: 'j', attempt: 1, folder, work, cores: 1, memoryMb: 100, slots: 0 },

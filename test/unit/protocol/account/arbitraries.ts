@@ -181,6 +181,7 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
   }),
   'server.imported': fc.record({ id: id(15), hosts: tags }),
   'account.imported': fc.record({ id: account, server: id(15), isReadOnly: fc.boolean() }),
+  'datatypes.declared': fc.record({ id: id(15), datatypes: fc.subarray([{ extension: 'plate', parent: 'tabular' }]) }),
   'alias.created': fc.record({ id: id(15), target: dataset }),
   'alias_table.created': fc.record({
     id: id(15),

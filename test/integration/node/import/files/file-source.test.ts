@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import {
   appendFileSync,
   chmodSync,
+  lchownSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -66,6 +67,17 @@ describe('finding files', () => {
       ['extra b/c/deep.txt', 'deep'],
     ]);
     expect(result.problems).toEqual([expect.stringMatching(/index other .* _metadata_files\/001\/metadata_1235.dat/)]);
+  });
+
+  it.skipIf(process.platform !== 'linux')('brings extra files and folders with Latin-1 names', async () => {
+    const id = await harness.add('main');
+    const folder = dirname(galaxy.writeDatasetFile(id, 'utf', 'é'));
+    const toPath = (name: string) => Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(name, 'latin1')]);
+    mkdirSync(toPath('ü'));
+    writeFileSync(toPath('é'), 'latin');
+    writeFileSync(toPath('ü/a'), 'inner');
+    const texts = { primary: 'main', 'extra é': 'utf', 'extra é.2': 'latin', 'extra ü/a': 'inner' };
+    expect(await harness.readTexts(await harness.bring(id))).toEqual(texts);
   });
 
   it('reports extra files that add up to less than the recorded total', async () => {
@@ -157,7 +169,7 @@ describe('links that a user could have planted', () => {
     symlinkSync('own', join(folder, 'alias'));
     for (const [index, target] of [...secrets, '..', 'nothing', 'bad5'].entries())
       symlinkSync(target, join(folder, `bad${index}`));
-    writeFileSync(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from([0xff])]), '');
+    symlinkSync('own', Buffer.concat([Buffer.from(`${folder}/`), Buffer.from([0xff])]));
     const result = await harness.bring(id);
     expect(await harness.readTexts(result)).toEqual({ primary: 'main', 'extra alias': 'own', 'extra own': 'own' });
     expect(result.findings?.map(({ rule }) => rule)).toEqual(Array(7).fill('extra-file-omitted'));
@@ -183,6 +195,37 @@ describe('links that a user could have planted', () => {
     const results = await (await harness.start()).bring([1, 2, 3]);
     expect(await Promise.all(results.map((one) => harness.readTexts(one)))).toEqual([{}, {}, { primary: 'honest' }]);
   });
+
+  it('are followed into a named folder, and never out of it', async () => {
+    const moved = galaxy.writeFile('disk/moved', 'moved');
+    symlinkSync(dirname(moved), join(galaxy.root, 'mount'));
+    symlinkSync(galaxy.file, join(galaxy.root, 'disk/out'));
+    const composite = await harness.add('main');
+    const extra = dirname(galaxy.writeFile('disk/extra/part', 'part'));
+    symlinkSync(extra, galaxy.getDatasetPath(composite).replace('.dat', '_files'));
+    const ids = [composite, await galaxy.insert('dataset')];
+    symlinkSync(moved, galaxy.getDatasetPath(ids[1] as number));
+    for (const name of ['moved', 'out'])
+      ids.push(await galaxy.insert('dataset', { external_filename: `mount/${name}`, file_size: 0 }));
+    const bring = async (followed: string[]) =>
+      (await harness.start({ links: { followed, kept: [], node: '', nodeName: '' } })).bring(ids);
+    const refused = { files: [], problems: [expect.stringContaining('--follow-links')] };
+    expect(await bring([])).toMatchObject([{ findings: [{ isTemporary: true }] }, refused, refused, refused]);
+    const texts = await Promise.all((await bring([dirname(moved)])).map((one) => harness.readTexts(one)));
+    expect(texts).toEqual([{ primary: 'main', 'extra part': 'part' }, { primary: 'moved' }, { primary: 'moved' }, {}]);
+  });
+
+  it.skipIf(process.getuid?.() !== 0)(
+    "of a user do not lead to another's closed file of the recorded size",
+    async () => {
+      const [target, link] = [galaxy.writeFile('lab/closed', 'secret'), join(galaxy.root, 'lab/link')];
+      chmodSync(target, 0o640);
+      symlinkSync(target, link);
+      lchownSync(link, 4242, 4242);
+      const result = await harness.bring(await galaxy.insert('dataset', { external_filename: link, file_size: 6 }));
+      expect(result).toEqual({ files: [], problems: [expect.stringContaining("the link's owner")] });
+    },
+  );
 
   it.skipIf(process.platform !== 'linux')('are noticed when they replace a folder after it was listed', async () => {
     galaxy.writeFile('node/key', 'secret');

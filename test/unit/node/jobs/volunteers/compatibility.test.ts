@@ -89,6 +89,14 @@ it.each([
   expect(refusal?.reason).toEqual(isSent ? undefined : expect.stringContaining(`"${feature}"`));
 });
 
+it("sends a job with a site's datatype only to a release that reads it", async () => {
+  const [sponsor, job] = [await createMachine('site'), createJob('plate')];
+  const older = { ...OTHER, features: VOLUNTEER_FEATURES.filter((one) => !one.startsWith('site-datatypes/')) };
+  expect((await matchVolunteerProgram(sponsor, older, job)).refusal).toBeUndefined();
+  job.records.datatypes = [{ extension: 'plate', parent: 'tabular' }];
+  expect((await matchVolunteerProgram(sponsor, older, job)).refusal?.reason).toContain('site-datatypes');
+});
+
 it('accepts the same work in other folders, but not another command or a dropped field', async () => {
   const [sponsor, volunteer] = [await createMachine('sponsor'), await createMachine('volunteer (1)')];
   const job = createJob('bed', { validates: true });
