@@ -13,7 +13,9 @@ const TAPE = 'gxfiles://tape/ada/2023.rocrate.zip';
 const PLATE = 'a\t1\nb\t2\n';
 const scratch = scratchFolder();
 const folder = join(scratch.path, 'node');
-const galaxy = await createGalaxyServerFixture();
+const galaxy = await createGalaxyServerFixture({
+  tables: { store_export_association: 'create_time object_type object_id export_metadata:json' },
+});
 const rows = await fillSmallServer(galaxy);
 const lane = galaxy.writeFile('runs/lane 1?.txt', PLATE);
 const linked = await galaxy.addDataset(rows.draft, {

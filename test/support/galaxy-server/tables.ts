@@ -31,7 +31,6 @@ export const GALAXY_TABLES: Readonly<Record<string, string>> = {
     destination_id:text destination_params:json object_store_id:text imported:flag params handler
     preferred_object_store_id:text object_store_id_overrides:json`,
   job_parameter: 'job_id name value',
-  store_export_association: 'create_time task_uuid:uuid object_type object_id export_metadata:json',
   job_state_history: 'create_time job_id state info',
   implicitly_created_dataset_collection_inputs: 'dataset_collection_id input_dataset_collection_id name',
   implicit_collection_jobs: 'populated_state=ok',
