@@ -55,6 +55,7 @@ function createExportDeps(core: NodeCore, services: ExportServices): UserExportD
     // Jobs run as the node's user, so modes alone would not keep them out.
     hideFromJobs: (path) => recordBackupTarget(folder.path, path),
     isErased: core.tombstones.has,
+    ownerOf: (dataset) => log.ownerOf(dataset),
     areRolesUnconfirmed: () => libraryHost.isUnconfirmed(libraryHost.ownInstitution()),
     async placementOf(account) {
       await placement.learn(account);

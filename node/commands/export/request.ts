@@ -46,6 +46,7 @@ export interface UserExportDeps {
   /** The folders that the node manages or shows to users. */
   reservedFolders: readonly string[];
   hideFromJobs(folder: string): void;
+  ownerOf(dataset: string): Promise<string | undefined>;
   isErased(account: string): boolean;
   /** Whether this node's copy of the institution's roles may be outdated. */
   areRolesUnconfirmed(): boolean;
