@@ -1,11 +1,12 @@
 /** Builds the handlers for the commands that a running node receives on its control socket. Called by node.ts. */
+
 import { formatBackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
 import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
 import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleControlCommands } from '../commands/bundles.js';
 import { createCourseCommandHandlers } from '../commands/courses.js';
-import { createJobAdminHandlers } from '../commands/job-admin.js';
+import { createJobAdminHandlers, type JobAdminDeps } from '../commands/job-admin.js';
 import { createJobCliCommandHandlers } from '../commands/jobs.js';
 import { findLostFiles } from '../commands/lost-files.js';
 import { createPoolCommandHandlers } from '../commands/pool.js';
@@ -24,6 +25,7 @@ import type { NodeStatusReporter } from '../status/node-status.js';
 import type { NodeAdminOverviewService } from '../status/overview.js';
 import { formatNodeStatus } from '../status/status-text.js';
 import type { NodeCore } from './core.js';
+import { createImportedIdResolver } from './data-services.js';
 import { createJoinNetworkCommandHandler } from './join-command.js';
 import { isServedBy } from './missing-files.js';
 import type { NodeFeatureServices } from './services.js';
@@ -64,6 +66,11 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     receiptPath: folder.file(DRAIN_RECEIPT_FILE),
   });
   const joinCommand = createJoinNetworkCommandHandler({ core, takePart: deps.takePart });
+  const resolveId: JobAdminDeps['resolveId'] = async (id, kind) => {
+    const resolver = createImportedIdResolver(core);
+    if (!resolver.isNeeded) return id;
+    return (await resolver.forRequest({ host: '', view: undefined, isAnonymous: false }).translate(id, kind)) ?? id;
+  };
   return {
     ...imports?.handlers,
     export: createUserExportCommand(core, domain),
@@ -88,12 +95,14 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       accounts,
       jobs,
       viewWith: (job) => histories.items.viewWithJob(job),
+      resolveId,
       audit: core.audit,
       clock,
     }),
     ...createJobCliCommandHandlers({
       jobs,
       viewWith: (job) => histories.items.viewWithJob(job),
+      resolveId,
       volunteerNamesOf: (job) => jobs.watched.keeper.get(job)?.note.volunteerNames,
       findPreferredNode: async (account) => {
         // The rest of the explanation must not depend on the coordinator.

@@ -18,6 +18,8 @@ export interface JobAdminDeps {
   accounts: Accounts;
   jobs: Pick<JobManager, 'local' | 'cancel'>;
   viewWith(job: string): Promise<AccountView | undefined>;
+  /** Returns this network's id of an item, also if `id` is that of an imported server. */
+  resolveId(id: string, kind: 'job' | 'history'): Promise<string>;
   audit: Pick<AuditLog, 'record'>;
   clock: Pick<Clock, 'now'>;
 }
@@ -66,10 +68,11 @@ export function createJobAdminHandlers(deps: JobAdminDeps) {
 }
 
 async function listJobs(
-  { accounts, jobs, clock }: JobAdminDeps,
-  { states: named, all, login, tool, history, sinceMs, olderThanMs, limit }: z.output<typeof listArgs>,
+  { accounts, jobs, clock, resolveId }: JobAdminDeps,
+  { states: named, all, login, tool, history: given, sinceMs, olderThanMs, limit }: z.output<typeof listArgs>,
   signal: AbortSignal,
 ): Promise<JobListResult> {
+  const history = given && (await resolveId(given, 'history'));
   const states = named.length > 0 ? named : all ? undefined : OPEN_STATES;
   const areOpen = states?.every((state) => OPEN_STATES.includes(state)) ?? false;
   const [from, createdUntil] = [sinceMs, olderThanMs].map((ms) => ms && clock.now() - ms);
@@ -126,7 +129,8 @@ async function cancelJobs(
   for (const id of new Set(jobs)) {
     signal.throwIfAborted();
     try {
-      result[(await cancelJob(deps, id, message)) ? 'cancelled' : 'alreadyEnded'].push(id);
+      const job = await deps.resolveId(id, 'job');
+      result[(await cancelJob(deps, job, message)) ? 'cancelled' : 'alreadyEnded'].push(id);
     } catch (error) {
       if (!isDomainError(error)) throw error;
       result.failed.push({ id, reason: describeError(error) });

@@ -10,6 +10,7 @@ import { jobErrors } from '../jobs/errors.js';
 import type { JobManager } from '../jobs/manager.js';
 import type { JobRoutingResult } from '../jobs/routing/routing.js';
 import { describeJobPlace } from '../jobs/rules/job-place.js';
+import type { JobAdminDeps } from './job-admin.js';
 import { parseControlCommandArguments } from './users.js';
 
 export interface JobExplanation extends Record<string, unknown> {
@@ -33,14 +34,16 @@ const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be 
 export function createJobCliCommandHandlers(deps: {
   jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
   viewWith(job: string): Promise<AccountView | undefined>;
-  /** The volunteers of an unfinished job, by attempt. Programs written against 0.4.0 omit this and the next key. */
+  /** The volunteers of an unfinished job, by attempt. Programs written against 0.4.0 omit this key and those below. */
   volunteerNamesOf: ((job: string) => Record<number, string> | undefined) | undefined;
+  resolveId: JobAdminDeps['resolveId'] | undefined;
   /** Names the account's preferred node, unless that is this node. */
   findPreferredNode: ((account: string) => Promise<string | undefined>) | undefined;
 }) {
   return {
     'job-explain': async (args: Record<string, unknown>): Promise<JobExplanation> => {
-      const { job } = parseControlCommandArguments(explainArgs, args);
+      const { job: given } = parseControlCommandArguments(explainArgs, args);
+      const job = (await deps.resolveId?.(given, 'job')) ?? given;
       const view = await deps.viewWith(job);
       const record = view?.get('job', job);
       if (view === undefined || record === undefined) throw jobErrors('not-found', { job });
@@ -105,7 +108,7 @@ function formatResourcesUsed({
 }: Record<string, unknown>): string[] {
   if (typeof cores !== 'number') return [];
   return [
-    `The job ran${environment === undefined ? '' : ` in ${environment}`} with ${pluralise(cores, 'core')} and ${memory} MB.`,
+    `The job ran${environment === undefined ? '' : ` in ${environment}`} with ${pluralise(cores, 'core')}${memory === undefined ? '' : ` and ${memory} MB`}.`,
   ];
 }
 

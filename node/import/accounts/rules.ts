@@ -4,7 +4,8 @@ import type { ImportFinding } from '../context.js';
 export const ACCOUNT_IMPORT_RULES = {
   'user-conflict':
     'The address or public name is taken or not valid. The user is not imported until the mapping file decides.',
-  'user-skipped': 'The mapping file skips this user. Nothing that the user owns is imported.',
+  'user-skipped':
+    'The mapping file or the selection of a rehearsal skips this user. Nothing that the user owns is imported.',
   'user-purged':
     'A purged user is not imported. An account that an earlier run created is purged too; a merged account keeps its data, which is no longer shared, and loses the old key and identities.',
   'user-erased': 'The account was erased or purged on this node, and is never imported again.',

@@ -5,7 +5,7 @@ import type { GalaxyImportContext, ImportedUser } from '../context.js';
 
 export const DATASET_ACCESS_IMPORT_RULES = {
   'copy-controlled':
-    "A copy of restricted data stays under the control of the original's managers. Its holder cannot lift the restriction, and loses access with the role.",
+    "A copy of restricted data stays under the control of the original's managers. Its holder cannot lift the restriction, and loses access with the role. New results of tools on it are restricted too, but their owner can open them.",
   'permissions-narrowed':
     "Other users lose the right to manage a dataset that its owner could not manage, or that its history does not show them. A history's default managers are left out. With over 100 access roles, only the owner has access.",
 };

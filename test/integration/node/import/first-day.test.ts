@@ -240,6 +240,11 @@ it('lists and cancels the jobs of all users', async () => {
   const page = (await ask('job-list', { all: true, limit: 1 })) as JobListResult;
   expect(page).toMatchObject({ hasMore: true, jobs: [{ id: queued, email: 'bob@example.org', tool: 'shell' }] });
   expect(await listJobs(scene, { history: page.jobs[0]?.history })).toEqual([queued]);
+  const { galaxy, rows } = scene;
+  const job = galaxy.cipher.encode(rows.job);
+  expect(await listJobs(scene, { all: true, history: galaxy.cipher.encode(rows.paper) })).toContain(old[0]);
+  expect(await ask('job-explain', { job })).toMatchObject({ job: old[0] });
+  expect(await ask('job-cancel', { jobs: [job] })).toMatchObject({ alreadyEnded: [job] });
   await expect(listJobs(scene, { tool: '' })).rejects.toThrow(/tool/);
 
   const unknown = 'f'.repeat(16);
