@@ -26,11 +26,7 @@ export const corruptBlobFromPeerDemoChapter: DemoChapter = {
       'corrupt blob data from a member is detected and not stored',
       async (count) => {
         await scene.untilSafe(id);
-        await home.command('stop');
-        await home.program.exited;
-        const before = await hashBlobFiles(home.folder);
-        await simulateBlobFileLoss(home.folder, sha256);
-        const node = await network.startNode(id, home.place, ['--log-level', 'info']);
+        // The member joins first, because the restarted node soon replaces its lost copy by itself.
         const invitation = await network.invite(CORRUPTING_MEMBER.name, undefined);
         const corruptingPeer = await CorruptDataDemoPeer.join(
           join(scene.folder, 'liar'),
@@ -40,6 +36,11 @@ export const corruptBlobFromPeerDemoChapter: DemoChapter = {
         );
         corruptingPeerId = corruptingPeer.peerId;
         try {
+          await home.command('stop');
+          await home.program.exited;
+          const before = await hashBlobFiles(home.folder);
+          await simulateBlobFileLoss(home.folder, sha256);
+          const node = await network.startNode(id, home.place, ['--log-level', 'info']);
           await corruptingPeer.connect(node.ready.peerId, node.ready.addresses);
           const got = await scene.followed(() => visitor.download(large));
           assertEqual(got.sha256, sha256, 'the hash of the download');
