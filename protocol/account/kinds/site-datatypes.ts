@@ -15,7 +15,10 @@ export const DATATYPES_PER_NODE_MAX = 300;
 export const SITE_DATATYPES_MAX = 3000;
 
 /** Templates insert an extension into commands unescaped. Wrappers give `auto` and `input` a meaning of their own. */
-const extension = z.string().regex(/^(?!(auto|input)$)[a-z0-9][a-z0-9_.+-]{0,63}$/);
+const extension = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9_.+-]{0,63}$/)
+  .refine((name) => name !== 'auto' && name !== 'input', 'is reserved');
 
 export const siteDatatypeSchema = z.object({
   extension,

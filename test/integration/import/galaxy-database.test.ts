@@ -125,8 +125,12 @@ for (const system of ['sqlite', 'postgres'] as const) {
         mend: expect.stringContaining('--accept-unknown-schema'),
       });
       expect(await check(true)).toEqual({ name: 'unknown revision 0123456789ab', warnings: [difference] });
-      await galaxy.execute('DROP TABLE dataset_permissions; ALTER TABLE history RENAME COLUMN purged TO erased');
+      await galaxy.execute(
+        'ALTER TABLE dataset_permissions RENAME TO rights; ALTER TABLE history RENAME COLUMN purged TO erased',
+      );
       await expect(check(true)).rejects.toThrow('Missing, and required: dataset_permissions, history.purged.');
+      await galaxy.execute(`ALTER TABLE rights RENAME TO dataset_permissions; ALTER TABLE history RENAME COLUMN erased TO purged;
+        DELETE FROM alembic_version WHERE version_num = '0123456789ab'`);
     });
 
     it('is recognised by either table of versions', async () => {
