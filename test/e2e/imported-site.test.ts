@@ -111,8 +111,8 @@ it('an import without id_secret is started again, and its prefix then works ever
   galaxy.writeSettings({ galaxy_url_prefix: '/galaxy' });
   await ask('import-finish');
   await expect(run()).rejects.toMatchObject({ code: 'import/not-erased' });
-  for (const login of ['ada', 'bob']) await ask('user-erase', { login, yes: true });
-  await run();
+  for (const login of ['ada', 'bob']) await ask('user-erase', { login, yes: true, wait: true });
+  expect(await run()).toMatchObject({ users: { imported: 2 } });
   expect(await run({ finish: true })).toMatchObject({ isFinished: true, users: { imported: 2 } });
   await ask('import-release');
   for (const url of [home.ready.url, network.networkUrl, other.ready.url]) {
