@@ -1,6 +1,6 @@
 /**
  * Decides who has the roles of a controlled copy, and keeps those roles equal to the original's. The use of an account
- * drives it, so an idle node sends nothing. While an original is out of reach or gone, the stored roles apply.
+ * drives it, so an idle node sends nothing. While an original is unreachable or missing, the stored roles apply.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { CopyAccess, CopyControl, CopyGuard } from '../../../protocol/account/copy-control.js';
@@ -47,7 +47,7 @@ interface HolderState {
   /** One original in each library or account, through which its logs are fetched, and where it was found. */
   samples: Map<string, string>;
   institutions: Set<string>;
-  /** The owners whose originals were found, or are known to be out of this node's reach for good. */
+  /** The owners whose originals were found, or are permanently unavailable to this node. */
   settled: Set<string>;
   /** The result of `countChanges` at the last comparison. */
   changes: number;
