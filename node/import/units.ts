@@ -18,6 +18,7 @@ import type { InputPage } from './account-inputs.js';
 import type { AccountComparison } from './compare.js';
 import type { GalaxyImportContext, ImportFinding, ImportUnit } from './context.js';
 import { reconcileDrafts } from './reconcile.js';
+import { splitIntoPages } from './records/row-values.js';
 import type { ImportRequest } from './request.js';
 import { IMPORT_NAMESPACES } from './state.js';
 import { buildRemovalDrafts, hasRecord, listRemovableRecords, type RemovalOptions } from './vanished.js';
@@ -37,6 +38,8 @@ const MAPPING_VERSION = 3;
 /** An append blocks the event loop, and is one write of the store. */
 const ENTRIES_PER_APPEND = 250;
 const BYTES_PER_APPEND = 1024 * 1024;
+/** Looking up a blob is synchronous, and delays the next statement to the old database. */
+const BLOBS_PER_TURN = 64;
 /** The findings that do not keep an import from finishing, but that the repair of a file can end. */
 const CONCERNS_FILE = /^(extra-)?file-/;
 /** The row among an account's units in which version 0.4.0 stores its last comparison. */
@@ -139,11 +142,11 @@ export class AccountUnitWriter {
   /** Skips all units and returns the earlier comparison, if `isCurrent` accepts the outcome and no file is lost. */
   async skipAll(isCurrent: (outcome: AccountOutcome) => Promise<boolean>): Promise<AccountComparison | undefined> {
     const outcome = this.checkpoint?.outcome;
-    if (outcome === undefined || !(await isCurrent(outcome))) return undefined;
-    for (const row of this.rows.values()) {
-      if (row.digest === '' || !(await this.hasBlobs(row))) return undefined;
-      if (row.blobs.length > 0) await yieldToEventLoop();
-    }
+    if (outcome === undefined || [...this.rows.values()].some(({ digest }) => digest === '')) return undefined;
+    // The node looks up the files while the old database hashes the rows.
+    const checks = [isCurrent(outcome), this.hasAllBlobs()];
+    await Promise.allSettled(checks);
+    if ((await Promise.all(checks)).includes(false)) return undefined;
     this.target.totals.skipped += this.rows.size;
     for (const finding of outcome.findings) this.findings.push(finding);
     return outcome.amounts;
@@ -203,7 +206,18 @@ export class AccountUnitWriter {
     return hash('sha256', JSON.stringify(await this.deps.log.vector(this.target.account)));
   }
 
-  private async hasBlobs({ blobs }: UnitRow): Promise<boolean> {
+  private async hasAllBlobs(): Promise<boolean> {
+    for (const row of this.rows.values()) {
+      for (const blobs of splitIntoPages(row.blobs, BLOBS_PER_TURN)) {
+        await yieldToEventLoop();
+        this.context.signal.throwIfAborted();
+        if (!(await this.hasBlobs({ blobs }))) return false;
+      }
+    }
+    return true;
+  }
+
+  private async hasBlobs({ blobs }: Pick<UnitRow, 'blobs'>): Promise<boolean> {
     await this.deps.blobs.checkFiles?.(blobs);
     return blobs.every((blob) => this.deps.blobs.has(blob));
   }
