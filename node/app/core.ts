@@ -5,6 +5,7 @@
  */
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
+import { fitBlobIndexToMemory } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { prepareBlobFolder } from '../../protocol/blobs/shared-folder.js';
 import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
@@ -397,6 +398,7 @@ async function openData(
         folder: blobFolder,
         start: info,
         comparesInBackground: true,
+        indexLimits: fitBlobIndexToMemory(cacheBytes),
         owner: { dataFolder: folder.path, peerId: key.peerId },
         shared: sharedFolder === null ? undefined : { workFolder: folder.path },
         minFreeBytes: options['storage.minFreeBytes'],

@@ -56,6 +56,15 @@ export const BLOB_INDEX_LIMITS: BlobIndexLimits = {
   pauseMs: 1,
 };
 
+/** The cache has one record for this many bytes of the account cache, about one for each record there. */
+const ACCOUNT_CACHE_BYTES_PER_RECORD = 2560;
+
+/** A node that has little memory for accounts also caches fewer records of files. */
+export function fitBlobIndexToMemory(accountCacheBytes: number): BlobIndexLimits {
+  const fitting = Math.floor(accountCacheBytes / ACCOUNT_CACHE_BYTES_PER_RECORD);
+  return { ...BLOB_INDEX_LIMITS, cachedRecords: Math.min(BLOB_INDEX_LIMITS.cachedRecords, fitting) };
+}
+
 /** For callers that rely on `has` and `damaged` as soon as the store is open. */
 export const BLOCKING_BLOB_INDEX_LIMITS: BlobIndexLimits = {
   ...BLOB_INDEX_LIMITS,
