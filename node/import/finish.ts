@@ -23,11 +23,12 @@ export async function finishImport(
   const accounts = [...users.flatMap(({ account }) => account ?? []), libraryAccount];
   const makeWritable = async (account: string) => {
     if (deps.isErased(account)) return;
-    const record = (await log.view(account, { inPassing: true })).get('account', account);
+    const record = (await log.view(account, { inPassing: true, kinds: ['account'] })).get('account', account);
     if (record?.importedFrom?.[server] === 'read-only') {
       await bringAccountHome(deps, account);
       await log.append(account, () => [buildImportedAccountDraft(account, server, { isReadOnly: false })], {
         ignoresReadOnly: true,
+        inPassing: true,
       });
     }
     await deleteRows(store, IMPORT_NAMESPACES.units, keyRangeForId(`${account}/${server}`));

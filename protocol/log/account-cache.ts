@@ -34,8 +34,10 @@ const RECORDS_PER_CHECKED = 4;
 const BACKGROUND_INDEX_RECORDS_MIN = 5000;
 const BACKGROUND_INDEX_BATCH_SIZE = 128;
 
-/** Why an account is loaded. `pass` is a read during a scan of many accounts. */
-export type AccountCacheLoadReason = 'read' | 'write' | 'pass';
+/** Why an account is loaded. `pass` is a read during a scan of many accounts, and `pass-write` a write. */
+export type AccountCacheLoadReason = 'read' | 'write' | 'pass' | 'pass-write';
+
+const isInPassing = (purpose: AccountCacheLoadReason) => purpose === 'pass' || purpose === 'pass-write';
 
 export interface AccountViewCacheDeps {
   store: Pick<KeyValueStore, 'get' | 'getSync' | 'iterate' | 'commit'>;
@@ -72,6 +74,8 @@ export class AccountViewCache {
   });
   /** Accounts whose hash chains have been verified since startup, or are being verified. */
   private readonly checked = new Set<string>();
+  /** The verifications that a write in passing left out. Any other use of the state waits for them. */
+  private readonly deferredChecks = new WeakMap<InMemoryAccountLogState, () => Promise<void>>();
   /** Corruption errors found by background verification, by account. */
   private readonly damaged = new Map<string, unknown>();
   private readonly background: BackgroundTasks;
@@ -101,12 +105,15 @@ export class AccountViewCache {
    */
   async acquire(account: string, purpose: AccountCacheLoadReason): Promise<InMemoryAccountLogState> {
     for (;;) {
-      if (purpose === 'write') await this.deps.ready();
+      if (purpose === 'write' || purpose === 'pass-write') await this.deps.ready();
       if (this.damaged.has(account) && !this.deps.isErased?.(account)) throw this.damaged.get(account);
       const state = this.residents.get(account) ?? this.revive(account);
       if (state && state.segments.size > 0 && this.deps.isErased?.(account)) this.drop(account);
-      else if (state) {
-        if (purpose !== 'pass') this.residents.used(state);
+      else if (state && purpose !== 'pass-write' && this.deferredChecks.has(state)) {
+        await this.deferredChecks.get(state)?.();
+        continue;
+      } else if (state) {
+        if (!isInPassing(purpose)) this.residents.used(state);
         state.view.followClock(this.times);
         state.users++;
         return state;
@@ -179,6 +186,7 @@ export class AccountViewCache {
         account,
         generation,
         check: !this.checked.has(account),
+        defersCheck: purpose === 'pass-write',
         save: !this.deps.isInDoubt(),
         applied: this.nextApplied(),
         recordsMax: Math.ceil(this.options.viewRecordsMax / 2),
@@ -194,7 +202,8 @@ export class AccountViewCache {
         this.deps.log.info({ account, changes: loaded.refolded }, 'rebuilt the records of an account from its log');
       }
       if (generation !== this.generation) return;
-      this.noteChecked(account);
+      if (loaded.deferredCheck) this.deferCheck(loaded.state, loaded.deferredCheck);
+      else this.noteChecked(account);
       const { unchecked, unsavedRow } = loaded;
       // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
       if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
@@ -205,7 +214,7 @@ export class AccountViewCache {
           .commit([buildAccountLogSummaryPutOp(account, clock.last, substitute, tally, substitute)])
           .catch(() => {});
       }
-      const needsIndexing = purpose !== 'pass' && view.size > BACKGROUND_INDEX_RECORDS_MIN;
+      const needsIndexing = !isInPassing(purpose) && view.size > BACKGROUND_INDEX_RECORDS_MIN;
       if (needsIndexing || unchecked) {
         this.background.run('index and verify an account log', async (signal) => {
           // The first change would otherwise build the view's indexes without yielding.
@@ -231,6 +240,22 @@ export class AccountViewCache {
   private isOnlyOnDisk(account: string): boolean {
     if (this.residents.get(account) || this.evicted.get(account)?.deref() || this.loading.has(account)) return false;
     return !this.damaged.has(account) && !this.deps.isErased?.(account);
+  }
+
+  /** Concurrent callers share one verification. Like a load, it is repeated after a failure. */
+  private deferCheck(state: InMemoryAccountLogState, check: () => Promise<void>): void {
+    let running: Promise<void> | undefined;
+    const run = async () => {
+      try {
+        await check();
+        this.deferredChecks.delete(state);
+        if (this.isCurrent(state)) this.noteChecked(state.account);
+      } catch (error) {
+        running = undefined;
+        if (this.isCurrent(state) && !this.deps.isErased?.(state.account)) throw error;
+      }
+    };
+    this.deferredChecks.set(state, () => (running ??= run()));
   }
 
   private noteChecked(account: string): void {

@@ -53,6 +53,8 @@ export interface LoadAccountFromDiskRequest {
   generation: number;
   /** Whether to verify the hash chain of every segment. */
   check: boolean;
+  /** Whether to return the verification of a short log as `deferredCheck`, instead of waiting for it. */
+  defersCheck?: boolean;
   /** Whether to save rebuilt data. False allows reading from a full disk. */
   save: boolean;
   /**
@@ -73,6 +75,8 @@ export interface LoadAccountFromDiskResult {
   applied: number;
   /** A snapshot of the segments to verify in the background, if the log was too long to verify while loading. */
   unchecked: ReadonlyMap<string, AccountLogSegmentState> | undefined;
+  /** Verifies the log as far as it was loaded, and the records. Rejects with `log/corrupt`. */
+  deferredCheck?: (() => Promise<void>) | undefined;
   /** A write that adds the missing totals to the account's row. It must precede any other write to the account. */
   unsavedRow: KeyValueWriteOp | undefined;
 }
@@ -101,7 +105,9 @@ export async function loadAccountFromDisk(
   const isShort = entries <= INLINE_VERIFY_ENTRIES_MAX;
   // Without the account row, the reducer version and totals are unknown, so the records must be rebuilt.
   const isFolded = row?.reducer === ACCOUNT_LOG_REDUCER_VERSION;
-  if (request.check && (segments.size === 0 || (isShort && isFolded))) await check(deps, account, segments);
+  const isDue = request.check && (segments.size === 0 || (isShort && isFolded));
+  const deferred = isDue && request.defersCheck && segments.size > 0 ? snapshotSegments(segments) : undefined;
+  if (isDue && !deferred) await check(deps, account, segments);
   let opened: OpenedView;
   if (segments.size === 0) opened = openEmpty(deps, request);
   else if (isFolded && row?.outlines === 1) opened = await openStored(deps, request, row);
@@ -114,6 +120,7 @@ export async function loadAccountFromDisk(
     unsavedRow,
     refolded,
     applied: Math.max(row?.applied ?? 0, opened.applied ?? 0),
+    deferredCheck: deferred && (() => check(deps, account, deferred, { mayGrow: true })),
     unchecked: request.check && !isShort && isFolded ? snapshotSegments(segments) : undefined,
   };
 }
@@ -152,8 +159,9 @@ async function check(
   deps: AccountLoaderDeps,
   account: string,
   segments: ReadonlyMap<string, AccountLogSegmentState>,
+  options?: WalkOptions,
 ): Promise<void> {
-  await walkEntries(deps, account, segments);
+  await walkEntries(deps, account, segments, options);
   for await (const [key, bytes] of deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.record, keyRangeUnder(account)))
     deps.rows.record(key, bytes);
 }

@@ -74,6 +74,11 @@ export interface AccountViewOptions {
 export interface AccountAppendOptions {
   /** Also writes to an imported account that is still read-only. For the import itself, erasure and signing in. */
   ignoresReadOnly?: boolean;
+  /**
+   * For one small write to each of many accounts. It evicts no active account, and leaves verifying the log to the
+   * account's next use, so the caller must not rely on the view.
+   */
+  inPassing?: boolean;
 }
 
 export interface AccountLog extends LifecycleService {

@@ -188,7 +188,7 @@ export class StoreAccountLog implements AccountLog {
     build: Build,
     options?: AccountAppendOptions,
   ): Promise<{ entries: AccountLogEntry[]; view: AccountView }> {
-    return this.memory.work(account, async (state) => {
+    const write = async (state: InMemoryAccountLogState) => {
       const lease = this.leaseFor(account);
       const { drafts, also } = runBuild(build, state.view);
       for (const op of also) {
@@ -212,7 +212,8 @@ export class StoreAccountLog implements AccountLog {
       this.tail.add(segment, chained, journal.position);
       this.emit({ account, entries, own: true, journal });
       return { entries, view: state.view };
-    });
+    };
+    return this.memory.work(account, write, options?.inPassing ? 'pass-write' : 'write');
   }
 
   /**

@@ -302,6 +302,37 @@ describe('the stored record index', () => {
   });
 });
 
+describe('an append in passing', () => {
+  const rename = (name: string) => () => [{ type: 'history.updated', payload: { id: HISTORY, name } }];
+
+  async function appendAfterRestart({ hasGap }: { hasGap: boolean }) {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [historyCreated()]);
+    const ns = ACCOUNT_LOG_DB_NAMESPACES.entry;
+    const [[key] = ['']] = await collect(first.store.iterate(ns));
+    if (hasGap) await first.store.commit([{ ns, key, delete: true }]);
+    await first.close();
+    const { log } = await openTestLog({ folder: first.folder });
+    await log.append(ACCOUNT, rename('passing'), { inPassing: true });
+    return log;
+  }
+
+  it('is followed by other appends in their order', async () => {
+    const log = await appendAfterRestart({ hasGap: false });
+    const appended = await Promise.all(['a', 'b'].map((name) => log.append(ACCOUNT, rename(name))));
+    expect(appended.map(({ entries }) => entries[0]?.seq)).toEqual([2, 3]);
+    expect((await log.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('b');
+  });
+
+  it('leaves verifying the log to the next use, also if the account has left memory', async () => {
+    const log = await appendAfterRestart({ hasGap: true });
+    await expect(log.view(ACCOUNT)).rejects.toMatchObject({ code: 'log/corrupt' });
+    await expect(log.append(ACCOUNT, rename('a'))).rejects.toMatchObject({ code: 'log/corrupt' });
+    await log.unload?.(ACCOUNT);
+    await expect(log.view(ACCOUNT)).rejects.toMatchObject({ code: 'log/corrupt' });
+  });
+});
+
 describe('a long log', () => {
   it('is served immediately and verified in the background, and is no longer served once a gap is found', async () => {
     const first = await openTestLog();
