@@ -1,6 +1,6 @@
 /**
  * How the log stores a controlled copy: a copy of restricted data that stays under the control of the original's
- * managers. See docs/design/decisions/130-controlled-copies.md.
+ * managers. See docs/design/decisions/127-controlled-copies.md.
  */
 import { z } from 'zod';
 import type { DatasetContent } from './content.js';

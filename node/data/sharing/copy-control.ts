@@ -1,7 +1,7 @@
 /**
  * The rules for controlled copies, which even their holder reads only with the original's roles. Every view of an
  * account carries the guard that knows those roles, so a reader needs nothing but the view.
- * See docs/design/decisions/130-controlled-copies.md.
+ * See docs/design/decisions/127-controlled-copies.md.
  */
 import type { CopyAccess, CopyControl } from '../../../protocol/account/copy-control.js';
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
