@@ -50,13 +50,22 @@ export const coordinatorOutageChapter: DemoChapter = {
           (await node.status()).peers.some((peer) => peer.connected && peer.name === other.place.name),
         );
         const [large, sha256] = await scene.largest();
-        const got = await visitor.download(large);
-        assertEqual(got.sha256, sha256, 'the hash of the download');
-        // Chunks are served as soon as they are verified, so the download can finish before the blob is synced and
-        // counted. The count begins at the restart, because the node may repair the file before the download.
-        await eventually('the fetch has finished', 60_000, async () => (await node.status()).fetched.dht > 0);
-        assertEqual((await node.status()).fetched.dht, 1, 'blobs found by DHT');
-        count(got.bytes);
+        const downloadLostFile = async (earlierFetches: number) => {
+          const got = await visitor.download(large);
+          assertEqual(got.sha256, sha256, 'the hash of the download');
+          count(got.bytes);
+          // Chunks are served as soon as they are verified, so the download can finish before the blob is counted.
+          await eventually('the fetch has finished', 60_000, async () => {
+            const { asked, dht } = (await node.status()).fetched;
+            return asked + dht > earlierFetches;
+          });
+          return (await node.status()).fetched;
+        };
+        const first = await downloadLostFile(0);
+        // The repair after a restart can begin before the DHT has a peer, so only a later loss is certain to use it.
+        await simulateBlobFileLoss(home.folder, sha256);
+        const second = await downloadLostFile(first.asked + first.dht);
+        assertEqual(second.dht - first.dht, 1, 'blobs found by DHT');
       },
     );
     await scene.check(
