@@ -65,7 +65,9 @@ function reconcileRecord(existing: Existing, given: readonly Stated[], run: numb
   if (stored.kind === 'workflowVersion' && stored.last.hasSecrets) return [];
   const stated = given.map((one) => withRankedContent(stored, one));
   const vanished = listVanishedLists(stored, stated);
-  const isReranked = vanished.length > 0 || hasRankedChange(existing, stated);
+  // Older versions must lose the content when a control begins, and get it when one ends. See `hideControlledContent`.
+  const isRestated = stated.some(({ patch }) => startsOrEndsControl(stored, patch));
+  const isReranked = isRestated || vanished.length > 0 || hasRankedChange(existing, stated);
   const rank = isReranked ? getHigherRank(stored, run) : undefined;
   const written: JsonObject = {};
   return stated.map(({ draft, patch }, index) => {
@@ -73,6 +75,7 @@ function reconcileRecord(existing: Existing, given: readonly Stated[], run: numb
       return mergeAccountRecordPatch(stored, patch, LATEST_STAMP) === stored ? [] : [draft];
     if (patch.best && !patch.creates) return isReranked ? [withRank(draft, rank)] : [];
     const changes = findChanges(existing, written, patch, stated.slice(index + 1));
+    if (isRestated && patch.last?.content !== undefined) changes.last.content = patch.last.content;
     // A workflow's secrets are sealed only if its definition is appended together with its version.
     const isNeeded = isReranked && (patch.best !== undefined || draft.type === 'workflow.revised');
     const own = isNeeded ? [withRank(trimDraft(draft, patch, changes, true), rank)] : toEntries(draft, patch, changes);
@@ -83,6 +86,10 @@ function reconcileRecord(existing: Existing, given: readonly Stated[], run: numb
       ...emptied.map(({ type, payload }) => ({ type, payload: { ...payload, id: stored.id, part: 0, ...rank } })),
     ];
   });
+}
+
+function startsOrEndsControl(stored: StampedAccountRecord, { last }: AccountRecordPatch): boolean {
+  return last?.control !== undefined && Boolean(last.control) !== Boolean(stored.last.control?.[1]);
 }
 
 /** Once a dataset's content has a rank, content without one would have no effect. */

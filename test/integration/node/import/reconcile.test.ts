@@ -66,6 +66,22 @@ describe('reconciling drafts', () => {
     expect(await reconcile(draft('history.shared', { id: HISTORY, with: { [READER]: null } }))).toEqual([]);
   });
 
+  it.each<JsonObject>([{}, { made: { epoch: 0, attempt: 0 } }])(
+    'restates the content for older versions when only the control changes, with %j',
+    async (rank) => {
+      const control = { original: OTHER, owner: OTHER, access: [[READER]], manage: [] };
+      const copy = (fields: JsonObject) => dataset({ content: content('a'), ...rank, ...fields });
+      const ranked = (attempt: number) => (rank.made ? { made: { epoch: 0, attempt } } : {});
+      await reconcile(copy({}));
+      expect(await reconcile(copy({ control }))).toMatchObject([
+        { payload: { content: { state: 'error', files: [] }, guarded: { content: content('a') }, ...ranked(1) } },
+      ]);
+      expect(await reconcile(copy({ control: null }))).toMatchObject([
+        { payload: { content: content('a'), ...ranked(2) } },
+      ]);
+    },
+  );
+
   it('changes the roles of a dataset without making them a grant', async () => {
     await reconcile(dataset({ access: [READER], job: OTHER }));
     await reconcile(dataset({ access: [OTHER], job: OTHER }));
