@@ -63,7 +63,7 @@ import { UrlSecrets } from '../accounts/url-secrets/url-secrets.js';
 import type { FileSourceCatalog } from '../data/file-sources/catalog.js';
 import { AdminFiles } from '../formats/admin-files.js';
 import { importRunErrors } from '../import/errors.js';
-import { assertHarmlessRehearsal, REHEARSAL_RISKS } from '../import/rehearsal.js';
+import { guardRehearsal } from '../import/rehearsal.js';
 import { JobHandlerProcessPool, type JobHandlerProcessPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_DATABASE_NAMESPACES } from '../namespaces.js';
@@ -220,12 +220,7 @@ export async function openNodeCore(
   const runtime = { ...DEFAULT_RUNTIME, ...given };
   const { clock, logger } = runtime;
   const live = new ReloadableConfig({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
-  assertHarmlessRehearsal(options);
-  if (options.rehearsal)
-    live.prepare(Object.keys(REHEARSAL_RISKS) as (keyof typeof REHEARSAL_RISKS)[], async (next) => {
-      assertHarmlessRehearsal(next);
-      return () => {};
-    });
+  guardRehearsal(live, options);
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
   if (key.peerId !== folder.info.peerId) {
     throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });

@@ -1,12 +1,13 @@
 /**
  * Keeps a node with the option `rehearsal` from changing anything outside its own folders. Such a node has the old
- * server's users and tools, so it would otherwise write to the same people, folders and clusters. Pure.
+ * server's users and tools, so it would otherwise write to the same people, folders and clusters.
  */
+import type { LiveNodeOptions, NodeOptions } from '../options.js';
 import type { ToolContainerConfig } from '../toolbox/requirements/requirements.js';
 import { importRunErrors } from './errors.js';
 
 /** What each option would allow. */
-export const REHEARSAL_RISKS = {
+const REHEARSAL_RISKS = {
   'mail.server': 'send mail to the real users',
   'jobs.conf': "use the real cluster and its jobs' folders",
   'jobs.tpv': "use the real cluster and its jobs' folders",
@@ -36,11 +37,21 @@ export function findRehearsalRisk(option: string, value: unknown): string | unde
 }
 
 /** @throws `import/rehearsal-option` */
-export function assertHarmlessRehearsal(options: { rehearsal: boolean }): void {
+function assertHarmlessRehearsal(options: { rehearsal: boolean }): void {
   if (!options.rehearsal) return;
   for (const [option, value] of Object.entries<unknown>(options)) {
     const isUnisolated = option === 'jobs.isolation' && value === 'off';
     const risk = isUnisolated ? "let jobs change the old server's files" : findRehearsalRisk(option, value);
     if (risk !== undefined) throw importRunErrors('rehearsal-option', { option, risk });
   }
+}
+
+/** Checks the options of a starting node, and those of every later reload. */
+export function guardRehearsal(live: LiveNodeOptions, options: NodeOptions): void {
+  if (!options.rehearsal) return;
+  assertHarmlessRehearsal(options);
+  live.prepare(Object.keys(REHEARSAL_RISKS) as (keyof typeof REHEARSAL_RISKS)[], async (next) => {
+    assertHarmlessRehearsal(next);
+    return () => {};
+  });
 }
