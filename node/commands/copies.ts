@@ -1,7 +1,9 @@
 /** The logic of `galaxy-node copy`: lists the copies of restricted data, and releases a controlled copy at its home. */
+
 import { z } from 'zod';
 import type { CopyControl } from '../../protocol/account/copy-control.js';
 import { entityId } from '../../protocol/account/kind.js';
+import { getLibraryAccountNames } from '../../protocol/account/kinds/imported.js';
 import { type AccountView, type DatasetRecord, isAccountPurged } from '../../protocol/account/records.js';
 import { homeNodeAccountCalls } from '../../protocol/calls/account.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -206,10 +208,9 @@ class CopySurvey {
     if (!this.activeUsers.has(account) && !isRoleGroupQuotaLogId(account)) {
       const record = (await log.view(account, { inPassing: true, kinds: ['account'] })).get('account', account);
       const email = record?.email ?? (await accounts.people.addressOf(account));
-      // The account of imported libraries has such an address, and nobody signs in to it.
       this.activeUsers.set(
         account,
-        email !== undefined && !email.endsWith('@import.invalid') && !record?.deleted && !record?.purged,
+        email !== undefined && email !== getLibraryAccountNames(account).email && !record?.deleted && !record?.purged,
       );
     }
     return this.activeUsers.get(account) ?? false;

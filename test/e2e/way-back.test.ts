@@ -1,6 +1,7 @@
 /** `galaxy-node export` on real nodes, standalone and in a network. The tests build on each other. */
-import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createHash, randomBytes } from 'node:crypto';
+import { on } from 'node:events';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -204,6 +205,25 @@ it('works on a stopped node, and exports the rest of a history that has lost a f
   expect(String(gunzipSync(readFileSync(whole)))).not.toContain('NOT_INCLUDED');
 });
 
+it('continues after the node was killed in the middle of an archive', async () => {
+  const { folder } = await runExport('own', 'killed', { users: ['bea'] });
+  const { script } = new UpgradeTestUser('bea', bea.key, network.node('own').ready.url);
+  const text = `${randomBytes(3 << 20).toString('hex')}\n`;
+  const large = await paste(script, bea.history, text, 'large');
+  const watcher = watch(join(folder, 'users', bea.id));
+  const changes = on(watcher, 'change');
+  const ended = Promise.allSettled([runExport('own', 'killed', { users: ['bea'] })]);
+  for await (const [, name] of changes) if (name.endsWith('.part')) break;
+  await network.node('own').program.killGroup();
+  watcher.close();
+  await ended;
+  const again = new UpgradeTestUser('bea', bea.key, (await start('own')).ready.url);
+  const { isComplete, content } = await runExport('own', 'killed', { users: ['bea'] });
+  expect([isComplete, content.includes(text)]).toEqual([true, true]);
+  expect(listFiles(folder).filter((file) => file.endsWith('.part'))).toEqual([]);
+  await send(again.script, 'PUT', `histories/${bea.history}/contents/${large}`, { deleted: true });
+});
+
 it("exports the institution's users at any home, and nobody else", async () => {
   await Promise.all([signUp('lia', 'sibling'), signUp('gus', 'foreign'), signUp('hal', 'foreign')]);
   for (const id of Object.keys(PLACES)) await network.join(id);
@@ -226,6 +246,15 @@ it("exports the institution's users at any home, and nobody else", async () => {
   await expect(runExport('own', 'guest', { users: ['gus'] })).rejects.toMatchObject({
     code: 'user-export/not-own-user',
   });
+});
+
+it('loses nothing of a user whose home drains during the export', async () => {
+  const [during] = await Promise.all([runExport('own', 'drained'), network.node('foreign').command('drain')]);
+  if (during.isComplete) expect(during.content).toContain('written abroad');
+  const after = await runExport('own', 'drained');
+  expect([after.of('problem'), after.users]).toEqual([[], ['ada', 'bea', 'lia']]);
+  expect(after.content).toContain('written abroad');
+  expect(after.content).not.toMatch(/of gus|of hal|gus@|hal@/);
 });
 
 it('removes an erased user from the folder, and is incomplete while other homes cannot be asked', async () => {

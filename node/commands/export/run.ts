@@ -2,7 +2,9 @@
  * This folder implements `galaxy-node export`, which writes the institution's users' data as files that Galaxy imports.
  * This file selects the users and libraries, and writes the manifest. See docs/operate/export.md.
  */
+
 import { join } from 'node:path';
+import { getLibraryAccountNames } from '../../../protocol/account/kinds/imported.js';
 import type { AccountRecord } from '../../../protocol/account/records.js';
 import type { ControlCommandProgressCallback } from '../../../protocol/runtime/control.js';
 import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
@@ -60,7 +62,8 @@ export async function runUserExport(
     if (deps.areRolesUnconfirmed())
       yield { type: 'problem', kind: 'role', reason: "This node's copy of the roles and groups may be outdated." };
     yield* context.names.listRights();
-    yield* exportOwners(context, named.length > 0 ? named : [...users.keys()], onProgress);
+    const people = [...users.keys()].filter((id) => users.get(id)?.email !== getLibraryAccountNames(id).email);
+    yield* exportOwners(context, named.length > 0 ? named : people, onProgress);
     yield { type: 'summary', isComplete: counts.problems === 0, ...counts };
   }
   async function* serializeLines(): AsyncIterable<Uint8Array> {

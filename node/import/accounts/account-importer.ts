@@ -2,10 +2,15 @@
  * Creates the planned accounts, and on later runs follows the old server's changes to them. The directory is written
  * before the log, and the user's state last, so a run that was killed at any point can simply be repeated.
  */
+
 import { hash } from 'node:crypto';
 import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
-import { buildImportedAccountDraft, buildImportedAliasDraft } from '../../../protocol/account/kinds/imported.js';
+import {
+  buildImportedAccountDraft,
+  buildImportedAliasDraft,
+  getLibraryAccountNames,
+} from '../../../protocol/account/kinds/imported.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -249,9 +254,8 @@ export class GalaxyAccountImporter {
    */
   private async createLibraryAccount(id: string): Promise<void> {
     if ((await this.recordOf(id)) !== undefined) return;
-    const username = `libraries-${id}`;
     const passwordHash = await this.wrapPassword({ password: undefined });
-    const names = { email: `${username}@import.invalid`, username, passwordHash };
+    const names = { ...getLibraryAccountNames(id), passwordHash };
     await this.register({ account: id, ...names });
     await this.deps.log.append(id, () => [
       createDraftEntry('account.created', { id, ...names, createdAt: this.context.now }),

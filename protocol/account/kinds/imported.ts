@@ -176,3 +176,9 @@ export function buildLimitedShareDraft(
 export function getOpenLibraryAccess(server: string, { requiresSignIn }: { requiresSignIn: boolean }): string[] {
   return requiresSignIn ? [server] : [];
 }
+
+/** Returns the names of the account that owns an imported server's libraries. Nobody signs in to it. */
+export function getLibraryAccountNames(account: string): { username: string; email: string } {
+  const username = `libraries-${account}`;
+  return { username, email: `${username}@import.invalid` };
+}
