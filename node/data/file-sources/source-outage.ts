@@ -5,6 +5,8 @@ import { isRetryableSourceError } from './source-access.js';
 
 /** The delay before each further attempt of an import or export. */
 export const SOURCE_RETRY_DELAYS_MS = [2_000, 5_000, 15_000, 30_000, 60_000, 120_000];
+/** Less does not count as progress, or a server that breaks off after a few bytes could hold a job slot for days. */
+const PROGRESS_BYTES_MIN = 2 ** 20;
 
 /** Counts the failures of one source for all files of an import, so that a dead server is awaited only once. */
 export class SourceOutage {
@@ -21,6 +23,19 @@ export class SourceOutage {
     if (delayMs === undefined) throw error;
     onWait(error);
     await sleep(clock, delayMs, signal);
+  }
+
+  /**
+   * Returns the listener for the position in one file, over all its attempts. Progress ends the outage, but bytes that
+   * an earlier attempt has already read do not.
+   */
+  followFile(): (position: number) => void {
+    let reached = 0;
+    return (position) => {
+      if (position < reached + PROGRESS_BYTES_MIN) return;
+      reached = position;
+      this.end();
+    };
   }
 
   /** Call when a file has arrived. */

@@ -216,7 +216,10 @@ class UploadRun {
     }
     const { privateHosts = [], fileSources = [], fileSourceFolder: stateFolder } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
+    const outage = isFileSourceUri(remote.url) ? this.getOutage(getUriRoot(remote.url)) : undefined;
+    const onPosition = outage?.followFile();
     const onProgress = (arrived: number, size: number | undefined) => {
+      onPosition?.(arrived);
       const now = this.deps.clock.monotonic();
       if (now - this.reportedAt < PROGRESS_INTERVAL_MS) return;
       this.reportedAt = now;
@@ -235,7 +238,6 @@ class UploadRun {
       const needed = bytes + minFreeBytes;
       if (bytes > 0 && (await getFreeDiskBytes(this.spec.folder)) < needed) throw new InsufficientSpaceError(needed);
     };
-    const outage = isFileSourceUri(remote.url) ? this.getOutage(getUriRoot(remote.url)) : undefined;
     for (let tries = 1; ; tries++) {
       try {
         const options = { bytesMax, signal: this.signal, onProgress, onSize, onWait, waitMaxMs: WAIT_MAX_MS };

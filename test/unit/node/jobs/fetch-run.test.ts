@@ -5,7 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import * as sources from '../../../../node/data/file-sources/sources.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import {
   getJobRunFolderPaths,
@@ -14,6 +15,7 @@ import {
   type UploadJobFileSpec,
 } from '../../../../node/jobs/run-spec.js';
 import { runUploadJob } from '../../../../node/jobs/upload/fetch-run.js';
+import { fileSourceErrors } from '../../../../node/remote/errors.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { buildSimpleTar, buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 
@@ -382,6 +384,27 @@ it('waits for the server of a file source as long as an export does, but only on
   };
   expect(await importAfter(6)).toEqual([6, 'ok', 'ok']);
   expect(await importAfter(7)).toEqual([6, 'error', 'error']);
+});
+
+it.each([
+  ['gets further each time', 2 ** 21, [8, 'ok']],
+  ['gets only a few bytes further', 1, [6, 'error']],
+])('counts the failures of a file source since its last progress, if a read %s', async (_, step, expected) => {
+  const source = { id: 'lab', label: 'Lab', doc: '', folder };
+  const hasty = { ...clock, after: (ms: number, run: () => void) => systemClock.after(ms <= 120_000 ? 0 : ms, run) };
+  let waits = 0;
+  const read = vi.spyOn(sources, 'readFromFileSource').mockImplementation(async function* (_deps, _place, options) {
+    for (const position of [0, 2 ** 21 + waits * step]) options.onProgress?.(position, undefined);
+    if (waits < 8) throw fileSourceErrors('down', { uri: 'a', reason: 'it closed the connection' });
+    yield Buffer.from('text\n');
+  });
+  onTestFinished(() => read.mockRestore());
+  const onProgress = (text: string) => {
+    if (text.startsWith('waiting to try again')) waits += 1;
+  };
+  const limits = { fileSources: [source] };
+  const { result } = await run([{ url: 'gxfiles://lab/a' }], { limits, clock: hasty, onProgress });
+  expect([waits, result.outputs[0]?.state]).toEqual(expected);
 });
 
 it('links a file instead of copying it, unless its checksum does not match', async () => {
