@@ -7,7 +7,6 @@ export interface RcloneFailure {
     | 'credentials-rejected'
     | 'access-denied'
     | 'full'
-    | 'too-large'
     | 'not-there'
     | 'slow'
     | 'down'
@@ -18,6 +17,7 @@ export interface RcloneFailure {
 
 export const BROKEN_UPLOAD =
   'it broke off the upload, so the connection may be faulty, or its disk or quota may be full';
+export const SIZE_REJECTED = 'its server accepts no file of this size';
 const REASON_CHARS_MAX = 250;
 /** rclone's exit codes for a missing folder and a missing file. */
 const NOT_FOUND_CODES = [3, 4];
@@ -44,7 +44,8 @@ const RULES: [pattern: RegExp, name: RcloneFailure['name'], reason?: string][] =
   ],
   [/\b507 Insufficient|insufficient_space|quota ?(exceeded|limit)/i, 'full', 'the disk or quota on its server is full'],
   [/no space left|(^|: )[45]52 /im, 'full', 'the disk or quota on its server is full'],
-  [/\b413 (Request Entity|Payload|Content) Too Large|file too large/i, 'too-large', 'it accepts no file of this size'],
+  // Version 0.4.0 released this as `full`, which a response to a listing or a new folder shows.
+  [/\b413 (Request Entity|Payload|Content) Too Large|file too large/i, 'full', SIZE_REJECTED],
   // SFTP has no status for a full disk, and vsftpd and WebDAV servers written in Go give these for any failure to write.
   [
     /Update .*SSH_FX_FAILURE|: 451 Failure writing/,

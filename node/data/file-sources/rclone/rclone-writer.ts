@@ -12,7 +12,7 @@ import { planNextcloudUpload } from '../nextcloud-upload.js';
 import type { FileSourceDeps, FileSourceStat, FileSourceWriter, MeteredContent } from '../source-access.js';
 import { getParentPath, joinSourcePath } from '../source-paths.js';
 import { WRITE_IDLE_MS } from '../source-write.js';
-import { BROKEN_UPLOAD } from './rclone-failures.js';
+import { BROKEN_UPLOAD, SIZE_REJECTED } from './rclone-failures.js';
 import { type RcloneCommand, type RcloneLimits, runRclone } from './rclone-run.js';
 import { ROOT_REMOTE } from './rclone-session.js';
 import { fitsSession, formatRemotePath, hasLogins, type RemoteSettings } from './rclone-settings.js';
@@ -60,8 +60,9 @@ export class RcloneWriter implements FileSourceWriter {
     const isSmall = content.size !== undefined && content.size <= UNCHUNKED_BYTES_MAX;
     if (isSmall || !(await this.sendInChunks(path, content, signal))) {
       await this.sendWhole(path, content, signal).catch(async (error: unknown) => {
-        const needsChunks = isSmall && isDomainError(error, 'file-sources/too-large');
-        if (!needsChunks || !(await this.sendInChunks(path, content, signal))) throw error;
+        if (!isDomainError(error, 'file-sources/full') || error.data.reason !== SIZE_REJECTED) throw error;
+        if (isSmall && (await this.sendInChunks(path, content, signal))) return;
+        throw this.error('too-large', path, 'it accepts no file of this size');
       });
     }
     const stored = await this.statPartial(path, signal);
@@ -229,7 +230,7 @@ export class RcloneWriter implements FileSourceWriter {
     return { source: this.source, path };
   }
 
-  private error(name: 'failed' | 'full', path: string, reason: string): Error {
+  private error(name: 'failed' | 'full' | 'too-large', path: string, reason: string): Error {
     return fileSourceErrors(name, { uri: formatFileSourceUri(this.source, path), reason });
   }
 }
