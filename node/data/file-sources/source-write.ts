@@ -32,8 +32,7 @@ export class FileSourceWrite {
   async run(content: FileSourceContent): Promise<WrittenSourceFile> {
     const finishedSize = await this.findFinishedSize();
     if (finishedSize !== undefined) return { size: finishedSize };
-    if (await this.watch((signal) => this.deps.writer.stat(this.location.path, signal)))
-      throw fileSourceErrors('exists', { uri: this.uri });
+    await this.begin();
     try {
       return { size: await this.transfer(content) };
     } catch (error) {
@@ -61,10 +60,24 @@ export class FileSourceWrite {
     return undefined;
   }
 
+  /** Checks that the name is free. The record is synced meanwhile, which takes about as long. */
+  private async begin(): Promise<void> {
+    const { writer, record } = this.deps;
+    const recording = record.update({ partialName: this.options.partialName });
+    const checking = this.watch((signal) => writer.stat(this.location.path, signal));
+    await Promise.allSettled([recording, checking]);
+    try {
+      if (await checking) throw fileSourceErrors('exists', { uri: this.uri });
+      await recording;
+    } catch (error) {
+      await record.clear().catch(() => {});
+      throw error;
+    }
+  }
+
   private async transfer(content: FileSourceContent): Promise<number> {
     const { path } = this.location;
     const { writer, record } = this.deps;
-    await record.update({ partialName: this.options.partialName });
     const size = await this.watch(async (signal, idle) => {
       const metered = meterContent(content, idle, this.options.onProgress);
       const stored = await writer.stage(path, metered, signal);

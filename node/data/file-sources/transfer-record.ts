@@ -2,7 +2,7 @@
  * What this node remembers about the transfer of one file, so that a repeat after a crash can clean up, and can tell
  * its own finished file from somebody else's.
  */
-import { opendir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { constants, open, opendir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { createFoldersDurably, fsyncPath } from '../../../protocol/runtime/folders.js';
@@ -11,6 +11,8 @@ import { type FileSourceDeps, getStateSubfolder } from './source-access.js';
 const DAY_MS = 24 * 60 * 60_000;
 const KEPT_MS = 14 * DAY_MS;
 const SWEEP_MARK = 'swept';
+/** Records are padded with spaces, because syncing a file is cheaper if its length has not changed. */
+const RECORD_BYTES_MIN = 128;
 
 const stateSchema = z.object({
   /** The name under which this node stages the content. */
@@ -25,6 +27,8 @@ export type TransferState = z.output<typeof stateSchema>;
 export class TransferRecord {
   private readonly folder: string;
   private readonly file: string;
+  /** What this object has last made durable. */
+  private stored: { state: TransferState; length: number } | undefined;
 
   constructor(
     private readonly deps: FileSourceDeps,
@@ -44,13 +48,27 @@ export class TransferRecord {
   }
 
   async update(change: TransferState): Promise<void> {
-    await createFoldersDurably(this.folder, 0o700);
-    await writeFile(this.file, JSON.stringify({ ...(await this.read()), ...change }), { mode: 0o600, flush: true });
-    await fsyncPath(this.folder);
-    await removeOldEntries(this.folder, this.deps.clock.now(), KEPT_MS);
+    const { stored } = this;
+    const state = { ...(stored?.state ?? (await this.read())), ...change };
+    const text = JSON.stringify(state).padEnd(stored?.length ?? RECORD_BYTES_MIN);
+    if (stored === undefined) await createFoldersDurably(this.folder, 0o700);
+    // A crash after emptying the record would lose the name of the partial file.
+    const handle = await open(this.file, stored ? constants.O_WRONLY | constants.O_CREAT : 'w', 0o600);
+    try {
+      await handle.writeFile(text);
+      await handle.datasync();
+    } finally {
+      await handle.close();
+    }
+    if (stored === undefined) {
+      await fsyncPath(this.folder);
+      await removeOldEntries(this.folder, this.deps.clock.now(), KEPT_MS);
+    }
+    this.stored = { state, length: Buffer.byteLength(text) };
   }
 
   clear(): Promise<void> {
+    this.stored = undefined;
     return rm(this.file, { force: true });
   }
 }

@@ -1,11 +1,12 @@
 /**
  * An rclone process that stays logged in to one source, and takes requests through its remote control interface
- * (https://rclone.org/rc/). It listens on loopback, behind a password that only its environment has.
+ * (https://rclone.org/rc/). It listens on loopback, behind a password that only this process has.
  */
-import { randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
-import { posix } from 'node:path';
+import { join, posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Clock } from '../../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../../protocol/runtime/waiting/deadline.js';
@@ -14,12 +15,13 @@ import { type RcloneExit, type RcloneProcess, startRclone } from './rclone-proce
 /** rclone's name for the source's root. A download's URL could not hold every root itself. */
 export const ROOT_REMOTE = 'root:';
 const RESPONSE_BYTES_MAX = 32 * 2 ** 20;
+const PASSWORD_FILE = 'htpasswd';
 const LAST_MESSAGES_MS = 500;
 const NOT_FOUND = /(?:(?:directory|object) not found|is a file not a directory|is not a regular file)$/;
 /** `rclone rcd` would outlive a killed node. This command waits for the end of its input, which the node holds open. */
 const ARGUMENTS = [
   ...['md5sum', '-', '--rc', '--rc-addr=127.0.0.1:0', '--rc-serve', '--ignore-existing', '--max-stats-groups=16'],
-  ...['--rc-job-expire-duration=1s', '--rc-job-expire-interval=1s'],
+  ...['--rc-job-expire-duration=1s', '--rc-job-expire-interval=1s', `--rc-htpasswd=${PASSWORD_FILE}`],
   // The default would end a transfer after an hour.
   ...['--rc-server-read-timeout=9999h', '--rc-server-write-timeout=9999h'],
 ];
@@ -47,7 +49,7 @@ export class RcloneSession {
     options: { program: string; flags: string[]; cwd: string; env: Record<string, string>; root: string },
   ) {
     const env = {
-      ...{ ...options.env, RCLONE_RC_USER: 'galaxy', RCLONE_RC_PASS: this.password },
+      ...options.env,
       ...{ RCLONE_CONFIG_ROOT_TYPE: 'alias', RCLONE_CONFIG_ROOT_REMOTE: options.root, RCLONE_INPLACE: 'true' },
     };
     let setPort: (port: number | undefined) => void = () => {};
@@ -59,6 +61,8 @@ export class RcloneSession {
       if (port !== undefined) setPort(Number(port));
     };
     const { program, flags, cwd } = options;
+    // With `--rc-pass`, rclone computes a slow hash for each request, which a random password does not need.
+    writeFileSync(join(cwd, PASSWORD_FILE), `galaxy:{SHA}${hash('sha1', this.password, 'base64')}\n`, { mode: 0o600 });
     this.child = startRclone(program, [...ARGUMENTS, ...flags], { cwd, env, stdin: 'pipe', onMessage });
     this.child.stdout.resume();
     this.ended = this.child.ended.then(() => {

@@ -87,7 +87,8 @@ describe('a connection', () => {
     await client.list();
     const url = `http://127.0.0.1:${await Reflect.get(calls.mock.contexts[0] as object, 'port')}`;
     const responses = [await fetch(`${url}/[root:]/`), await fetch(`${url}/core/pid`, { method: 'POST' })];
-    expect(responses.map(({ status }) => status)).toEqual([401, 401]);
+    responses.push(await fetch(`${url}/[root:]/`, { headers: { authorization: `Basic ${btoa('galaxy:')}` } }));
+    expect(responses.map(({ status }) => status)).toEqual([401, 401, 401]);
   });
 
   it('notices a folder that has become a link since its listing', async () => {

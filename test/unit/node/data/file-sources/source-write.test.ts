@@ -8,6 +8,7 @@ import { awaitRcloneTurn } from '../../../../../node/data/file-sources/rclone/rc
 import { buildRemoteSettings, listSecretTexts } from '../../../../../node/data/file-sources/rclone/rclone-settings.js';
 import { checkSourcePath } from '../../../../../node/data/file-sources/source-paths.js';
 import { isRetryableSourceError } from '../../../../../node/data/file-sources/sources.js';
+import { TransferRecord } from '../../../../../node/data/file-sources/transfer-record.js';
 import { createDeferred } from '../../../../../protocol/runtime/waiting/deferred.js';
 import {
   createTestFolder,
@@ -109,6 +110,26 @@ it('repeats a transfer whose process ended before or after the rename', async ()
   expect(readdirSync(folder)).toEqual(['a']);
 });
 
+it("keeps a transfer's record readable when it grows, shrinks and is cleared", async () => {
+  const { deps } = setUp().client;
+  const [record, afterCrash] = [new TransferRecord(deps, 'key'), new TransferRecord(deps, 'key')];
+  const uploadId = 'u'.repeat(300);
+  for (const change of [{ partialName: 'a' }, { uploadId }, { size: 5 }, { size: undefined }])
+    await record.update(change);
+  expect(await afterCrash.read()).toEqual({ partialName: 'a', uploadId });
+  await record.clear();
+  await record.update({ partialName: 'b' });
+  expect(await afterCrash.read()).toEqual({ partialName: 'b' });
+});
+
+it('writes nothing without a record from which to clean up', async () => {
+  const { folder, client } = setUp();
+  writeFileSync(join(client.deps.stateFolder ?? '', 'transfers'), '');
+  const open = vi.fn(streamOf('x').open);
+  await expect(client.write('a', { open })).rejects.toThrow('EEXIST');
+  expect([open.mock.calls, readdirSync(folder)]).toEqual([[], []]);
+});
+
 it('keeps apart two nodes that run the same transfer', async () => {
   const { folder, source, client } = setUp();
   const failing = streamOf('old', () => Promise.reject(new Error('moved')));
@@ -191,6 +212,7 @@ it.each([
   ['Update ReadFrom failed: sftp: "Failure" (SSH_FX_FAILURE)', 'full'],
   ['unchunked simple update failed: Method Not Allowed: 405 Method Not Allowed', 'full'],
   ['update stor: 2 errors occurred:\n\t* write: broken pipe\n\t* 552 Disk full\n\n', 'full'],
+  ['mkdir failed: 413 Request Entity Too Large', 'full'],
   ['unchunked simple update failed: Not Found: 404 Not Found', 'access-denied'],
 ])('takes %j from a full or read-only server for %s', (message, name) => {
   expect(classifyRcloneFailure({ code: 1, messages: [message] }, { path: 'a', secrets: [] }).name).toBe(name);
