@@ -1,5 +1,6 @@
 /** Reports when requests start and finish, so that the node does not move an account while its user is active. */
 import type { ApiRouteModuleInstaller } from './route-file.js';
+import { addCallerHook } from './run-as.js';
 
 export interface ActiveRequestInfo {
   account: string | undefined;
@@ -14,7 +15,7 @@ export type RequestStartListener = (info: ActiveRequestInfo) => () => void;
 
 export function trackActiveRequests(onRequest: RequestStartListener): ApiRouteModuleInstaller {
   return (app) => {
-    app.addHook('onRequest', ({ caller, method }, { raw }, done) => {
+    addCallerHook(app, ({ caller, method }, { raw }, done) => {
       // If the client disconnected during authentication, no `close` event will follow.
       if (caller === undefined || raw.destroyed) return done();
       const isPage = caller.via === 'session';

@@ -26,9 +26,9 @@ import { refreshCopyControls } from '../../data/sharing/copy-control.js';
 import { isAdministrationRequest, isDirectClientRequest } from './administration.js';
 import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
-import { createIdTranslator } from './id-translator.js';
 import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
+import { applyBodyRunAs, findBodyRunAs, runAs } from './run-as.js';
 import { authenticateViewer } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
 
@@ -113,6 +113,11 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     const links = deps.accounts.links.of(request.cookies[SHARING_LINKS_COOKIE], scriptOf(request.caller));
     const markIncomplete = createIncompleteMarker(reply);
     request.caller = { ...request.caller, request: request.id, markIncomplete, ...(links ? { links } : {}) };
+  });
+  app.addHook('preValidation', (request, _reply, done) => {
+    const user = findBodyRunAs(request, request.body);
+    if (user === undefined) done();
+    else applyBodyRunAs(deps, request, user, request.cookies[SHARING_LINKS_COOKIE]).then(() => done(), done);
   });
 }
 
@@ -358,26 +363,6 @@ async function callerByKey(
   const found = await accounts.keys.accountOf(key, whenHere);
   if (!found) throw apiErrors('bad-key');
   return runAs(deps, request, { ...found, admin: accounts.isAdmin(found.account), via: 'api-key' });
-}
-
-/** Applies the `run-as` header or `run_as` parameter, with which an administrator acts as another user. */
-async function runAs(deps: AuthDeps, request: FastifyRequest, caller: ApiCaller): Promise<ApiCaller> {
-  const { query, headers } = request;
-  const given = headers['run-as'] ?? (query as Record<string, unknown>).run_as;
-  if (given === undefined || given === '') return caller;
-  if (!caller.admin) throw apiErrors('cannot-run-as');
-  const translator = createIdTranslator(deps.importedIds, { query, headers, caller });
-  const isId = typeof given === 'string' && /^([0-9a-f]{16}){1,2}$/.test(given);
-  const named = (isId && (await translator?.translate(given, 'galaxy_user'))) || given;
-  if (typeof named !== 'string' || !/^[0-9a-f]{16}$/.test(named))
-    throw apiErrors('malformed-id', { id: String(named) });
-  const view = await deps.accounts.servedViewOf(named).catch((error: unknown) => {
-    if (isDomainError(error, 'accounts/not-found')) throw apiErrors('bad-run-as', { id: named });
-    throw error;
-  });
-  if (named !== caller.account) await deps.accounts.remote.requireInCharge(named);
-  const admin = caller.via === 'master-key' || deps.accounts.isAdmin(named);
-  return { account: named, view, admin, via: caller.via, actingAdmin: { account: caller.account } };
 }
 
 async function callerBySession(

@@ -9,6 +9,7 @@ import type { UploadedFile, Uploads } from '../../data/uploads/uploads.js';
 import { LimitedRequestBodyReader } from './bodies.js';
 import { apiErrors, FORM_PARTS_MAX, formatTooManyFormFieldsReason, TOO_MANY_FILES_REASON } from './errors.js';
 import { getCallerFairShare } from './request-share.js';
+import { findBodyRunAs } from './run-as.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
 export interface FormBody {
@@ -74,6 +75,12 @@ export async function readForm(
     for (const [name, values] of lists) if (values.length > 1) fields[name] = values.flat();
     await getCallerFairShare(request).turn();
     Object.assign(fields, decodeQuotedFields(fields));
+    // The route has already checked the caller's rights, so it is too late to change the caller.
+    if (findBodyRunAs(request, fields) !== undefined)
+      throw apiErrors('bad-parameter', {
+        parameter: 'run_as',
+        reason: 'cannot be a field of a multipart form. Send it as the header run-as',
+      });
     Object.assign(fields, await request.translateFormIds?.(fields));
   } catch (error) {
     await releaseUploadedFiles(files.values());

@@ -15,6 +15,7 @@ import type { UserDataPlacementService } from '../../commands/user-placement.js'
 import { hasApiKeyInUrl } from '../entrance/requests.js';
 import { requireAdmin, requireSignedInUser } from '../http/auth.js';
 import type { ApiRouteModuleInstaller } from '../http/route-file.js';
+import { addCallerHook } from '../http/run-as.js';
 import { parseRequestInput } from '../http/validation.js';
 
 const user = z.object({ user_id: entityIdSchema });
@@ -61,7 +62,7 @@ export function dataPlacementRoutes(users: UserDataPlacementService): ApiRouteMo
  */
 export function enforceDataPlacementOnProxies(policy: DataPlacementPolicy): ApiRouteModuleInstaller {
   return (app, { options }) => {
-    app.addHook('onRequest', (request, reply, done) => {
+    addCallerHook(app, (request, reply, done) => {
       const proxies = getProxyingPeers(request.raw).filter((peer) => peer !== policy.self);
       if (proxies.length === 0 || request.caller === undefined || request.routeOptions.config?.public) return done();
       const { caller } = request;

@@ -6,6 +6,7 @@ import { getInstitutionRoleGroupQuotaLogId } from '../../../protocol/trust/insti
 import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { SimHttpServers } from '../../sim/web.js';
+import { runLocalOnlyCommand } from '../../support/placement-scene.js';
 
 /** Time for a change to reach all nodes: longer than any node uses its copy of a log without refreshing it. */
 const PROPAGATION_MS = 11_000;
@@ -189,6 +190,26 @@ describe('an administrator', () => {
       await expect(command(freiburg, 'user-quota', { login: 'ada', amount: '5GB' })).rejects.toThrow(
         'another institution',
       );
+    }));
+
+  it('acts for an own user with run_as in the body, and for nobody at another home', () =>
+    play(async ({ scene, freiburg, admin, ada, ben, host }) => {
+      await scene.rehome(ada.user, freiburg);
+      expect(await admin.ok('POST', '/api/histories', { run_as: ben.id })).toMatchObject({ user_id: ben.id });
+      expect(await admin.status('POST', '/api/groups', { name: 'lab', run_as: ben.id })).toBe(403);
+      expect(await host.status('POST', '/api/histories', { run_as: ada.id })).toBe(403);
+      const byQuery = await admin.status('POST', `/api/histories?run_as=${ada.id}`, {});
+      expect(byQuery).not.toBe(200);
+      expect(await admin.status('POST', '/api/histories', { run_as: ada.id })).toBe(byQuery);
+    }));
+
+  it('cannot act for a local-only user through the coordinator with run_as in the body', () =>
+    play(async ({ scene, uppsala, admin, ben }) => {
+      await runLocalOnlyCommand(scene, uppsala, ben.user, true);
+      await scene.world.pass(PROPAGATION_MS);
+      expect(await admin.status('POST', '/api/histories', { run_as: ben.id })).toBe(403);
+      await admin.at(uppsala).ok('POST', '/api/histories', { run_as: ben.id });
+      await runLocalOnlyCommand(scene, uppsala, ben.user, false);
     }));
 
   it("cannot change a hosted user's external identities through run_as", () =>

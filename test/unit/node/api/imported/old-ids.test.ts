@@ -132,6 +132,8 @@ it('accepts the old ids of elements, of inner collections and of DRS objects, an
   expect([old.status, old.text]).toEqual([ours.status, ours.text]);
   const acting = await api.anonymous.get('/api/users/current', { 'x-api-key': MASTER_KEY, 'run-as': OLD_ID });
   expect(acting.body.id).toBe(ana.account);
+  const page = await api.anonymous.post('/api/pages', { title: 'Notes', run_as: OLD_ID }, { 'x-api-key': MASTER_KEY });
+  expect(page.body).toMatchObject({ username: 'ana' });
 });
 
 it.each([
