@@ -118,7 +118,7 @@ const SUBJECTS: readonly (readonly [RegExp, ImportedIdKind])[] = [
   [/^\/(published\/)?workflows?\b/, 'stored_workflow'],
   [/^\/(published\/)?pages?\b/, 'page'],
   [/^\/(published\/|plugins\/)?visualizations?\b/, 'visualization'],
-  [/^\/(api\/storage\/)?datasets?\b/, HDA],
+  [/^\/(api\/storage\/)?datasets?\b|^\/tool_runner\/rerun$/, HDA],
 ];
 
 /**

@@ -3,6 +3,7 @@
  * the user there with a return URL, and the site's response becomes an ordinary URL upload.
  * Any website could send a browser to this route, so the return URL carries a session-bound token; without it the user
  * must confirm. Browsers omit the session cookie from a cross-site POST, so a POST is redirected to a GET.
+ * `rerun` leads from a dataset or job of any tool to the form that runs it again.
  */
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -22,7 +23,7 @@ import type { ApiDeps, ApiRouteRegistrar } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
-import { parseRequestInput } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 
@@ -35,6 +36,7 @@ const TOKEN_PARAM = 'galaxy_visit';
 const FORM_CHARS_MAX = 12_000;
 
 const toolQuery = z.object({ tool_id: z.string().min(1).max(1000) });
+const rerunQuery = z.object({ id: entityId.optional(), job_id: entityId.optional() });
 /** Schema of the parameters from the external site. The last value of a repeated parameter wins. */
 const siteParamsSchema = z.record(
   z.string().max(200),
@@ -59,6 +61,14 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
     const back = (path: string) => getReturnUrl(deps, request, id, path);
     return reply.header('cache-control', 'no-store').redirect(buildDataSourceUrl(found.source, back), 302);
+  });
+
+  app.get(`${PATH}/rerun`, async (request, reply) => {
+    const { id, job_id } = parseRequestInput(rerunQuery, request.query);
+    if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
+    // The form checks the access to the job.
+    const job = job_id ?? (await getCreatingJobId(deps, request, id));
+    return reply.header('cache-control', 'no-store').redirect(`/root?job_id=${job}`, 302);
   });
 
   app.post(PATH, { config: { public: true } }, async (request, reply) => {
@@ -92,6 +102,19 @@ export const dataSourceToolRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return reply.redirect('/', 303);
   });
 };
+
+/** Returns the `creating_job` that the caller would get from `/api/datasets/ID`. */
+async function getCreatingJobId(
+  { datasets, histories }: Pick<ApiDeps, Uses>,
+  { caller }: FastifyRequest,
+  id: string | undefined,
+): Promise<string> {
+  if (id === undefined) throw apiErrors('bad-parameter', { parameter: 'id', reason: 'is missing' });
+  const { job, record } = datasets.get(datasets.held(await histories.holderOf(caller, id), id), id);
+  const found = job?.id ?? record.job;
+  if (found) return found;
+  throw apiErrors('bad-parameter', { parameter: 'id', reason: 'names a dataset that has no job to run again' });
+}
 
 /** Runs a data source for a script, which passes the parameters that the external site would send. */
 export function runDataSource(

@@ -3,7 +3,7 @@ import { parseScenario, type ReplayStep } from '../replay/steps.js';
 
 /** Routes that are not requested, by the reason why they can tell nothing about another user. */
 const UNRELATED_ROUTES: Record<string, RegExp> = {
-  'they call an outside service': / \/(api\/(trs_|proxy$)|authnz|tool_runner)/,
+  'they call an outside service': / \/(api\/(trs_|proxy$)|authnz|tool_runner(?!\/rerun))/,
   'they serve the node’s own catalogues':
     / \/api\/(container_resolvers|datatypes|dynamic_tools|ftp_files|genomes|licenses|plugins|remote_files|tool_data|tool_panels|tool_shed_repositories|tours)\b/,
   'they only read the text that the caller sends':

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
 import { findItemsWithoutHistory } from '../../../../node/import/records/histories.js';
+import { buildImportedServerDraft } from '../../../../protocol/account/kinds/imported.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import {
   HDA,
@@ -271,4 +272,26 @@ it('an invocation without a history is reported', async () => {
   const findings = [];
   for await (const finding of findItemsWithoutHistory(await server.galaxy.open())) findings.push(finding);
   expect(findings).toEqual([{ rule: 'item-without-history', table: 'workflow_invocation', row }]);
+});
+
+it('an old rerun link leads to the form, for those who may read the dataset', async () => {
+  const { ada, ben, run, id, as, harness } = server;
+  await harness.api.core.institutions.append(() => [buildImportedServerDraft(harness.context.server, [])]);
+  await server.addJob(history, {});
+  await server.addJob(history, {});
+  const job = await addJoin();
+  await run();
+  const link = (row: number, field = 'id') => `/tool_runner/rerun?${field}=${harness.context.encodeId(row)}`;
+  for (const url of [link(output.id), link(job, 'job_id'), `/tool_runner/rerun?id=${id(HDA, output.id)}`])
+    expect(await as(ada).get(url)).toMatchObject({
+      status: 302,
+      headers: { location: `/root?job_id=${id('job', job)}` },
+    });
+  expect((await as(ben).get(link(output.id))).status).toBe(403);
+  expect((await harness.api.anonymous.get(link(output.id))).headers.location).toBe(
+    `/login/start?redirect=${encodeURIComponent(link(output.id))}`,
+  );
+  expect((await as(ada).get(link(input.id))).text).toContain('no job to run again');
+  for (const query of ['', `?id=${output.id}`])
+    expect((await as(ada).get(`/tool_runner/rerun${query}`)).status).toBe(400);
 });
