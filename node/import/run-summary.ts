@@ -78,7 +78,7 @@ export async function summariseImportRun(deps: GalaxyImportDeps, run: CompletedI
     files.totals().missing > 0 &&
       'Files are read with the permissions of the user that the node runs as. If they have moved, give --path OLD=NEW.',
     state.hosts.length === 0 &&
-      "galaxy.yml does not name the server's address. Give it with --host, so that its links are told apart from those of other servers.",
+      "galaxy.yml has no public address in galaxy_external_url or galaxy_infrastructure_url; a loopback address such as localhost, or a variable, does not count. Give the host name that users open with --host, so that the server's links are told apart from those of other servers.",
   ];
   const name = join(folder, isDryRun ? 'dry-run' : 'report');
   const { server, file, hosts, runs } = state;

@@ -262,3 +262,11 @@ it('lists and cancels the jobs of all users', async () => {
     { action: 'job.cancelled', id: queued },
   ]);
 });
+
+it('explains why a loopback address in galaxy.yml is not enough', async () => {
+  const url = 'http://127.0.0.1:8080';
+  const { run } = await openScene({ settings: { galaxy_infrastructure_url: url, galaxy_external_url: url } });
+  const warning = expect.stringMatching(/no public address.*loopback.*--host/);
+  expect((await run({ mode: 'dry-run' })).warnings).toContainEqual(warning);
+  expect((await run({ mode: 'dry-run', hosts: ['old.example'] })).warnings).not.toContainEqual(warning);
+});
