@@ -25,7 +25,20 @@ export function getEffectiveGenomeBuild({ record, content }: Pick<ToolInputDatas
 /** Returns the metadata that a tool sees, with the values that are stored in a file and the user's edits. */
 export function getEffectiveMetadata({ record, content, readLargeMetadata }: ToolInputDataset): JsonObject {
   const large = content && readLargeMetadata?.();
-  return getMergedMetadata(large ? { ...content, metadata: { ...content.metadata, ...large } } : content, record);
+  return getMergedMetadata(
+    large ? { ...content, metadata: addLargeMetadata(content.metadata, large) } : content,
+    record,
+  );
+}
+
+/** Completes the log's metadata from the file. An import stores a value in only one of them, so the log's is newer. */
+export function addLargeMetadata(logged: JsonObject = {}, large: JsonObject = {}): JsonObject {
+  const merged = { ...large, ...logged };
+  const [detected, imported] = [logged.column_types, large.column_types];
+  // Detection gives the types of only the first columns of a wide table.
+  if (Array.isArray(detected) && Array.isArray(imported) && imported.length === logged.columns)
+    merged.column_types = [...detected, ...imported.slice(detected.length)];
+  return merged;
 }
 
 /** Returns one value of `getEffectiveMetadata`, without reading the file for a number or text that the log has. */

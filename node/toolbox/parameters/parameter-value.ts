@@ -2,6 +2,7 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
+import { addLargeMetadata } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
@@ -76,7 +77,7 @@ function firstColumn(
 }
 
 export function listSelectableColumns({ content, readLargeMetadata }: ToolInputDataset, numerical: boolean): number[] {
-  const { columns, column_types: given } = { ...content?.metadata, ...(numerical && readLargeMetadata?.()) };
+  const { columns, column_types: given } = addLargeMetadata(content?.metadata, numerical ? readLargeMetadata?.() : {});
   const count = typeof columns === 'number' ? columns : 0;
   const types = Array.isArray(given) ? given : [];
   return Array.from({ length: Math.min(count, COLUMNS_MAX) }, (_, index) => index + 1).filter(

@@ -124,6 +124,26 @@ describe('histories', () => {
 });
 
 describe('datasets', () => {
+  it.each([
+    [3, [1]],
+    [6000, [1, 400]],
+  ])('prefer the %i columns that are detected later to their large metadata', async (columns, numerical) => {
+    const { galaxy, ada, history, run, harness, id } = await open();
+    const types = Object.assign(Array(6000).fill('str'), { 1: 'int', 399: 'int' });
+    const metadata = JSON.stringify({ columns: 6000, column_types: types });
+    const content =
+      `${Object.assign(Array(6000).fill('a'), { 0: '1', 399: '2' }).slice(0, columns).join('\t')}\n`.repeat(2);
+    const table = id(HDA, (await galaxy.addDataset(history, { extension: 'tabular', metadata, content })).id);
+    await run();
+    await server.as(ada).put('/dataset/set_edit', { dataset_id: table, operation: 'autodetect' });
+    const deps = { blobs: harness.api.core.blobs, tables: { table: () => undefined } };
+    const dataset = createToolParameterDataLookup(await harness.view(ada.id), '', deps).dataset(
+      table,
+    ) as ToolInputDataset;
+    expect(listSelectableColumns(dataset, true)).toEqual(numerical);
+    expect(getEffectiveMetadata(dataset).column_types).toHaveLength(columns);
+  });
+
   it("give tools their large metadata, and Python's NaN", async () => {
     const { galaxy, ada, history, run, harness, id } = await open();
     const types = ['str', 'int', ...Array(5998).fill('str')];
