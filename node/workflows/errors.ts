@@ -34,6 +34,11 @@ export const workflowErrors = defineErrors('workflows', {
     say: 'The workflow cannot be run: {reason}.',
     mend: 'Fix the problem in the workflow editor, or ask your administrator to install any missing tools.',
   },
+  'no-format2': {
+    kind: 'bad-request',
+    say: 'This imported workflow cannot be read here, so it cannot be converted to Format 2.',
+    mend: 'Download it as a .ga file (style=ga), which has the original steps.',
+  },
   'tools-missing': {
     isList: true,
     kind: 'bad-request',

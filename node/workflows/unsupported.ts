@@ -29,9 +29,14 @@ export function buildUnreadableWorkflowStep(file: JsonObject, reason: string): J
 
 /** Like `serializeGaWorkflow`, but returns the original of a workflow that cannot be read. */
 export function serializeWorkflowForDownload(definition: WorkflowDefinition): JsonObject {
+  return findUnreadableOriginal(definition) ?? serializeGaWorkflow(definition);
+}
+
+/** Returns the .ga file that `definition` takes the place of, or undefined for an ordinary workflow. */
+export function findUnreadableOriginal(definition: WorkflowDefinition): JsonObject | undefined {
   const [step, other] = definition.steps;
   const file = step?.tool?.id === UNREADABLE_WORKFLOW_TOOL_ID && !other ? step.state.file : undefined;
-  if (!isObject(file)) return serializeGaWorkflow(definition);
+  if (!isObject(file)) return undefined;
   const { name, annotation, tags, rest } = definition;
   return { ...toExportedFile(file), ...rest, name, annotation, tags };
 }

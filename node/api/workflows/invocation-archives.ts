@@ -201,8 +201,8 @@ export async function planInvocationArchive(
     buildHistoryArchiveMembers(view, history, items, facts, options, buildInvocationExportData(invocation)),
   );
   const marked = await markSourceInstitution(places, definition, view.account);
-  const [workflow, format2] = buildWorkflowArchiveMembers({ ...invocation, definition: marked });
-  const members = [...dataMembers, format2];
+  const [workflow, ...otherFormats] = buildWorkflowArchiveMembers({ ...invocation, definition: marked });
+  const members = [...dataMembers, ...otherFormats];
   if (format !== 'zip') return { name: definition.name, format, members: [...members, workflow] };
   const { license } = definition.rest;
   const root = buildRoCrateRoot(deps, view, {

@@ -12,6 +12,7 @@ import { blankForeignStepIds, markAsForeign } from '../../workflows/authorship.j
 import { markSourceInstitution, qualifySharedDefaults } from '../../workflows/default-sources.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { prepareWorkflowForExport, type WorkflowExportDeps } from '../../workflows/editing/exported.js';
+import { workflowErrors } from '../../workflows/errors.js';
 import { toFormat2, toFormat2Yaml } from '../../workflows/format2-write.js';
 import { blankForeignTargets } from '../../workflows/invocations/export-targets.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
@@ -21,7 +22,7 @@ import {
   runFormsInSlices,
   type WorkflowEditorStepModelDeps,
 } from '../../workflows/step-model.js';
-import { serializeWorkflowForDownload } from '../../workflows/unsupported.js';
+import { findUnreadableOriginal, serializeWorkflowForDownload } from '../../workflows/unsupported.js';
 import { findVersionNumber } from '../../workflows/versions.js';
 import type { WorkflowWithVersions } from '../../workflows/workflows.js';
 import { requireSignedInUser } from '../http/auth.js';
@@ -122,6 +123,7 @@ export const workflowRoutes: ApiRouteRegistrar<WorkflowDepKeys> = (app, deps) =>
     const users = { owner: view.account, reader: request.caller.account };
     found.definition = await qualifySharedDefaults(deps.fileSourceCatalog?.places, found.definition, users);
     const { definition } = found;
+    if (query.style?.startsWith('format2') && findUnreadableOriginal(definition)) throw workflowErrors('no-format2');
     const isShared = view.account !== request.caller.account;
     const marked = await markSourceInstitution(deps.fileSourceCatalog?.places, definition, view.account);
     const exported = () =>

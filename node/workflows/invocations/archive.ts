@@ -5,6 +5,7 @@ import type { ArchiveExportOptions, ExportArchiveFile, InvocationExportData } fr
 import { isInputStepType } from '../check.js';
 import { toFormat2Yaml } from '../format2-write.js';
 import { serializeGaWorkflow } from '../ga.js';
+import { findUnreadableOriginal } from '../unsupported.js';
 import { toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-records.js';
 import {
   flattenInvocations,
@@ -52,18 +53,21 @@ export function isIncludedInExport(
 
 /**
  * Returns the workflow as archive members: a .ga file, and the Format 2 file that Galaxy needs to import the
- * invocation.
+ * invocation. The original of an unreadable workflow is a third file, because as the first it would make the import of
+ * the whole archive fail.
  */
 export function buildWorkflowArchiveMembers({
   definition,
-}: ResolvedWorkflowInvocation): [ga: ExportArchiveFile, format2: ExportArchiveFile] {
+}: ResolvedWorkflowInvocation): [ga: ExportArchiveFile, format2: ExportArchiveFile, ...original: ExportArchiveFile[]] {
   const member = (ending: string, written: string): ExportArchiveFile => {
     const text = Buffer.from(written);
     return { path: `workflows/${workflowKey(definition)}.${ending}`, size: text.length, text };
   };
+  const original = findUnreadableOriginal(definition);
   return [
     member('ga', JSON.stringify(serializeGaWorkflow(definition), null, 2)),
     member('gxwf.yml', toFormat2Yaml(definition)),
+    ...(original ? [member('original.ga', JSON.stringify(original, null, 2))] : []),
   ];
 }
 

@@ -1,4 +1,5 @@
 /** Tests the import of workflows and their invocations from a Galaxy database. */
+import { gunzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { UserImportPart } from '../../../../node/import/context.js';
 import { importInvocations } from '../../../../node/import/records/invocations.js';
@@ -159,6 +160,34 @@ describe('an imported workflow', () => {
     const shared = await other.get(`${url}/download`);
     expect([shared.status, shared.text.includes('hunter2')]).toEqual([200, false]);
     expect((await owner.post(`${url}/invocations`, {})).text).toMatch(/cannot be run.*unknown type/);
+  });
+
+  it("that cannot be read has no Format 2, and its run's archive has the original and can be imported", async () => {
+    const { galaxy, harness, ana, owner, idOf, addWorkflow, addVersion, run } = await openDocumentServer();
+    const { id } = await addVersion(await addWorkflow(), [INPUT, { type: 'loop' }]);
+    await galaxy.insert('workflow_invocation', {
+      workflow_id: id,
+      history_id: await galaxy.addHistory(ana.id),
+      state: 'scheduled',
+    });
+    await run();
+    for (const style of ['format2', 'format2_wrapped_yaml']) {
+      const { status, text } = await owner.get(`/api/workflows/${idOf('stored_workflow', 1)}/download?style=${style}`);
+      expect([status, text]).toEqual([400, expect.stringContaining('style=ga')]);
+    }
+    const format = { model_store_format: 'tgz' };
+    const { body } = await owner.post(
+      `/api/invocations/${idOf('workflow_invocation', 1)}/prepare_store_download`,
+      format,
+    );
+    const url = `/api/short_term_storage/${body.storage_request_id}`;
+    const { rawPayload } = await harness.api.server.app.inject({ url, headers: { 'x-api-key': owner.key } });
+    expect(gunzipSync(rawPayload).toString()).toMatch(/\.original\.ga.*"type": "loop"/s);
+    const history_id = (await owner.post('/api/histories', {})).body.id;
+    const store_content_uri = `base64://${rawPayload.toString('base64')}`;
+    expect(await owner.post('/api/invocations/from_store', { ...format, history_id, store_content_uri })).toMatchObject(
+      { status: 200 },
+    );
   });
 
   it('gets the steps that an earlier run left out, also if they have a secret', async () => {
