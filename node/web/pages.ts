@@ -24,6 +24,7 @@ export interface WebClientPageOptions {
 export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
 export const CLIENT_HOOK_SCRIPT_PATH = '/static/galaxy-node/client-hook.js';
 export const HTML_PAGES_SCRIPT_PATH = '/static/galaxy-node/html-pages.js';
+export const PICK_VALUE_SCRIPT_PATH = '/static/galaxy-node/pick-value.js';
 export const VISITOR_SCRIPT_PATH = '/static/galaxy-node/visitor.js';
 export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
 export const HOME_NODE_REDIRECT_SCRIPT_PATH = '/static/galaxy-node/follow.js';
@@ -55,7 +56,9 @@ const NO_SCROLL_ANCHOR = '.listing-layout{overflow-anchor:none}';
 /** The client derives a tag's colour from its text, and would show this warning in green. */
 const SUSPECT_TAG_STYLE = `.tag[data-option="${SUSPECT_TAG}"]{--color-primary:#ff9d80!important;--color-darker:#a32000!important;--color-dimmed:#f58a6a!important}`;
 /** CSS for pages in HTML, whose own styles the node removes. */
-const HTML_PAGE_STYLE = '.html-page :is(td,th){border:1px solid #dee2e6;padding:.3rem}.html-page img{max-width:100%}';
+const HTML_PAGE_STYLE =
+  '.html-page :is(td,th){border:1px solid #dee2e6;padding:.3rem}.html-page img{max-width:100%}' +
+  '.html-page-editor :is([role=radiogroup],#permissions-button,#view-button~*,.unified-panel-body>.d-flex>:not(textarea)){display:none!important}';
 /** CSS that hides the tools, the current history and the storage meter from a visitor, who has none of them. */
 const READ_ONLY_STYLE =
   '#columns>:not(#center):has(.activity-bar),#center:has(#galaxy_main)~*,.quota-meter{display:none!important}';
@@ -87,6 +90,7 @@ export function renderClientPage(page: WebClientPageOptions): string {
     SANITIZE_SCRIPT_PATH,
     CLIENT_HOOK_SCRIPT_PATH,
     HTML_PAGES_SCRIPT_PATH,
+    PICK_VALUE_SCRIPT_PATH,
     ...(isReadOnly ? [VISITOR_SCRIPT_PATH] : []),
     CHARTS_SCRIPT_PATH,
     UPLOAD_ERRORS_SCRIPT_PATH,

@@ -117,6 +117,32 @@ describe('the workflow editor', () => {
     expect(await runWith('2')).toEqual(['a\nb\n', 'd\ne\n']);
     expect(browser.unexpected()).toEqual([]);
   });
+
+  it('changes the mode of a pick_value step, which keeps its connections and output, and runs it', async () => {
+    const { page } = browser;
+    const workflow = {
+      class: 'GalaxyWorkflow',
+      inputs: { reads: { default: { class: 'File', format: 'txt', location: `base64://${btoa('a\n')}` } } },
+      outputs: { picked: 'best/output' },
+      steps: {
+        best: { type: 'pick_value', in: { input_0: 'reads', input_3: 'reads' }, position: { left: 280, top: 100 } },
+      },
+    };
+    const stored = await ada.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow } });
+    await page.goto(`${url}/workflows/edit?id=${stored.id}`);
+    await page.click('[node-label="best"] .node-title');
+    await page.click('#form-element-mode .multiselect');
+    await page.getByRole('option', { name: /as a list/ }).click();
+    await browser.answerTo(/workflows\//, 'PUT', () => page.click('#workflow-save-button'));
+    await page.click('#activity-workflow-run');
+    const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
+    const [{ id }] = [await response.json()].flat() as [{ id: string }];
+    type Invocation = { output_collections: { picked?: { id: string } } };
+    const findList = async () => (await ada.api<Invocation>(`/api/invocations/${id}`)).output_collections.picked?.id;
+    await eventually('the step has picked', async () => (await findList()) !== undefined);
+    expect(await ada.api(`/api/dataset_collections/${await findList()}`)).toMatchObject({ element_count: 2 });
+    expect(browser.unexpected()).toEqual([]);
+  });
 });
 
 describe('the run form', () => {

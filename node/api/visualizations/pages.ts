@@ -18,6 +18,7 @@ import { apiErrors } from '../http/errors.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import { normalizedTagListSchema } from '../http/tag-texts.js';
 import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import {
   serializePageDetails,
   serializePageRevisionDetails,
@@ -132,7 +133,12 @@ export const pageRoutes: ApiRouteRegistrar<'pages' | 'histories' | 'invocations'
 
   app.get('/api/pages/:id', async (request) => {
     const { view, record } = await readable(request);
-    return withoutPlantedIds(request, view, serializePageDetails(view, pages.get(view, record.id)));
+    const page = pages.get(view, record.id);
+    const details = serializePageDetails(view, page);
+    // The editor shows this field as text and saves it back, so sanitising it would delete styles and anchors.
+    if (view.account === request.caller.account && isWebClient(request))
+      details.content_editor = page.revisions.at(-1)?.text?.join('') ?? '';
+    return withoutPlantedIds(request, view, details);
   });
 
   app.get('/api/pages/:id.pdf', async (request) => {

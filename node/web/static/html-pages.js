@@ -1,6 +1,7 @@
 /**
  * Shows the content of pages in HTML. Galaxy's client fills such a page only when it changes after loading, which never
  * happens, and would then reduce each heading, list and table to a paragraph. The node has sanitised the content.
+ * The client's only editor is for Markdown, so for such a page it is reduced to its text field.
  */
 (() => {
   /** The name and address of each class of item that a page can embed. */
@@ -38,5 +39,15 @@
     this.processHtml(this.page.content);
   }
 
-  window.galaxyClientRoot.then((root) => root.$options._base.mixin({ mounted: showContent }));
+  /** Hides the controls that insert or explain Markdown, which a page in HTML would show as plain text. */
+  function adaptEditor() {
+    if (!this.$options.methods?.saveContent || this.contentData?.content_format !== 'html') return;
+    this.$el.classList.add('html-page-editor');
+    const note = { className: 'my-1', textContent: 'This page is written in HTML. Markdown does not work in it.' };
+    this.$el
+      .querySelector('.unified-panel-header-inner > div')
+      ?.after(Object.assign(document.createElement('div'), note));
+  }
+
+  window.galaxyClientRoot.then((root) => root.$options._base.mixin({ mounted: [showContent, adaptEditor] }));
 })();

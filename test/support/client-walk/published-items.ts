@@ -54,7 +54,10 @@ export async function createPublishedItems(author: SimulatedUser, history: strin
   });
   const htmlPage = await create('pages', {
     ...{ title: 'Phage methods', slug: 'phage-methods' },
-    ...{ content_format: 'html', content: '<h2>Methods</h2><p>Plaques were <b>counted</b> by hand.</p>' },
+    ...{
+      content_format: 'html',
+      content: '<h2 style="color:teal">Methods</h2><p>Plaques were <b>counted</b> by hand.</p>',
+    },
   });
   const visualization = await create('visualizations', {
     ...{ title: 'Phage table', slug: 'phage-table' },

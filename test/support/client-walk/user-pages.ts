@@ -102,6 +102,10 @@ const DOCUMENT_PAGES: PageTable = {
   '/pages/create': ['Create a new Page', 'Identifier'],
   '/pages/edit?id={page}': ['Phage notes', 'phage-notes'],
   '/pages/editor?id={page}': ['Phage notes', 'The genome has **two** genes of interest.'],
+  '/pages/editor?id={htmlPage}': {
+    shows: ['This page is written in HTML.', '<h2 style="color:teal">Methods</h2>'],
+    lacks: ['Insert Markdown Objects', 'Editor'],
+  },
   '/pages/sharing?id={page}': ['accessible via link and published', '/u/ada/p/phage-notes'],
   '/visualizations': ['Tabulator', 'Integrative Genomics Viewer'],
   '/visualizations/list': ['Phage table tabulator'],

@@ -2,13 +2,14 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { checkEmbeddedItems } from '../../../../node/data/pages/embedded-items.js';
 import { GALAXY_PAGE_CHARS_MAX, GalaxyPageService } from '../../../../node/data/pages/pages.js';
-import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
+let api: TestApi;
 let user: TestUser;
 let other: TestUser;
 
 beforeAll(async () => {
-  const api = await openTestApi();
+  api = await openTestApi();
   [user, other] = [await api.user('writer'), await api.user('other')];
 });
 afterAll(closeTestApis);
@@ -52,6 +53,21 @@ it('removes scripts and event handlers from HTML content', async () => {
   const content = '<p onclick="x()">A <b>page</b></p><script>alert(1)</script><a href="javascript:alert(1)">b</a>';
   const { body } = await write({ title: 'HTML', content, content_format: 'html' });
   expect(body).toMatchObject({ content: '<p>A <b>page</b></p><a>b</a>' });
+});
+
+it("gives only the owner's editor the source of an HTML page, so that saving loses nothing", async () => {
+  const content = '<p style="color:red"><a name="top">A</a></p><!-- draft -->';
+  const url = `/api/pages/${(await write({ title: 'Styled', content, content_format: 'html' })).body.id}`;
+  await user.put(`${url}/share_with_users`, { user_ids: [other.account] });
+  const browse = async ({ account }: TestUser) => {
+    const cookie = `galaxysession=${api.core.accounts.sessions.issue(account).token}`;
+    return JSON.parse((await api.anonymous.get(url, { cookie, 'sec-fetch-site': 'same-origin' })).text);
+  };
+  await user.post(`${url}/revisions`, { content: `${(await browse(user)).content_editor}B` });
+  const shown = '<p><a>A</a></p>B';
+  expect(await browse(user)).toMatchObject({ content: shown, content_editor: `${content}B`, content_format: 'html' });
+  for (const page of [await browse(other), (await user.get(url)).body]) expect(page.content_editor).toBe(shown);
+  await user.put(`${url}/share_with_users`, { user_ids: [] });
 });
 
 it('only the owner can list, read, delete and undelete a private page', async () => {
