@@ -28,7 +28,7 @@ import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { createIncompleteMarker } from './incomplete.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
-import { applyBodyRunAs, findBodyRunAs, runAs } from './run-as.js';
+import { applyBodyRunAs, runAs, takeBodyRunAs } from './run-as.js';
 import { authenticateViewer } from './viewer-auth.js';
 import { isWebClient } from './web-client.js';
 
@@ -115,7 +115,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     request.caller = { ...request.caller, request: request.id, markIncomplete, ...(links ? { links } : {}) };
   });
   app.addHook('preValidation', (request, _reply, done) => {
-    const user = findBodyRunAs(request, request.body);
+    const user = takeBodyRunAs(request);
     if (user === undefined) done();
     else applyBodyRunAs(deps, request, user, request.cookies[SHARING_LINKS_COOKIE]).then(() => done(), done);
   });

@@ -44,6 +44,13 @@ export function findBodyRunAs({ caller, routeOptions }: FastifyRequest, body: un
   return hasKey && routeOptions.url?.startsWith('/api/') ? user : undefined;
 }
 
+/** Like `findBodyRunAs`, but removes the field from an administrator's body, because some routes reject unknown ones. */
+export function takeBodyRunAs(request: FastifyRequest): unknown {
+  const user = findBodyRunAs(request, request.body);
+  if (user !== undefined || request.caller?.actingAdmin) Reflect.deleteProperty(Object(request.body), 'run_as');
+  return user;
+}
+
 /** Changes the caller of a request that was authenticated before its body arrived. */
 export async function applyBodyRunAs(
   deps: RunAsDeps,

@@ -52,3 +52,8 @@ it('rejects the field in a multipart form', async () => {
   });
   expect([response.statusCode, response.body]).toEqual([400, expect.stringContaining('header run-as')]);
 });
+
+it('works at a route that rejects unknown fields', async () => {
+  const body = { tool_id: 'cat1', request_state: {}, run_as: ana.account };
+  expect((await api.anonymous.post('/api/tool_landings', body, { 'x-api-key': MASTER_KEY })).status).toBe(200);
+});
