@@ -33,7 +33,10 @@ export function getEffectiveMetadata({ record, content, readLargeMetadata }: Too
 
 /** Completes the log's metadata from the file. An import stores a value in only one of them, so the log's is newer. */
 export function addLargeMetadata(logged: JsonObject = {}, large: JsonObject = {}): JsonObject {
-  const merged = { ...large, ...logged };
+  const { column_names: names, ...rest } = large;
+  // The header of a table from R lacks the first column.
+  const hasOtherWidth = Array.isArray(names) && Math.abs(names.length - Number(logged.columns)) > 1;
+  const merged = { ...(hasOtherWidth ? rest : large), ...logged };
   const [detected, imported] = [logged.column_types, large.column_types];
   // Detection gives the types of only the first columns of a wide table.
   if (Array.isArray(detected) && Array.isArray(imported) && imported.length === logged.columns)

@@ -2,6 +2,7 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { listKnownGenomeBuilds } from '../data-tables/known-builds.js';
+import { addLargeMetadata } from '../dataset-attributes.js';
 import type { LoadedToolParameter } from '../loaded.js';
 import type { DrillDownOptionNode, ToolInputDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
@@ -109,7 +110,8 @@ function columnNames(
   { record, content, readLargeMetadata }: ToolInputDataset,
   { context }: DynamicOptionsContext,
 ): string[] {
-  const known = content?.metadata.column_names ?? readLargeMetadata?.()?.column_names;
+  const known =
+    content?.metadata.column_names ?? addLargeMetadata(content?.metadata, readLargeMetadata?.()).column_names;
   if (Array.isArray(known) && known.length > 0) return known.map((name) => String(name ?? ''));
   const [first] = context?.lines?.(record.id) ?? [];
   return first === undefined ? [] : first.replace(/^#/, '').split('\t');

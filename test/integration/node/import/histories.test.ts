@@ -130,7 +130,8 @@ describe('datasets', () => {
   ])('prefer the %i columns that are detected later to their large metadata', async (columns, numerical) => {
     const { galaxy, ada, history, run, harness, id } = await open();
     const types = Object.assign(Array(6000).fill('str'), { 1: 'int', 399: 'int' });
-    const metadata = JSON.stringify({ columns: 6000, column_types: types });
+    const names = types.map((_, index) => `sample ${index}`);
+    const metadata = JSON.stringify({ columns: 6000, column_types: types, column_names: names });
     const content =
       `${Object.assign(Array(6000).fill('a'), { 0: '1', 399: '2' }).slice(0, columns).join('\t')}\n`.repeat(2);
     const table = id(HDA, (await galaxy.addDataset(history, { extension: 'tabular', metadata, content })).id);
@@ -142,6 +143,7 @@ describe('datasets', () => {
     ) as ToolInputDataset;
     expect(listSelectableColumns(dataset, true)).toEqual(numerical);
     expect(getEffectiveMetadata(dataset).column_types).toHaveLength(columns);
+    expect(getEffectiveMetadata(dataset).column_names ?? []).toEqual(columns === names.length ? names : []);
   });
 
   it("give tools their large metadata, and Python's NaN", async () => {
