@@ -2,7 +2,6 @@
  * Keeps a node with the option `rehearsal` from changing anything outside its own folders. Such a node has the old
  * server's users and tools, so it would otherwise write to the same people, folders and clusters.
  */
-import type { LiveNodeOptions, NodeOptions } from '../options.js';
 import type { ToolContainerConfig } from '../toolbox/requirements/requirements.js';
 import { importRunErrors } from './errors.js';
 
@@ -33,7 +32,7 @@ export function findRehearsalRisk(option: string, value: unknown): string | unde
     const container = value as ToolContainerConfig;
     if (!container.network && !container.networkFor?.length && !container.arguments?.length) return undefined;
   }
-  return REHEARSAL_RISKS[option as keyof typeof REHEARSAL_RISKS];
+  return REHEARSAL_RISKS[option as RiskyOption];
 }
 
 /** @throws `import/rehearsal-option` */
@@ -46,11 +45,17 @@ function assertHarmlessRehearsal(options: { rehearsal: boolean }): void {
   }
 }
 
+type RiskyOption = keyof typeof REHEARSAL_RISKS;
+
+interface ReloadedOptions {
+  prepare(names: RiskyOption[], check: (next: { rehearsal: boolean }) => Promise<() => void>): unknown;
+}
+
 /** Checks the options of a starting node, and those of every later reload. */
-export function guardRehearsal(live: LiveNodeOptions, options: NodeOptions): void {
+export function guardRehearsal(live: ReloadedOptions, options: { rehearsal: boolean }): void {
   if (!options.rehearsal) return;
   assertHarmlessRehearsal(options);
-  live.prepare(Object.keys(REHEARSAL_RISKS) as (keyof typeof REHEARSAL_RISKS)[], async (next) => {
+  live.prepare(Object.keys(REHEARSAL_RISKS) as RiskyOption[], async (next) => {
     assertHarmlessRehearsal(next);
     return () => {};
   });
