@@ -1,12 +1,11 @@
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import * as sources from '../../../../node/data/file-sources/sources.js';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import {
   getJobRunFolderPaths,
@@ -387,23 +386,28 @@ it('waits for the server of a file source as long as an export does, but only on
 });
 
 it.each([
-  ['gets further each time', 2 ** 21, [8, 'ok']],
+  ['gets further each time', 2 ** 20, [8, 'ok']],
   ['gets only a few bytes further', 1, [6, 'error']],
 ])('counts the failures of a file source since its last progress, if a read %s', async (_, step, expected) => {
   const source = { id: 'lab', label: 'Lab', doc: '', folder };
   const hasty = { ...clock, after: (ms: number, run: () => void) => systemClock.after(ms <= 120_000 ? 0 : ms, run) };
-  let waits = 0;
-  const read = vi.spyOn(sources, 'readFromFileSource').mockImplementation(async function* (_deps, _place, options) {
-    for (const position of [0, 2 ** 21 + waits * step]) options.onProgress?.(position, undefined);
-    if (waits < 8) throw fileSourceErrors('down', { uri: 'a', reason: 'it closed the connection' });
-    yield Buffer.from('text\n');
-  });
-  onTestFinished(() => read.mockRestore());
-  const onProgress = (text: string) => {
-    if (text.startsWith('waiting to try again')) waits += 1;
+  let [waits, now] = [0, 0];
+  const growFile = () => {
+    writeFileSync(join(folder, 'a'), Buffer.alloc(2 ** 21 + waits * step, 'some text\n'));
+    utimesSync(join(folder, 'a'), 1, 1);
   };
-  const limits = { fileSources: [source] };
-  const { result } = await run([{ url: 'gxfiles://lab/a' }], { limits, clock: hasty, onProgress });
+  // Each read breaks off at the end of the file, and the clock runs so fast that every chunk is reported.
+  const onProgress = (text: string) => {
+    if (waits < 8 && /\((.+) of \1\)$/.test(text))
+      throw fileSourceErrors('down', { uri: 'a', reason: 'it closed the connection' });
+    if (!text.startsWith('waiting to try again')) return;
+    waits += 1;
+    growFile();
+  };
+  growFile();
+  const limits = { fileSources: [source], fetchBytesMax: 2 ** 24 };
+  const racing = { ...hasty, monotonic: () => (now += 2000) };
+  const { result } = await run([{ url: 'gxfiles://lab/a' }], { limits, clock: racing, onProgress });
   expect([waits, result.outputs[0]?.state]).toEqual(expected);
 });
 
