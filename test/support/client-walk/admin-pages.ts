@@ -9,7 +9,14 @@ const SERVER_PAGES: PageTable = {
   '/admin/display_applications': ['display at UCSC ucsc_bam'],
   '/admin/error_stack': ['No errors available.'],
   '/admin/invocations': ['There are no scheduling workflow invocations'],
-  '/admin/jobs': ['Job dispatching is currently unlocked', 'ada@example.org', 'Filter1'],
+  '/admin/jobs': {
+    // The page lists only the jobs of the last five minutes, and the walk can take longer.
+    async act(page) {
+      await page.fill('input#cutoff', '600');
+      await page.press('input#cutoff', 'Enter');
+    },
+    shows: ['Job dispatching is currently unlocked', 'ada@example.org', 'Filter1', 'previous 600 minutes'],
+  },
   '/admin/toolbox_dependencies': ['Requirement Resolution', 'samtools'],
   '/admin/toolshed': ['Toolshed registry is empty'],
   '/admin/notifications': ['Broadcasts list', 'news of grace'],
