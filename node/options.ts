@@ -12,6 +12,7 @@ import type { ReloadableConfig } from '../protocol/runtime/config/live-options.j
 import { PROXY_SECRET_OPTIONS } from '../protocol/runtime/http/proxy-secret.js';
 import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
+import { historyIdSchema } from './accounts/courses/rules.js';
 import { openIdProvidersSchema } from './accounts/openid/options.js';
 import { proxySignInSchema } from './accounts/vouching/proxy-header.js';
 import { fileSourcesSchema, linkedFoldersSchema } from './data/file-sources/file-sources.js';
@@ -147,6 +148,26 @@ export const NODE_OPTIONS = {
     z.boolean(),
     false,
     "Relaxes privacy for the data of this institution's own users: every signed-in user of this node may read an\nunrestricted dataset and its job by id, and an id replaces a sharing link. Ids can be guessed, so use it only in a closed lab.",
+  ),
+  'reuse.enabled': defineLiveOption(
+    z.boolean(),
+    false,
+    'Whether a job that asks for the job cache may take the result of an equal job in a published history.',
+  ),
+  'reuse.trustedInstitutions': defineLiveOption(
+    z.array(z.string().min(1).max(200)).max(1000),
+    [],
+    "The other institutions whose published results are reused, by their names in the network. This node's own is always trusted.",
+  ),
+  'reuse.histories': defineLiveOption(
+    z.array(historyIdSchema).max(100),
+    [],
+    "Ids of the published histories that are searched for every user, besides those of a job's inputs and of its owner's courses.",
+  ),
+  'reuse.excludedTools': defineLiveOption(
+    z.array(z.string().min(1).max(255)).max(10_000),
+    [],
+    'Ids of tools that never take a published result, because their results vary in a way that their wrappers do not show.\nA Tool Shed id may omit the version.',
   ),
   'api.strictGalaxy': defineOption(
     z.boolean(),

@@ -17,13 +17,14 @@ type CourseFlags = CommonCliFlags & {
   end?: string;
   places?: number | false;
   grantAccess?: boolean;
+  reuseHistory?: string[] | false;
   newLink?: boolean;
   remove?: string[];
 };
 
 const COURSE = "the course's name or id";
 const END = "the last day, such as 2027-03-05, or a time such as 2027-03-05T17:00, in the node's time zone";
-const collect = (text: string, all: string[] = []) => collectRepeatedFlag(text, all);
+const collect = (text: string, all?: string[] | false) => collectRepeatedFlag(text, all || []);
 const example = (line: string) => `\nExample:\n  $ galaxy-node course ${line}\n`;
 
 export function addCourseCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
@@ -59,12 +60,13 @@ export function addCourseCommands(program: Command, optionsOf: OptionsResolver<N
     .action((name: string, flags: CommonCliFlags) => run('show', flags, { course: name }, formatShown));
 
   addCourseFlags(addCommonFlags(course.command('change')))
-    .description('Change a course that has not ended. --trainer replaces all trainers.')
+    .description('Change a course that has not ended. --trainer and --reuse-history replace their whole lists.')
     .argument('<course>', COURSE)
     .option('--name <name>', 'the name that participants see')
     .option('--end <date>', END)
     .option('--no-places', 'admit any number of participants')
     .option('--no-grant-access', 'let the role count only for job routing')
+    .option('--no-reuse-history', 'list no history for reuse')
     .option('--new-link', 'replace the join link; participants stay')
     .option('--remove <user>', 'remove a participant; repeatable', collect)
     .addHelpText('after', example('change "RNA-seq 2027" --end 2027-03-12 --places 60'))
@@ -86,11 +88,24 @@ function addCourseFlags(command: Command): Command {
     .option('--role <name>', 'the role of participants, created if it is new (at first: training-NAME)')
     .option('--start <date>', 'the first day, or a time (at first: now)')
     .option('--places <number>', 'how many participants can join', parsePositiveIntegerFlag)
+    .option(
+      '--reuse-history <id>',
+      "a published history whose results participants' jobs may reuse; repeatable",
+      collect,
+    )
     .option('--grant-access', "also give participants the role's data and file sources, not only its job routing");
 }
 
-function toFields({ role, trainer, start, end, places, grantAccess }: CourseFlags) {
-  return { role, trainers: trainer, start, end, places: places === false ? null : places, grants_access: grantAccess };
+function toFields({ role, trainer, start, end, places, grantAccess, reuseHistory }: CourseFlags) {
+  return {
+    role,
+    trainers: trainer,
+    start,
+    end,
+    places: places === false ? null : places,
+    grants_access: grantAccess,
+    reuse_histories: reuseHistory === false ? [] : reuseHistory,
+  };
 }
 
 const formatPlaces = ({ participant_count: count, places }: CourseDescription) =>
@@ -109,6 +124,7 @@ function formatCourse(course: CourseDescription): string[] {
     ['role', role.deleted ? `${role.name} (deleted, so participants do not have it)` : role.name],
     ['trainers', course.trainers.map(({ id, email }) => email ?? id).join(', ') || 'none'],
     ['participants', formatPlaces(course)],
+    ...(course.reuse_histories?.length ? [['reused histories', course.reuse_histories.join(', ')]] : []),
   ];
   if (state === 'ended') return formatColumns(rows);
   return [

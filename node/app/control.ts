@@ -103,6 +103,7 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
       jobs,
       viewWith: (job) => histories.items.viewWithJob(job),
       resolveId,
+      publishedResults: domain.publishedResults,
       volunteerNamesOf: (job) => jobs.watched.keeper.get(job)?.note.volunteerNames,
       findPreferredNode: async (account) => {
         // The rest of the explanation must not depend on the coordinator.

@@ -105,6 +105,7 @@ export async function createJobManager(
         logger,
         ids,
         derivedId: deriveEntityId,
+        reuse: undefined,
         ...replacements,
       },
       live.follow(() => ({

@@ -348,6 +348,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return isBlobHeldByAnyPeer({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
   }
 
+  bringBlobFromSiblings(blob: string, signal: AbortSignal, size?: number): Promise<void> {
+    return this.network.lanes.fetchFromSiblings(blob, signal, size);
+  }
+
   bringBlob(
     blob: string,
     signal: AbortSignal,

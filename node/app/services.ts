@@ -6,6 +6,7 @@
 import type { ToolOrDataRequirement } from '../../protocol/account/needs.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { SignInTicketRedeemer } from '../accounts/auth/tickets.js';
+import type { Courses } from '../accounts/courses/courses.js';
 import { createCopyCommands } from '../commands/copies.js';
 import { UserDataPlacementService } from '../commands/user-placement.js';
 import { CustomGenomeBuilds } from '../data/datasets/genome-builds.js';
@@ -38,6 +39,7 @@ import { createGalaxyImportCommands } from './import.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { registerOptionChangeHandlers } from './live-options.js';
 import { createExplainedFetch, createMissingFileTracker } from './missing-files.js';
+import { createPublishedResultSource } from './reuse-services.js';
 import { followSiteDatatypes } from './site-datatypes.js';
 import { addFileMoving } from './storage.js';
 import { createToolServices } from './tool-services.js';
@@ -72,7 +74,13 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const refresher = createMetadataRefresher(core, { datatypes, bringBlob });
   const exportTransfers = createExportTransfers(core);
-  const jobs = await createJobManager(core, tools, fetchBlob, refresher, { exportTransfers, confinement: undefined });
+  const reuse = createPublishedResultSource(core, (): Courses => courseServices.courses);
+  const jobs = await createJobManager(core, tools, fetchBlob, refresher, {
+    exportTransfers,
+    reuse,
+    confinement: undefined,
+  });
+  const courseServices = createCourseServices(core, { jobs, toolbox, siteUrl });
   const notices = (): JobEmailNotifier => accountServices.notices;
   const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
     jobs,
@@ -120,7 +128,8 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     ...historyServices,
     ...site,
     ...(await createUserSourceServices(core)),
-    ...createCourseServices(core, { jobs, toolbox, siteUrl }),
+    ...courseServices,
+    publishedResults: reuse.results,
     audit: core.audit,
     fileSourceCatalog: core.fileSourceCatalog,
     imports: createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes }),

@@ -10,6 +10,7 @@ import { jobErrors } from '../jobs/errors.js';
 import type { JobManager } from '../jobs/manager.js';
 import type { JobRoutingResult } from '../jobs/routing/routing.js';
 import { describeJobPlace } from '../jobs/rules/job-place.js';
+import { describeReuseObstacle } from '../jobs/rules/reuse-obstacles.js';
 import type { JobAdminDeps } from './job-admin.js';
 import { parseControlCommandArguments } from './users.js';
 
@@ -26,6 +27,8 @@ export interface JobExplanation extends Record<string, unknown> {
   route: JobRoutingResult | null;
   /** Reasons why an unfinished job was or was not offloaded to another node. */
   lending: string[];
+  /** Where a reused result came from, or why no published result was reused. */
+  reuse: string[];
   text: string[];
 }
 
@@ -39,6 +42,7 @@ export function createJobCliCommandHandlers(deps: {
   resolveId: JobAdminDeps['resolveId'] | undefined;
   /** Names the account's preferred node, unless that is this node. */
   findPreferredNode: ((account: string) => Promise<string | undefined>) | undefined;
+  publishedResults: { isEnabled: boolean } | undefined;
 }) {
   return {
     'job-explain': async (args: Record<string, unknown>): Promise<JobExplanation> => {
@@ -55,6 +59,7 @@ export function createJobCliCommandHandlers(deps: {
       const lending = deps.jobs.lendingOf(job);
       const place = describeJobPlace(record, local, 'this node')?.text ?? null;
       const preferred = state === 'queued' && route ? await deps.findPreferredNode?.(view.account) : undefined;
+      const reuse = explainReuse(record, deps.publishedResults?.isEnabled === true).map(withoutControlCharacters);
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
         ...describeAttempts(record, deps.volunteerNamesOf?.(job)),
@@ -63,6 +68,7 @@ export function createJobCliCommandHandlers(deps: {
         ...(route === null
           ? ['An upload runs on the node that received the file; routing rules do not apply.']
           : routeText(route, outcome !== undefined)),
+        ...(reuse.length > 0 ? ['Reuse of published results:', ...reuse.map((line) => `  ${line}`)] : []),
         ...(lending.length > 0 ? ['Offloading to other nodes:', ...lending.map((line) => `  ${line}`)] : []),
         ...(preferred === undefined
           ? []
@@ -70,7 +76,7 @@ export function createJobCliCommandHandlers(deps: {
               `The owner's preferred node is ${preferred}, and volunteers do not move with an account. The account returns as soon as that node has idle volunteers and can run its jobs, or when the owner pauses.`,
             ]),
       ];
-      return { job, tool, state, reason, place, attempts, route, lending, text };
+      return { job, tool, state, reason, place, attempts, route, lending, reuse, text };
     },
   };
 }
@@ -99,6 +105,23 @@ export function describeAttempts(
       `Attempt ${one.number} began ${new Date(one.startedAt).toISOString()} ${describePlace(one)}.`,
     ),
   );
+}
+
+function explainReuse(job: JobRecord, isEnabled: boolean): string[] {
+  const { outcome, useCached, notReused, attempts } = job;
+  if (outcome?.reusedFrom)
+    return [`The result is that of job ${outcome.reusedFrom.job} in the history ${outcome.reusedFrom.history}.`];
+  if (notReused) return notReused;
+  if (isUploadJob(job) || job.copiedFrom !== undefined) return [];
+  if (!isEnabled) return useCached ? ['The option reuse.enabled is off at this node.'] : [];
+  if (!useCached) {
+    const obstacle = outcome?.digests?.obstacle;
+    const asOriginal = obstacle ? [`Others cannot reuse this result, because ${describeReuseObstacle(obstacle)}.`] : [];
+    return ['The job did not ask for the job cache (use_cached_job).', ...asOriginal];
+  }
+  if (Object.keys(attempts).length > 0)
+    return ["There was no search: reuse was off at the owner's home node, or that node lacked the tool."];
+  return [outcome ? 'The job ended without a search.' : 'The search takes place once the job is ready to run.'];
 }
 
 function formatResourcesUsed({

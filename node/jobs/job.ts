@@ -88,7 +88,7 @@ export interface JobSubmitOptions {
 }
 
 export interface JobSubmission
-  extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode' | 'credentials'> {
+  extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode' | 'credentials' | 'useCached'> {
   tool: string;
   toolVersion: string;
   history: string;

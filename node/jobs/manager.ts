@@ -57,6 +57,7 @@ import { isJobAt, listKeptResults } from './queue/place.js';
 import { JobQueue } from './queue/queue.js';
 import type { JobPhase, TrackedJob } from './queue/tracked.js';
 import { StartupJobRecovery } from './recovery.js';
+import { type PublishedResultSource, ResultReuser } from './reuse/reuser.js';
 import type { JobRoutingResult } from './routing/routing.js';
 import { getJobRunFolderPaths, type JobExecutor, type ResourceLimitBackend } from './run-spec.js';
 import { findRequestedDownloads } from './submit/conversions.js';
@@ -82,6 +83,7 @@ export interface JobManagerDeps
   isolation: JobIsolation | undefined;
   toolCredentials?: Pick<ToolCredentials, 'buildEnvironment'> | undefined;
   secrets: UrlSecrets | undefined;
+  reuse: PublishedResultSource | undefined;
   dataManagers: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
@@ -171,6 +173,8 @@ export class JobManager implements JobService, LifecycleService {
     this.keeperOptions = toJobTrackerOptions(options, this.jobsFolder);
     this.keeper = new JobTracker(this.keeperDeps, this.keeperOptions);
     const { queue, outbox, keeper } = this;
+    keeper.searches =
+      deps.reuse && new ResultReuser({ ...this.keeperDeps, ...deps.reuse, blobs, tracker: keeper }, this.keeperOptions);
     this.submitter = new JobSubmitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
     const conflicts = new JobResultConflictResolver({ ...deps, background: this.background });
     this.background.signal.addEventListener('abort', conflicts.listen());

@@ -271,7 +271,7 @@ export interface JobRunSpec {
     commandLine: string;
     inputBlobs: Record<string, string>;
     programs?: JobOutcome['programs'];
-    digests?: { tool: string; inputs: string } | undefined;
+    digests?: JobOutcome['digests'];
     epoch: number;
     environment?: string | undefined;
   };

@@ -84,6 +84,8 @@ export interface NetworkDataReplicationClient {
     from?: string,
     size?: number,
   ): Promise<void>;
+  /** Like `bringBlob`, but asks only the nodes of this institution. */
+  bringBlobFromSiblings(blob: string, signal: AbortSignal, size?: number): Promise<void>;
   /** Queries the other holders and returns whether any of them has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   /** The holders to search for a missing file. Absent on a standalone node. */
@@ -258,6 +260,7 @@ export const standaloneNetworkClient: NetworkClient = {
   detour: undefined,
   takesDetours: false,
   bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
+  bringBlobFromSiblings: (blob) => Promise.reject(nodeErrors('alone', { blob })),
   isHeldElsewhere: async () => false,
   // A standalone node has no peers that could still need the blobs.
   mayDelete: async () => [],

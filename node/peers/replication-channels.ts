@@ -202,6 +202,14 @@ export class ReplicationTransport
     return { storeId, held: [...held] };
   }
 
+  /** Fetches a blob without naming it to another institution. */
+  async fetchFromSiblings(blob: string, signal: AbortSignal, sizeHint?: number): Promise<void> {
+    if (await this.deps.blobs.takeFromSibling?.(blob, signal)) return;
+    const sources = this.deps.siblings?.() ?? [];
+    if (sources.length === 0) throw blobHolderLookupErrors('no-holder', { blob });
+    await this.fetcher.fetch({ id: blob, sizeHint, sources }, signal);
+  }
+
   /**
    * Fetches a blob, trying the shared folder first. A large blob is fetched in parallel from DHT providers and likely
    * holders, dropping sources that stall or send corrupt data. A small blob is fetched from likely holders, with the

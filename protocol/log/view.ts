@@ -303,7 +303,8 @@ export class MaterialisedAccountView implements AccountView {
     if (this.successor) return this.successor.stampOf(kind, id, field, key);
     const record = this.storedOf(kind, id);
     if (field === undefined) return record?.created;
-    return (key === undefined ? record?.last[field] : record?.keys[field]?.[key])?.[0];
+    if (key !== undefined) return record?.keys[field]?.[key]?.[0];
+    return record?.last[field]?.[0] ?? record?.best[field]?.stamp;
   }
 
   storedOf(kind: string, id: string): StampedAccountRecord | undefined {

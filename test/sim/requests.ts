@@ -14,6 +14,7 @@ export interface ToolRequest {
   input: string;
   /** Key of the reference genome in the data table `all_fasta`. */
   ref?: string;
+  usesJobCache?: boolean;
 }
 
 export async function submitTool(
@@ -33,7 +34,7 @@ export async function submitTool(
       history,
       tool,
       inputs: { input1: { src: 'hda', id: input }, ...(ref && { ref }) },
-      usesJobCache: false,
+      usesJobCache: request.usesJobCache ?? false,
       isMailWanted: () => false,
       replacedJob: () => undefined,
     },

@@ -70,6 +70,13 @@ export class Courses {
     );
   }
 
+  /** Lists the published histories that a user's running courses offer for reuse. */
+  async listReusedHistories(user: AccountView): Promise<string[]> {
+    const now = this.deps.clock.now();
+    const running = (await this.listFor(user)).filter(({ course }) => getCourseState(course, now) === 'running');
+    return running.flatMap(({ course }) => course.reusedHistories ?? []);
+  }
+
   /** Looks for a course at this institution, at the user's, and at that of the node which generated the id. */
   async find(id: string, account?: string): Promise<FoundCourse | undefined> {
     const { institutions } = this.deps;
@@ -119,7 +126,11 @@ export class Courses {
       const course = {
         ...{ id, name: given.name, role, grantsAccess: given.grants_access ?? false, trainers },
         ...{ startsAt: given.start ?? clock.now(), endsAt: given.end, endedAt: null },
-        ...{ places: given.places ?? null, secret: randomHex(random, 16) },
+        ...{
+          places: given.places ?? null,
+          secret: randomHex(random, 16),
+          reusedHistories: given.reuse_histories ?? [],
+        },
       };
       assertCourseValid(view, course, clock.now());
       return [...drafts, createDraftEntry('course.created', course)];
@@ -148,6 +159,7 @@ export class Courses {
         ...{ name: given.name, role, trainers, startsAt: given.start, endsAt: given.end, places: given.places },
         // The administrator granted the access rights of the former role, not those of the new one.
         grantsAccess: given.grants_access ?? (role !== undefined && role !== before.role ? false : undefined),
+        reusedHistories: given.reuse_histories,
         secret: given.new_link ? randomHex(random, 16) : undefined,
       });
       const changes: Partial<CourseFields> = Object.fromEntries(fields.filter(([, value]) => value !== undefined));
@@ -203,6 +215,7 @@ export class Courses {
       start: new Date(course.startsAt).toISOString(),
       end: new Date(getCourseEnd(course)).toISOString(),
       places,
+      reuse_histories: course.reusedHistories ?? [],
       participant_count: Object.keys(course.participants).length,
       join_url: `${url()}${COURSE_JOIN_PATH}/${id}${course.secret}`,
       trainer_url: `${url()}/courses/${id}`,

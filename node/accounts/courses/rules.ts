@@ -1,6 +1,7 @@
 /** What a course's dates and places allow, and the fields that an administrator can give. Pure. */
 import { z } from 'zod';
 import {
+  COURSE_HISTORIES_MAX,
   COURSE_PARTICIPANTS_MAX,
   COURSE_TRAINERS_MAX,
   type CourseRecord,
@@ -75,6 +76,10 @@ const name = z
   .refine((text) => !hasControlCharacters(text), 'must not contain control characters');
 const logins = z.array(z.string().trim().min(1).max(255)).max(COURSE_TRAINERS_MAX);
 
+export const historyIdSchema = z
+  .string()
+  .regex(/^[0-9a-f]{16}$/, 'must be the id of a history: the 16 characters after "id=" in its address');
+
 /** The same for the API and the command. */
 export const newCourseSchema = z.strictObject({
   name,
@@ -84,6 +89,7 @@ export const newCourseSchema = z.strictObject({
   start: createTimeSchema('00:00').optional(),
   end: createTimeSchema('23:59:59.999'),
   places: z.number().int().min(1).max(COURSE_PARTICIPANTS_MAX).nullish(),
+  reuse_histories: z.array(historyIdSchema).max(COURSE_HISTORIES_MAX).optional(),
 });
 export type NewCourse = z.output<typeof newCourseSchema>;
 

@@ -1,4 +1,5 @@
 /** Finds the node and the institution at which a user signed up, regardless of the current home node. */
+import type { HybridTimeWriterStamp } from '../../../protocol/account/entry.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { NodeMembershipList } from '../../../protocol/trust/members.js';
@@ -48,18 +49,31 @@ export class SignUpNodeAndInstitutionLookup {
   /** Determines where a user signed up from the leases in the account log, if the account id does not reveal it. */
   async learn(account: string): Promise<void> {
     if (this.nodeOf(account) !== undefined) return;
-    const { log, membership } = this.deps;
-    const vector = await log.vector(account);
-    for (const segment of Object.keys(vector).sort().reverse()) {
-      const key = parseSegmentKey(segment);
-      const header = key && (await log.read(key, (vector[segment]?.seq ?? 0) + 1, 1));
-      if (header === undefined) continue;
-      const { lease } = verifyLogSegmentLease(header.lease, { coordinator: membership.record?.coordinator });
+    for await (const { lease } of this.readLeases(account)) {
       const origin = lease.epoch === 0 ? lease.node : lease.origin;
       if (origin === undefined) continue;
       if (this.learned.size >= LEARNED_MAX) this.learned.clear();
       this.learned.set(account, origin);
       return;
+    }
+  }
+
+  /** PeerId of the node that wrote the entry with this stamp. Undefined if several nodes have used its writer id. */
+  async findWriter(account: string, stamp: HybridTimeWriterStamp): Promise<string | undefined> {
+    const nodes = new Set<string>();
+    for await (const { lease, standIn } of this.readLeases(account, (writer) => stamp.endsWith(writer)))
+      nodes.add(standIn ?? lease.node);
+    return nodes.size === 1 ? [...nodes][0] : undefined;
+  }
+
+  /** Yields the verified leases of an account's segments, newest first. */
+  private async *readLeases(account: string, isWanted = (_writer: string) => true) {
+    const { log, membership } = this.deps;
+    const vector = await log.vector(account);
+    for (const segment of Object.keys(vector).sort().reverse()) {
+      const key = parseSegmentKey(segment);
+      const header = key && isWanted(key.writer) && (await log.read(key, (vector[segment]?.seq ?? 0) + 1, 1));
+      if (header) yield verifyLogSegmentLease(header.lease, { coordinator: membership.record?.coordinator });
     }
   }
 }

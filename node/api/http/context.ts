@@ -48,6 +48,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
 import type { JobService } from '../../jobs/job.js';
 import type { JobEmailNotifier } from '../../jobs/notices.js';
+import type { PublishedResults } from '../../jobs/reuse/published-results.js';
 import type { ToolRunRequestService } from '../../jobs/submit/tool-requests.js';
 import type { NodeOptions } from '../../options.js';
 import type { UserDataLocationDescriber } from '../../status/user-copies.js';
@@ -89,6 +90,8 @@ export interface ApiDeps {
   courses: Courses;
   enrolments: Enrolments;
   courseReports: Pick<CourseReports, 'get'>;
+  /** Programs written against 0.4.0 omit this. */
+  publishedResults: Pick<PublishedResults, 'findName'> | undefined;
   notifications: Notifications;
   broadcasts: BroadcastNotifications;
   mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;

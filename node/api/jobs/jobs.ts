@@ -50,6 +50,7 @@ import {
   serializeJobDetails,
   serializeJobMetrics,
   serializeJobWaitInfo,
+  serializeReusedFrom,
 } from '../serializers/job.js';
 import { isVisitorPageRequest } from '../site/visitor-pages.js';
 import { serializeJobCredentialsContext } from '../users/tool-credentials.js';
@@ -81,6 +82,7 @@ const SEARCH_HITS_MAX = 100;
 type Uses =
   | 'histories'
   | 'jobs'
+  | 'publishedResults'
   | 'toolbox'
   | 'datasets'
   | 'blobs'
@@ -183,13 +185,16 @@ export const jobRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const found = findExportJob(deps, request.caller.view, entityIdParam(request.params)) ?? (await facts(request));
     // A reader from whom the reason is withheld would be told that the job runs on this node.
     const local = found.local?.reason === '' ? undefined : found.local;
-    const place = describeJobPlace(found.record, local, deps.identity.name);
+    const origin = found.record.outcome?.reusedFrom;
+    const historyName = origin && (await deps.publishedResults?.findName(origin.history, request.caller));
+    const place = describeJobPlace(found.record, local, deps.identity.name, historyName);
     const warning = isSuspectJob(found.view, found.record) ? SUSPECT_NOTICE : undefined;
     const shown = {
       ...(full ? serializeFullJob(found) : serializeJobDetails(found)),
       ...serializeJobWaitInfo(found, jobs.prospect?.(found.record.id)),
       ...(place && { place: place.text }),
       ...(warning && { warning }),
+      ...serializeReusedFrom(found.record, historyName),
       ...((place || warning) &&
         full &&
         isWebClient(request) && { job_messages: addPlaceToJobMessages(found, place, warning) }),

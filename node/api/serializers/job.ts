@@ -13,6 +13,7 @@ import { findPlaceInParent } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobRunnerAndHandler } from '../../data/datasets/job-queries.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from '../../data/datasets/job-state.js';
+import { RUN_AFRESH_ADVICE } from '../../data/provenance/reused-result.js';
 import type { JobQueueEstimate } from '../../jobs/job.js';
 import { withoutEncodingNote } from '../../jobs/outputs/encoding-note.js';
 import { describeVolunteerCheck, type JobPlaceDescription } from '../../jobs/rules/job-place.js';
@@ -84,7 +85,7 @@ export function serializeJobDetails(
   return {
     ...serializeJobSummary(facts),
     command_version: record.outcome?.toolVersion ?? '',
-    copied_from_job_id: record.copiedFrom ?? null,
+    copied_from_job_id: record.copiedFrom ?? record.outcome?.reusedFrom?.job ?? null,
     command_line: record.outcome ? redactNodePaths(record.outcome.commandLine) : null,
     user_id: view.account,
     user_email: view.get('account', view.account)?.email ?? null,
@@ -145,9 +146,18 @@ export function addPlaceToJobMessages(
   const { outcome } = facts.record;
   const messages = [...(warning ? [{ Warning: warning }] : []), ...(jobMessages(outcome) ?? [])];
   if (place === undefined) return messages;
+  if (outcome?.reusedFrom) return [...messages, { Origin: `${place.text} ${RUN_AFRESH_ADVICE}` }];
   // The client presents all messages of a failed job as errors. The metrics give the place of every finished job.
   const isShown = outcome === undefined || (outcome.state === 'ok' && place.isPooled);
   return isShown ? [...messages, { Place: place.text }] : messages;
+}
+
+/** Returns the non-Galaxy `reused_from` field for a job that took a published result. */
+export function serializeReusedFrom({ outcome }: JobRecord, historyName: string | undefined) {
+  if (outcome?.reusedFrom === undefined) return {};
+  const { history, job, institution, endedAt } = outcome.reusedFrom;
+  const source = { history_id: history, history_name: historyName ?? null, job_id: job };
+  return { reused_from: { ...source, institution, end_time: formatGalaxyTime(endedAt) } };
 }
 
 /** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */

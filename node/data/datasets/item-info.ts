@@ -19,6 +19,7 @@ import {
 import { surveyCollectionElements } from '../collections/element-survey.js';
 import { type CollectionPopulatedState, countMissingSheetRows, getPopulatedState } from '../collections/traversal.js';
 import { findProducingJob } from '../provenance/lineage.js';
+import { describeReusedResult } from '../provenance/reused-result.js';
 import { getCopyAccess, toClosedCopy } from '../sharing/copy-control.js';
 import { withoutForeignSecrets } from '../sharing/foreign-copies.js';
 import { getJobState, type InMemoryActiveJobState, isUploadJob, type JobState } from './job-state.js';
@@ -240,7 +241,9 @@ function infoOf(content: DatasetContent | undefined, job: JobRecord | undefined)
   // An import's note is about one item, so the job's neither replaces nor hides the dataset's.
   if (content && [content.info, job?.outcome?.message].some((text) => text?.startsWith(IMPORT_NOTE_START)))
     return content.info;
-  return getJobOutcomeMessage(job) || content?.info || '';
+  const info = getJobOutcomeMessage(job) || content?.info || '';
+  const origin = job?.outcome?.reusedFrom;
+  return origin ? `${describeReusedResult(origin)}\n${info}`.trimEnd() : info;
 }
 
 /** Returns the reason why a job is blocked or paused, so that the user can resolve it; otherwise an empty string. */

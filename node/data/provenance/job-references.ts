@@ -150,7 +150,7 @@ export function mayReadJobInputs({ inputs, params }: JobRecord, mayRead: ReadPer
  * `showsConsole`, its console text.
  */
 export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecord {
-  const { outcome, outcomeRivals: _rivals, cancelReason: _reason, ...rest } = job;
+  const { outcome, outcomeRivals: _rivals, cancelReason: _reason, notReused: _search, ...rest } = job;
   // A data source's URL and an imported job's upload request can contain access tokens.
   const { request_json: _request, ...harmless } = job.params;
   // Blank the URL instead of removing it, or a rerun would silently use the tool's default URL.
@@ -159,7 +159,7 @@ export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecor
     ? (withoutSecretsIn(showsConsole ? harmless : {}) as JsonObject)
     : withholdSecretParameters(mapDataReferences(harmless, withoutSecretsIn));
   if (outcome === undefined) return { ...rest, params };
-  const { message, matchedRules, stdoutBlob, stderrBlob, stdout, stderr, ...silent } = outcome;
+  const { message, matchedRules, stdoutBlob, stderrBlob, stdout, stderr, reusedFrom, ...silent } = outcome;
   if (silent.metrics?.volunteer !== undefined) {
     const { volunteer: _name, ...metrics } = silent.metrics;
     silent.metrics = metrics;
@@ -169,6 +169,8 @@ export function withholdJobText(job: JobRecord, showsConsole: boolean): JobRecor
     stderr: withoutUrlSecrets(stderr),
     ...(message !== undefined && { message: withoutUrlSecrets(message) }),
     ...(matchedRules && { matchedRules: withoutSecretsIn(matchedRules as JsonValue) as typeof matchedRules }),
+    // The origin of a reused result reveals the content of the inputs.
+    ...(reusedFrom && { reusedFrom }),
     // A complete log is streamed as it is, and that of a download can quote the URL.
     ...(!mayPrintUrlSecret(job) && { stdoutBlob, stderrBlob }),
   };

@@ -30,7 +30,11 @@ export interface DatatypeConversionSubmitterDeps extends Pick<DatatypeConversion
 }
 
 /** Returns the conversions to submit, and when they were requested. */
-export type MissingConversionSelector = (view: AccountView) => { wanted: readonly JobInputConversion[]; since: number };
+export type MissingConversionSelector = (view: AccountView) => {
+  wanted: readonly JobInputConversion[];
+  since: number;
+  useCached?: true | undefined;
+};
 
 /** Maximum number of conversions submitted in one write. A job's inputs may need many more. */
 const CONVERSIONS_PER_BATCH = 200;
@@ -61,7 +65,7 @@ export class DatatypeConversionSubmitter {
             const place = keeper.placeOf(item, before);
             const dependent = before.get('job', item.job);
             const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
-            return { wanted, since: dependent?.createdAt ?? 0 };
+            return { wanted, since: dependent?.createdAt ?? 0, useCached: dependent?.useCached };
           });
         } catch (error) {
           if (!isDomainError(error, 'log/not-home')) throw error;
@@ -81,7 +85,7 @@ export class DatatypeConversionSubmitter {
     let notes: JobQueueRecord[] = [];
     try {
       const { view } = await log.append(account, (before) => {
-        const { wanted, since } = select(before);
+        const { wanted, since, useCached } = select(before);
         const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? 0;
         const now = Math.max(clock.now(), since);
         // The remaining conversions are submitted when their dependant is re-evaluated.
@@ -91,7 +95,7 @@ export class DatatypeConversionSubmitter {
           const { history } = one.source.record;
           const hid = hids.get(history) ?? before.nextHid(history);
           hids.set(history, hid + 1);
-          return planConversion(one, this.deps, hid, now, this.options.executor);
+          return planConversion(one, this.deps, hid, now, this.options.executor, useCached);
         });
         notes = planned.map(({ submitted: { job }, fetch }) => {
           const note = { account, job, order: queue.nextOrder(), epoch, forgiven: 0 };

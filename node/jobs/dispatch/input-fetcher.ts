@@ -21,6 +21,7 @@ export interface InputFetcherDeps {
     get(job: string): TrackedJob | undefined;
     move(item: TrackedJob, phase: JobPhase, reason: string, isHindered: boolean): void;
     wake(jobs: Iterable<string>): void;
+    searches: { isDue(item: TrackedJob, job: JobRecord): boolean } | undefined;
   };
   waiters: WaitingJobIndex;
   blobs: Pick<BlobStore, 'has'>;
@@ -49,11 +50,15 @@ export class InputFetcher {
       this.fetchBlob(item.account, blob, item.note.loan?.home, awaited.sizes?.get(blob));
   }
 
-  /** Whether the job's inputs are not fetched yet, because the job may go to them. Only this node can refresh metadata. */
+  /**
+   * Whether the job's inputs are not fetched yet, because the job may go to them. Only this node can refresh metadata
+   * and reuse a published result.
+   */
   private defersFetch(item: TrackedJob, view: AccountView, { blobs, sizes }: AwaitedBlobs): boolean {
     if (item.inputFetch !== undefined || item.note.loan !== undefined || this.onInputsMissing === undefined)
       return item.inputFetch === 'deferred';
     const job = view.get('job', item.job) as JobRecord;
+    if (this.deps.keeper.searches?.isDue(item, job)) return false;
     const inputs = listJobInputDatasets(view, job);
     if (inputs.some(({ dataset }) => dataset && this.deps.refresher?.isOutdated(view, dataset))) return false;
     const unrequested = [...new Set(blobs)].filter((blob) => !this.deps.waiters.isBeingFetched(blob));

@@ -30,6 +30,8 @@ export type JobSchedulingDecision =
   /** The job must be finished without running. */
   | { in: 'outcome'; end: JobEndWithoutResult; reason: string }
   | { in: 'queue' }
+  /** The job could run, but first looks for a published result (reuse/). */
+  | { in: 'reuse' }
   /** The inputs are ready, but this node lacks the tool, its programs or reference data. */
   | { in: 'lacking'; lack: MissingToolOrReferenceData }
   /** The job is a collection operation or expression, which the node runs immediately (collection-ops/). */
@@ -59,6 +61,7 @@ export interface JobSchedulingContext extends JobInputReadinessContext {
   lackOf?(job: JobRecord): MissingToolOrReferenceData | undefined;
   isExpression?(job: JobRecord): boolean;
   isExport?(job: JobRecord): boolean;
+  seeksResult?(job: JobRecord): boolean;
 }
 
 export function decideJobScheduling(
@@ -132,7 +135,8 @@ export function decideJobScheduling(
     case 'ready':
       if (context.isExport?.(job))
         return item.note.loan ? { in: 'outcome', end: 'unable', reason: 'exports are not lent' } : { in: 'export' };
-      return { in: operation || context.isExpression?.(job) ? 'operation' : 'queue' };
+      if (operation || context.isExpression?.(job)) return { in: 'operation' };
+      return { in: context.seeksResult?.(job) ? 'reuse' : 'queue' };
     case 'failed':
       return { in: 'outcome', end: 'error', reason: ready.reason };
     case 'fetching':

@@ -8,6 +8,7 @@ import { type AccountView, getDatasetContent, type JobRecord } from '../../../pr
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { ToolCredentials } from '../../accounts/tool-credentials/tool-credentials.js';
+import { resolveDatasetExtension } from '../../data/datasets/item-info.js';
 import { findUnfitIndex } from '../../data/datasets/metadata-refresher.js';
 import type { LinkedDatasetFileReader } from '../../data/file-sources/linked-files.js';
 import { hasTemplateTableLookups } from '../../toolbox/data-tables/used-lines.js';
@@ -39,6 +40,7 @@ import {
   findJobTool,
   getRequiredConversions,
 } from '../submit/conversions.js';
+import { computeFingerprint, type FingerprintedRun } from '../submit/fingerprint.js';
 import { computeJobCacheDigests } from '../submit/job-cache.js';
 import { findUnpinnedTableRows, trackDataTableAccess } from '../submit/references.js';
 import {
@@ -142,6 +144,7 @@ export async function prepareJobRun(
   if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
   const links: JobInputFileLink[] = [];
+  const inputs: FingerprintedRun['inputs'][number][] = [];
   const linked = new Map<string, string>();
   const textFiles: string[] = [];
   const unfitIndexes = new Map<string, string | undefined>();
@@ -151,6 +154,7 @@ export async function prepareJobRun(
     const main = getPrimaryFile(content);
     if (content === undefined || main === undefined) continue;
     inputBlobs[id] = main.id;
+    inputs.push({ id, content, extension: resolveDatasetExtension(dataset?.extension ?? '', content) });
     unfitIndexes.set(id, await findUnfitIndex(view, dataset, deps.blobs, toolbox.siteDatatypes));
     const extra = content.files.filter(({ role, path }) => role === 'extra' && isSafeRelativePath(path));
     const isText = !tool.bundled && mayHaveTextEncoding(content.extension);
@@ -307,13 +311,23 @@ export async function prepareJobRun(
     ...(tool.bundled ? {} : { hasWrapperEnvironment: true, ...(renamedPrograms && { renamedPrograms }) }),
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
+  const { programs } = deps;
+  // A volunteer's result is never reused.
+  const compared =
+    digests &&
+    programs?.searchPath !== undefined &&
+    !confined &&
+    (await computeFingerprint(deps, {
+      ...{ tool, toolDigest: digests.tool, job, inputs, reads, run, work, destination },
+      ...{ resolution: programs.refuse(tool), searchPath: programs.searchPath },
+    }));
   return {
     spec: adaptSpecForInteractiveTool({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
     // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row, or
     // to the service that the credentials give access to.
-    digests: unforeseen || credentials ? undefined : digests,
+    digests: unforeseen || credentials ? undefined : digests && { ...digests, ...compared },
     programs: describeProgramsUsed(deps.programs, tool),
   };
 }

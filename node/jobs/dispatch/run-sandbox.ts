@@ -15,7 +15,7 @@ import type { DataTableRowList } from '../isolation/reference-files.js';
 import { splitShellWords } from '../routing/native-specification.js';
 import type { SandboxOrContainer } from '../run-spec.js';
 
-export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'>;
+export type ToolProgramResolver = Pick<ToolDependencyResolver, 'refuse'> & { searchPath?: string };
 
 export interface ConfinedJobNeeds {
   tool: Tool;

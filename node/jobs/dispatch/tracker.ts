@@ -51,6 +51,13 @@ export interface JobTrackerOptions extends JobDispatcherOptions {
   retryMaxMs: number;
 }
 
+/** Looks for published results that jobs can take instead of running. */
+export interface ResultSearches {
+  isDue(item: TrackedJob, job: JobRecord): boolean;
+  begin(item: TrackedJob): void;
+  abort(job: string): void;
+}
+
 export interface JobStateChange {
   account: string;
   job: string;
@@ -69,6 +76,8 @@ export class JobTracker {
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
   readonly operations: CollectionOperationJobs;
+  /** Set by the job manager, except on a volunteer. */
+  searches: ResultSearches | undefined;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
   /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
@@ -258,6 +267,7 @@ export class JobTracker {
     this.needs.leave(item);
     const decision = this.placeOf(item, view);
     if (decision.in !== 'export') this.exports.abort(item.job);
+    if (decision.in !== 'reuse') this.searches?.abort(item.job);
     if (decision.in === 'queue') {
       this.enqueue(item, view, why);
       return;
@@ -275,6 +285,8 @@ export class JobTracker {
       this.move(item, 'waiting', `waiting for ${decision.lack.text}`, true);
     } else if (decision.in === 'operation') {
       this.operations.begin(item);
+    } else if (decision.in === 'reuse') {
+      this.searches?.begin(item);
     } else if (decision.in === 'export') {
       this.exports.begin(item, this.dispatcher.isTaking);
     } else if (decision.in === 'elsewhere') {
@@ -364,6 +376,7 @@ export class JobTracker {
       },
       isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
       isExport: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'export',
+      seeksResult: (job) => this.searches?.isDue(item, job) === true,
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
       whyPaused: (upstream) => this.table.get(upstream)?.reason,
       // A lent job's inputs were refreshed by its home node.
@@ -431,6 +444,7 @@ export class JobTracker {
 
   forget(item: TrackedJob): void {
     if (!this.table.delete(item.job)) return;
+    this.searches?.abort(item.job);
     this.exports.abort(item.job);
     this.remoteJobs.delete(item);
     this.waiters.leave(item.job);

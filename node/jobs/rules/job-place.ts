@@ -1,8 +1,10 @@
 /** Describes for users where a job runs or ran, and whether a volunteer's result was checked. */
+
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { InMemoryActiveJobState } from '../../data/datasets/job-state.js';
+import { describeReusedResult } from '../../data/provenance/reused-result.js';
 
 /** Explanations of the values of the metric `volunteer_check`. */
 const VOLUNTEER_CHECKS = new Map([
@@ -29,12 +31,16 @@ export function describeVolunteerCheck({ volunteer_check: check, tool_varies }: 
   return typeof check === 'string' ? VOLUNTEER_CHECKS.get(check) : undefined;
 }
 
-/** Returns undefined for a job that is waiting or has ended without a run. `here` is this node's name. */
+/** Returns undefined for a job that is waiting or has ended without a result. `here` is this node's name. */
 export function describeJobPlace(
   job: JobRecord,
   local: InMemoryActiveJobState | undefined,
   here: string,
+  reusedHistoryName?: string,
 ): JobPlaceDescription | undefined {
+  const origin = job.outcome?.reusedFrom;
+  if (origin)
+    return { text: withoutControlCharacters(describeReusedResult(origin, reusedHistoryName)), isPooled: false };
   const place = job.outcome === undefined ? describeCurrentRun(job, local, here) : describeFinishedRun(job);
   // Other nodes wrote the names.
   return place && { ...place, text: withoutControlCharacters(place.text) };

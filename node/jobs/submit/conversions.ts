@@ -272,6 +272,7 @@ export function planConversion(
   hid: number,
   now: number,
   node: string,
+  useCached?: true,
 ): JobSubmissionLogDrafts & { fetch?: SpooledUploadItem[] } {
   const { source, reads, tool, to, job } = conversion;
   const { record } = source;
@@ -289,6 +290,7 @@ export function planConversion(
   const submission: JobSubmission = {
     tool,
     toolVersion: toolbox.tool(tool)?.version ?? '',
+    useCached,
     history: record.history,
     state: buildConverterState(tool, { src: 'hda', id: reads.record.id }, to),
     inputs: { [DATATYPE_CONVERTER_INPUT_NAME]: [{ kind: 'dataset', id: reads.record.id }] },

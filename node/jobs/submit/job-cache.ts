@@ -27,6 +27,7 @@ export function computeJobCacheDigests(view: AccountView, tool: Tool, params: Js
 /**
  * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier
  * releases, and collection operations) are never reused. Without `tool`, only its id and version are compared.
+ * The other submissions are marked, and may take a published result once their inputs are ready (../reuse/).
  */
 export async function applyJobCache(
   view: AccountView,
@@ -60,7 +61,10 @@ export async function applyJobCache(
     return submission;
   };
   const all: JobSubmission[] = [];
-  for (const submission of submissions) all.push(await reusing(submission));
+  for (const submission of submissions) {
+    const own = await reusing(submission);
+    all.push(own.known ? own : { ...own, useCached: true });
+  }
   return all;
 }
 

@@ -104,6 +104,7 @@ export function planSubmission(
     ...(submission.references && { references: submission.references as JsonObject[] }),
     ...(submission.credentials && { credentials: submission.credentials }),
     ...(submission.valuesFrom && { valuesFrom: submission.valuesFrom }),
+    ...(submission.useCached && { useCached: true }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),
     ...(submission.copiedFrom === undefined ? {} : { copiedFrom: submission.copiedFrom }),

@@ -39,11 +39,20 @@ export async function findPackageOnPath(
   const isPresent = !isLanguageLibrary(wanted) && files.every((file) => file !== undefined);
   const [first] = files;
   if (!isPresent || first === undefined) return { isPresent, version: undefined };
-  const real = await realpath(first);
-  const version =
-    (await findCondaVersion(dirname(dirname(real)), wanted)) ??
-    (await findDebianVersion(dpkgFolder, [wanted.name.toLowerCase(), basename(first)], real));
-  return { isPresent, version };
+  return { isPresent, version: await findProgramVersion(await realpath(first), wanted, [basename(first)], dpkgFolder) };
+}
+
+/** Returns the version of the package that has the file. `otherNames` are those that Debian may use for the package. */
+export async function findProgramVersion(
+  realPath: string,
+  wanted: RequiredToolPackage,
+  otherNames: readonly string[],
+  dpkgFolder = DPKG_FOLDER,
+): Promise<string | undefined> {
+  return (
+    (await findCondaVersion(dirname(dirname(realPath)), wanted)) ??
+    (await findDebianVersion(dpkgFolder, [wanted.name.toLowerCase(), ...otherNames], realPath))
+  );
 }
 
 /** Whether an installed version is one that conda would accept for `NAME=wanted`. */

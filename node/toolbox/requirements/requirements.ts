@@ -163,6 +163,11 @@ export class ToolDependencyResolver {
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
   }
 
+  /** The PATH of jobs. */
+  get searchPath(): string {
+    return this.options.path;
+  }
+
   /** Resolves `used` for every tool whose requirements have this key. A volunteer so follows its sponsor's versions. */
   substitute(key: string, used: ToolWithRequirements['requirements']): void {
     this.substitutes.set(key, used);

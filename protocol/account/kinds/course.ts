@@ -13,6 +13,7 @@ import {
 } from '../kind.js';
 
 export const COURSE_TRAINERS_MAX = 100;
+export const COURSE_HISTORIES_MAX = 20;
 export const COURSE_PARTICIPANTS_MAX = 10_000;
 export const courseSecretSchema = z.string().regex(/^[0-9a-f]{32}$/);
 
@@ -28,6 +29,8 @@ const courseFields = z.object({
   endedAt: timestampSchema.nullable(),
   places: z.number().int().positive().nullable(),
   secret: courseSecretSchema,
+  /** The published histories whose results the participants' jobs may reuse. Absent up to 0.4.0. */
+  reusedHistories: z.array(entityId).max(COURSE_HISTORIES_MAX).optional(),
 });
 export type CourseFields = z.output<typeof courseFields>;
 

@@ -64,6 +64,8 @@ const submitted = z.object({
   createdAt: timestampSchema,
   /** The earlier job whose cached result this job reused instead of running. */
   copiedFrom: entityId.optional(),
+  /** Whether the user asked for the job cache, and none of the user's own jobs matched. Absent up to 0.4.0. */
+  useCached: z.literal(true).optional(),
   /** The datasets from which a workflow read parameter values. The outputs inherit their restrictions. */
   valuesFrom: z.array(entityId).optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
@@ -119,6 +121,23 @@ export const matchedToolRulesSchema = z
   )
   .max(20);
 
+const digest = z.string().max(64);
+
+/** Digests of what decides a run's result, which are equal on all nodes. See node/jobs/submit/fingerprint.ts. */
+const fingerprint = z.object({
+  /** The content and datatypes of the inputs. */
+  data: digest,
+  programs: digest,
+  command: digest,
+  references: digest.optional(),
+  /** Present if the command uses the number of cores. */
+  cores: z.number().optional(),
+});
+export type JobFingerprint = z.output<typeof fingerprint>;
+
+export const NOT_REUSED_REASONS_MAX = 25;
+export const NOT_REUSED_REASON_CHARS_MAX = 400;
+
 const outcome = z.object({
   id: entityId,
   epoch: z.number().int().nonnegative(),
@@ -149,7 +168,19 @@ const outcome = z.object({
   /** The blob id of each input at run time, keyed by dataset id. */
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
   /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
-  digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
+  digests: z
+    .object({
+      tool: digest,
+      inputs: digest,
+      /** Since 0.5.0, a run has either this or an `obstacle` to its reuse by other users. */
+      fingerprint: fingerprint.optional(),
+      obstacle: z.string().max(64).optional(),
+    })
+    .optional(),
+  /** The published job whose result this is, and where and when that job ran. Absent up to 0.4.0. */
+  reusedFrom: z
+    .object({ history: entityId, job: entityId, institution: z.string().max(255), endedAt: timestampSchema })
+    .optional(),
   programs: packagesUsedByJobSchema.optional(),
   metrics: jsonObject.optional(),
 });
@@ -160,6 +191,8 @@ export interface JobRecord extends AccountLogRecordBase, Submitted {
   attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
   cancelled: boolean;
   cancelReason?: string;
+  /** Why the search for a published result found none. */
+  notReused?: string[];
   outcome?: Omit<JobOutcome, 'id'>;
   /** Successful outcomes of other runs whose results differ, highest rank first. */
   outcomeRivals?: Omit<JobOutcome, 'id'>[];
@@ -215,6 +248,16 @@ export const jobRecordKind = defineRecordKind<JobRecord, Submitted>()({
       said: 'updates the digests of a job after the accepting node has hashed its reference data or its tool was repaired',
       schema: submitted.pick({ id: true, toolCode: true, references: true }),
       patches: (payload) => [createUpsertPatch('job', payload)],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+    'job.not_reused': defineLogEntryType({
+      said: 'records why a job that asked for the job cache takes no published result, and so runs',
+      schema: z.object({
+        id: entityId,
+        reasons: z.array(z.string().max(NOT_REUSED_REASON_CHARS_MAX)).max(NOT_REUSED_REASONS_MAX),
+      }),
+      patches: ({ id, reasons }) => [{ kind: 'job', id, last: { notReused: reasons } }],
       thing: 'nothing',
       blobs: 'none',
     }),

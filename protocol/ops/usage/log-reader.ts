@@ -305,7 +305,7 @@ class RowBuilder {
       if (record.job !== undefined && !isOutput) this.wait(record.job, 'dataset', id);
       return;
     }
-    const isCopy = record.copiedFrom !== undefined || job?.copiedFrom !== undefined;
+    const isCopy = record.copiedFrom !== undefined || (job?.copiedFrom ?? job?.outcome?.reusedFrom) !== undefined;
     for (const [event, moved] of await this.lifecycleEvents('dataset', found)) {
       this.put('storage', toStorageUsageRow(content, isCopy, event), found, { moved });
     }

@@ -53,7 +53,7 @@ type Outcome = NonNullable<JobRecord['outcome']>;
 export function toJobUsageRow(job: JobRecord, context: JobUsageContext): UsageRow<'jobs'> {
   const { outcome } = job;
   const attempts = Object.values(job.attempts).sort((a, b) => a.startedAt - b.startedAt);
-  const isCached = job.copiedFrom !== undefined;
+  const isCached = job.copiedFrom !== undefined || outcome?.reusedFrom !== undefined;
   // Ignore a cached job's outcome, which only repeats the times and resources of the original job.
   const ran = isCached ? undefined : outcome;
   const startedAt = attempts[0]?.startedAt ?? ran?.startedAt ?? null;

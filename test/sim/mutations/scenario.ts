@@ -146,7 +146,7 @@ export class SimScenarioDriver {
     user: SimUser,
     tool: string,
     input: string,
-    more: { ref?: string; version?: string } = {},
+    more: { ref?: string; version?: string; usesJobCache?: boolean } = {},
   ): Promise<{ job: string; output: string }> {
     const request = { history: getFirstHistoryId(user), tool, input, ...more };
     return this.world.until(user.ask(`runs ${tool}`, (_parts, account, node) => submitTool(node, account, request)));

@@ -97,6 +97,7 @@ export const NETWORK_E2E_FILES = [
   'proxy-sign-in',
   'recent-changes',
   'relays',
+  'reuse',
   'storage-folders',
   'storage-owner',
   'reload-and-logs',

@@ -18,6 +18,7 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/controlled-copies',
   'node/import/copies',
   'sim/courses',
+  'options/reuse',
   'sim/same-id-sources',
   'sim/proxy-lapse',
   'sim/standby',

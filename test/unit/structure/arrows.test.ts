@@ -76,7 +76,7 @@ const JOB_LAYERS = [
   ['manager.ts'],
   ['recovery.ts', 'manager-options.ts'],
   ['volunteers'],
-  ['lending'],
+  ['lending', 'reuse'],
   ['handover'],
   ['dispatch'],
   ['handler'],

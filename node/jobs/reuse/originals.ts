@@ -1,0 +1,131 @@
+/**
+ * Decides whether a job in a published history can stand for another job. Publication is checked before anything is
+ * compared, so that no reason reveals whether private data would have matched. All functions are pure.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
+import type { RecordGrouping } from '../../../protocol/account/record-groups.js';
+import {
+  type AccountView,
+  type DatasetRecord,
+  isAccountPurged,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
+import { computeInputsDigest } from '../../data/datasets/same-inputs.js';
+import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
+import { isPublishedOrLinkAccessible } from '../../data/sharing/access.js';
+import { getCopyControl } from '../../data/sharing/copy-control.js';
+import { getRequiredRoles } from '../../data/sharing/restrictions.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
+import { describeReuseObstacle } from '../rules/reuse-obstacles.js';
+
+export interface JobInAccount {
+  view: AccountView;
+  job: JobRecord;
+}
+
+/** A job that looks for a result, with the digests that its run would record. */
+export interface WantedResult extends JobInAccount {
+  toolDigest: string;
+  fingerprint: JobFingerprint;
+}
+
+type ComparedJob = Pick<JobRecord, 'history' | 'tool'> & { fingerprint: JobFingerprint | undefined };
+
+/** The first finds a match. The others find the most similar job, to explain why there is none. */
+export const JOB_GROUPINGS = ([['data', 'command'], ['data'], []] as const).map((parts) => {
+  const getKey = ({ history, tool, fingerprint }: ComparedJob) =>
+    [history, tool, ...parts.map((part) => fingerprint?.[part])].join(' ');
+  const grouping: RecordGrouping<'job'> = {
+    kind: 'job',
+    keyOf: ({ history, tool, outcome }) =>
+      outcome?.state === 'ok' ? getKey({ history, tool, fingerprint: outcome.digests?.fingerprint }) : undefined,
+  };
+  return { grouping, getKey };
+});
+
+/** Whether everyone may read the history, without a link or a role. */
+export function isHistoryPublished(view: AccountView, id: string): boolean {
+  const history = view.get('history', id);
+  return history?.published === true && isPublishedOrLinkAccessible(history) && !isAccountPurged(view);
+}
+
+/** Whether all that the job read and made is in published histories, unrestricted and not deleted. */
+export function isWhollyPublished({ view, job }: JobInAccount): boolean {
+  const isOpenDataset = (id: string) => {
+    const record = view.get('dataset', id);
+    if (record === undefined || record.deleted || record.purged || !isHistoryPublished(view, record.history))
+      return false;
+    return getRequiredRoles(view, record).length === 0 && getCopyControl(view, record) === undefined;
+  };
+  const isOpenCollection = (id: string) => {
+    const record = view.get('collection', id);
+    return record !== undefined && !record.deleted && isHistoryPublished(view, record.history);
+  };
+  const given = Object.values(job.inputs).flat();
+  const collections = given.flatMap(({ kind, id }) => (kind === 'collection' ? id : []));
+  const datasets = new Set([
+    ...listJobInputDatasets(view, job).map(({ id }) => id),
+    // These include the downloads and conversions that the run read.
+    ...Object.keys(job.outcome?.inputBlobs ?? {}),
+    ...(job.valuesFrom ?? []),
+    ...Object.values(job.outputs),
+    ...listDiscoveredDatasets({ view, job }).map(({ id }) => id),
+  ]);
+  return (
+    isHistoryPublished(view, job.history) &&
+    [...collections, ...Object.values(job.outputCollections ?? {})].every(isOpenCollection) &&
+    [...datasets].every(isOpenDataset)
+  );
+}
+
+export function listDiscoveredDatasets({ view, job }: JobInAccount): DatasetRecord[] {
+  const records = job.outcome?.found ? view.madeBy(job.id).flatMap((id) => view.get('dataset', id) ?? []) : [];
+  return records.filter(({ output, copiedFrom }) => output === undefined && copiedFrom === undefined);
+}
+
+/** Returns why a published job's result is not the wanted one, as a clause about the published job. */
+export function findDifference(original: JobInAccount, wanted: WantedResult): string | undefined {
+  const { view, job } = original;
+  const { outcome } = job;
+  if (outcome?.state !== 'ok') return 'did not succeed';
+  if (outcome.metrics?.volunteer_check === 'unchecked') return 'is an unchecked result of a volunteer';
+  if (job.copiedFrom !== undefined || outcome.reusedFrom) return 'did not run, but reused a result itself';
+  if (Object.keys(job.attempts).length === 0) return 'was imported or copied, and did not run in this history';
+  if (isSuspectJob(view, job)) return 'has a result that may be wrong';
+  if (job.outcomeRivals?.length || job.submittedInputs) return 'or a job before it ran twice with different results';
+  const { tool, inputs, fingerprint, obstacle } = outcome.digests ?? {};
+  if (obstacle !== undefined) return `cannot be reused, because ${describeReuseObstacle(obstacle)}`;
+  if (fingerprint === undefined) return 'ran without a record of its command and programs';
+  // A match would also confirm the name that an input had before it was published.
+  if (inputs !== computeInputsDigest(view, job.params)) return 'has an input that was renamed or edited after the run';
+  if (job.toolVersion !== wanted.job.toolVersion) return 'used another version of the tool';
+  if (tool !== wanted.toolDigest) return "ran with other tool files, or another release of the node's software";
+  const own = wanted.fingerprint;
+  if (fingerprint.data !== own.data) return 'had inputs with other content or datatypes';
+  if (fingerprint.references !== own.references) return 'used other reference data';
+  if (fingerprint.programs !== own.programs) return 'ran with other versions of the programs';
+  if (fingerprint.command !== own.command)
+    return "had another command: a parameter, an input's name or metadata, an output's datatype or an environment variable differs";
+  if (fingerprint.cores !== own.cores) return 'ran with another number of cores, which the command uses';
+  return hasIntactOutputs(original, wanted)
+    ? undefined
+    : 'has an output that is incomplete or was edited after the run';
+}
+
+/** A workflow step may set an output's datatype and columns, so edits show as differences from the wanted outputs. */
+function hasIntactOutputs({ view, job }: JobInAccount, wanted: JobInAccount): boolean {
+  const isGood = (state: string | undefined) => state === 'ok' || state === 'empty';
+  const declared = Object.entries(wanted.job.outputs).every(([name, id]) => {
+    const [theirs, own] = [view.get('dataset', job.outputs[name] ?? ''), wanted.view.get('dataset', id)];
+    if (theirs?.job !== job.id || !isGood(job.outcome?.outputs[name]?.state)) return false;
+    return theirs.extension === own?.extension && isDeepStrictEqual({ ...theirs.metadata }, { ...own.metadata });
+  });
+  return (
+    declared &&
+    listDiscoveredDatasets({ view, job }).every(
+      ({ content, extension, metadata }) =>
+        isGood(content?.state) && extension === content?.extension && Object.keys(metadata).length === 0,
+    )
+  );
+}

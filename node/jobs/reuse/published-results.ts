@@ -1,0 +1,243 @@
+/**
+ * Finds a published job whose result another job may take. The node fetches the logs of the publishing accounts, as it
+ * does for any reader, and compares on its own. No request contains an id, a name or a digest of the user's data.
+ */
+import { listRecordGroup } from '../../../protocol/account/record-groups.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
+import { LruCache } from '../../../protocol/runtime/lru-cache.js';
+import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { mayRead, type UserDataAccessSettings, type UserRequestingDataAccess } from '../../data/sharing/access.js';
+import type { SharedItemOwnerLookup } from '../../data/sharing/owners.js';
+import { stripToolIdVersion } from '../../toolbox/tool-address.js';
+import { listJobInputDatasets } from '../rules/job-inputs.js';
+import {
+  findDifference,
+  isHistoryPublished,
+  isWhollyPublished,
+  JOB_GROUPINGS,
+  type JobInAccount,
+  type WantedResult,
+} from './originals.js';
+
+export interface PublishedResultsDeps {
+  log: Pick<AccountLog, 'view' | 'ownerOf'>;
+  owners: Pick<SharedItemOwnerLookup, 'viewWith' | 'refreshPublished'>;
+  community: UserDataAccessSettings;
+  /** Returns the histories of the running courses that the user attends. */
+  listCourseHistories(user: AccountView): Promise<string[]>;
+  /** Returns the PeerId of the node that wrote an entry into an account's log. */
+  findWriter(account: string, stamp: string): Promise<string | undefined>;
+  /** Returns undefined for an unknown or revoked node. */
+  findInstitution(peer: string): { name: string; isOwn: boolean } | undefined;
+  clock: Clock;
+}
+
+export interface PublishedResultsOptions {
+  isEnabled: boolean;
+  trustedInstitutions: readonly string[];
+  histories: readonly string[];
+  excludedTools: readonly string[];
+}
+
+export interface PublishedResult extends JobInAccount {
+  /** The institution that ran the job. */
+  institution: string;
+}
+
+/** How many datasets are followed back from a job's inputs. */
+const ANCESTORS_MAX = 200;
+const INPUT_HISTORIES_MAX = 20;
+/** How many jobs of one history are examined for each of `JOB_GROUPINGS`. */
+const CANDIDATES_MAX = 50;
+/** For this long, a failed request is not repeated, so that the jobs of a collection do not each wait for it. */
+const PAUSE_MS = 20_000;
+const NAME_WAIT_MS = 1000;
+
+const UNPUBLISHED = 'It is not published for everyone, or does not exist.';
+const NO_JOB =
+  'It has no successful job of this tool whose inputs and outputs are all published, unrestricted and not deleted.';
+
+export class PublishedResults {
+  private readonly unreachableUntil = new LruCache<string, number>(1000);
+  private refresh: { until: number; done: Promise<void> } | undefined;
+
+  constructor(
+    private readonly deps: PublishedResultsDeps,
+    private readonly options: PublishedResultsOptions,
+  ) {}
+
+  get isEnabled(): boolean {
+    return this.options.isEnabled;
+  }
+
+  isExcluded(tool: string): boolean {
+    return this.options.excludedTools.some((id) => id === tool || id === stripToolIdVersion(tool));
+  }
+
+  /** Returns a matching result, or else a reason for each history that was searched. */
+  async find(wanted: WantedResult, signal: AbortSignal): Promise<PublishedResult | string[]> {
+    const reasons = new Map<string, string>();
+    const lists = [
+      () => this.deps.listCourseHistories(wanted.view),
+      () => this.options.histories,
+      () => this.listInputHistories(wanted),
+    ];
+    for (const list of lists) {
+      for (const history of await list()) {
+        signal.throwIfAborted();
+        const found = reasons.get(history) ?? (await this.search(history, wanted));
+        if (typeof found !== 'string') return found;
+        reasons.set(history, found);
+      }
+    }
+    if (reasons.size > 0) return Array.from(reasons, ([history, reason]) => `History ${history}: ${reason}`);
+    return [
+      "No input came from a published history, and neither reuse.histories nor a course of the job's owner lists one.",
+    ];
+  }
+
+  /** Whether the result may still be taken. Its files may have taken long to arrive. */
+  async confirm({ job }: PublishedResult, wanted: WantedResult): Promise<boolean> {
+    const view = await this.open(job.history, { view: wanted.view, admin: false });
+    const now = typeof view === 'string' ? undefined : view.get('job', job.id);
+    if (typeof view === 'string' || now === undefined || now.outcome?.result !== job.outcome?.result) return false;
+    return isWhollyPublished({ view, job: now }) && typeof (await this.judge({ view, job: now }, wanted)) !== 'string';
+  }
+
+  auditReuse({ view, job }: PublishedResult, actor: string): void {
+    if (actor !== view.account) this.deps.community.onRead?.({ actor, owner: view.account, kind: 'job', id: job.id });
+  }
+
+  markUnreachable(history: string): void {
+    this.unreachableUntil.set(history, this.deps.clock.monotonic() + PAUSE_MS);
+  }
+
+  /** Returns the name of a history while it is published. Jobs do not store it, as it must go with an erased account. */
+  async findName(history: string, reader: UserRequestingDataAccess): Promise<string | undefined> {
+    let name: string | undefined;
+    const lookup = this.open(history, reader).then((view) => {
+      if (typeof view !== 'string') name = view.get('history', history)?.name;
+    });
+    await waitAtMost(this.deps.clock, NAME_WAIT_MS, lookup);
+    return name;
+  }
+
+  private async search(history: string, wanted: WantedResult): Promise<PublishedResult | string> {
+    const view = await this.open(history, { view: wanted.view, admin: false });
+    if (typeof view === 'string') return view;
+    const slices = new EventLoopYielder('searching published results');
+    for (const { grouping, getKey } of JOB_GROUPINGS) {
+      const index = view.groupsBy?.(grouping);
+      while (index?.indexNext()) if (slices.isDue()) await slices.pause();
+      const key = getKey({ history, tool: wanted.job.tool, fingerprint: wanted.fingerprint });
+      const ids = index?.idsOf(key) ?? listRecordGroup(view, grouping, key).map(({ id }) => id);
+      let reason: string | undefined;
+      for (const id of ids.slice(-CANDIDATES_MAX).reverse()) {
+        if (slices.isDue()) await slices.pause();
+        const job = view.get('job', id);
+        if (job === undefined || !isWhollyPublished({ view, job })) continue;
+        const verdict = await this.judge({ view, job }, wanted);
+        if (typeof verdict !== 'string') return verdict;
+        reason ??= `Its job ${id} ${verdict}.`;
+        if (grouping !== JOB_GROUPINGS[0]?.grouping) break;
+      }
+      if (reason !== undefined) return reason;
+    }
+    return NO_JOB;
+  }
+
+  private async judge(original: JobInAccount, wanted: WantedResult): Promise<PublishedResult | string> {
+    const { community, findInstitution, findWriter } = this.deps;
+    const { view, job } = original;
+    const difference = findDifference(original, wanted);
+    if (difference !== undefined) return difference;
+    // The node that recorded the outcome could have named any executor.
+    const writer = await findWriter(view.account, view.stampOf?.('job', job.id, 'outcome') ?? '');
+    const [ran, recorded] = [job.outcome?.executor, writer].map((peer) => (peer ? findInstitution(peer) : undefined));
+    if (ran === undefined || recorded === undefined)
+      return 'was run or recorded by a node that is unknown or was revoked';
+    const others = [ran, recorded].filter(({ isOwn }) => !isOwn);
+    if (community.isLocalOnly(wanted.view.account) && (others.length > 0 || community.isForeign(view.account)))
+      return 'belongs to another institution, and a local-only account reuses results only within its own';
+    const untrusted = others.find(({ name }) => !this.options.trustedInstitutions.includes(name));
+    if (untrusted === undefined) return { view, job, institution: ran.name };
+    return `${untrusted === ran ? 'ran' : 'was recorded'} at ${untrusted.name}, which is not in reuse.trustedInstitutions`;
+  }
+
+  /** Returns the current view of a published history's account, or why there is none. */
+  private async open(history: string, reader: UserRequestingDataAccess): Promise<AccountView | string> {
+    const { owners, community, clock } = this.deps;
+    const unreachable = 'The nodes that have it did not respond.';
+    if ((this.unreachableUntil.get(history) ?? 0) > clock.monotonic()) return unreachable;
+    try {
+      const view = await owners.viewWith(history);
+      const record = view?.get('history', history);
+      return view && record && isHistoryPublished(view, history) && mayRead(reader, view, record, community)
+        ? view
+        : UNPUBLISHED;
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      if (error.code === 'placement/forbidden') return "Its owner's placement rules keep it from this node.";
+      this.markUnreachable(history);
+      return unreachable;
+    }
+  }
+
+  /**
+   * Lists the published histories that the job's inputs came from. Asking for the owner of a dataset would name an
+   * input, so if this node's logs do not have it, those of all publishing accounts are fetched.
+   */
+  private async listInputHistories(wanted: JobInAccount): Promise<string[]> {
+    const { log, owners, community, clock } = this.deps;
+    const { histories, originals } = traceInputs(wanted);
+    const isLocalOnly = community.isLocalOnly(wanted.view.account);
+    const resolve = async () => {
+      for (const id of originals) {
+        const account = await log.ownerOf(id);
+        if (account === undefined) continue;
+        const view = await log.view(account, { inPassing: true });
+        const history = view.get('dataset', id)?.history;
+        if (history === undefined || !isHistoryPublished(view, history)) continue;
+        if (!isLocalOnly || !community.isForeign(account)) histories.add(history);
+        originals.delete(id);
+      }
+    };
+    await resolve();
+    if (originals.size > 0 && histories.size === 0) {
+      if (this.refresh === undefined || this.refresh.until <= clock.monotonic())
+        this.refresh = { until: clock.monotonic() + PAUSE_MS, done: owners.refreshPublished() };
+      await this.refresh.done;
+      await resolve();
+    }
+    return [...histories].slice(0, INPUT_HISTORIES_MAX);
+  }
+}
+
+/** Follows a job's inputs back through its account, to published histories and to originals in other accounts. */
+function traceInputs({ view, job }: JobInAccount): { histories: Set<string>; originals: Set<string> } {
+  const [histories, originals, ancestors] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const jobs = new Set<string>();
+  const follow = (id: string | undefined) => {
+    if (id !== undefined && ancestors.size < ANCESTORS_MAX) ancestors.add(id);
+  };
+  for (const { id } of listJobInputDatasets(view, job)) follow(id);
+  for (const id of ancestors) {
+    const record = view.get('dataset', id);
+    if (record === undefined) {
+      originals.add(id);
+      continue;
+    }
+    if (isHistoryPublished(view, record.history)) histories.add(record.history);
+    for (const source of [record.copiedFrom, record.firstOriginal, record.derivedFrom]) follow(source);
+    const producer = record.job === undefined || jobs.has(record.job) ? undefined : view.get('job', record.job);
+    if (producer === undefined) continue;
+    jobs.add(producer.id);
+    if (producer.outcome?.reusedFrom) histories.add(producer.outcome.reusedFrom.history);
+    for (const read of Object.keys(producer.outcome?.inputBlobs ?? {})) follow(read);
+  }
+  return { histories, originals };
+}

@@ -1,0 +1,210 @@
+/**
+ * This folder extends the job cache to published results. See docs/design/decisions/131-published-results.md.
+ *
+ * A job that asks for the cache comes here once its inputs are ready, instead of entering the queue. The search ends
+ * with one write: the job's outcome, or `job.not_reused`, after which the job is queued. Nothing else is stored, so
+ * after a crash or a move the search simply starts again.
+ */
+
+import { join } from 'node:path';
+import { createDraftEntry, type JobOutcome } from '../../../protocol/account/entries.js';
+import { NOT_REUSED_REASON_CHARS_MAX, NOT_REUSED_REASONS_MAX } from '../../../protocol/account/kinds/job.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
+import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
+import { clipText, shrinkOutcomeToFit } from '../../data/datasets/outcome-size.js';
+import { hasControlledCopies, refreshCopyControls } from '../../data/sharing/copy-control.js';
+import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
+import { listUsedTableNames, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
+import { type PreparedJobRun, prepareJobRun } from '../dispatch/prepared-run.js';
+import type { JobTracker, JobTrackerDeps, JobTrackerOptions, ResultSearches } from '../dispatch/tracker.js';
+import { buildOutcomeEntries } from '../handover/outbox.js';
+import type { TrackedJob } from '../queue/tracked.js';
+import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
+import { describeReuseObstacle } from '../rules/reuse-obstacles.js';
+import { findJobTool } from '../submit/conversions.js';
+import type { PublishedResult, PublishedResults } from './published-results.js';
+import { type TakenResult, takeResult } from './taken-result.js';
+
+export interface PublishedResultSource {
+  results: PublishedResults;
+  /** Fetches a file of a result. For a local-only account, it asks no other institution. */
+  fetch(account: string, blob: string, size: number | undefined, signal: AbortSignal): Promise<void>;
+}
+
+export interface ResultReuserDeps extends JobTrackerDeps, PublishedResultSource {
+  blobs: JobTrackerDeps['blobs'] & Pick<BlobStore, 'read' | 'keep'>;
+  tracker: JobTracker;
+}
+
+type Match = TakenResult & { prepared: PreparedJobRun; original: PublishedResult };
+
+const SEARCH_MS = 30_000;
+const SEARCHES_PER_ACCOUNT_MAX = 8;
+
+export class ResultReuser implements ResultSearches {
+  private readonly searches = new Map<string, AbortController>();
+  /** One line for each account, so that a large collection does not hold up other users. */
+  private readonly lines = new Map<string, Semaphore>();
+
+  constructor(
+    private readonly deps: ResultReuserDeps,
+    private readonly options: Pick<JobTrackerOptions, 'executor' | 'jobsFolder' | 'retryMs'>,
+  ) {}
+
+  isDue({ note, attempt }: TrackedJob, job: JobRecord): boolean {
+    return job.useCached === true && !job.notReused && attempt === 0 && !note.loan && this.deps.results.isEnabled;
+  }
+
+  begin(item: TrackedJob): void {
+    const { tracker, background, clock } = this.deps;
+    if (this.searches.has(item.job)) return;
+    if (!tracker.dispatcher.isTaking) {
+      tracker.move(item, 'waiting', 'this node is not starting jobs at the moment');
+      return;
+    }
+    const search = new AbortController();
+    this.searches.set(item.job, search);
+    tracker.move(item, 'waiting', 'looking for a published result');
+    background.repeat('reusing a published result', {
+      clock,
+      until: search.signal,
+      retryMs: this.options.retryMs,
+      details: { job: item.job },
+      pass: async (signal) => {
+        try {
+          await this.inLine(item.account, async () => this.record(item, await this.search(item, signal), signal));
+        } catch (error) {
+          // The account is moving. If it stays after all, the next pass succeeds.
+          if (isDomainError(error, 'log/not-home') || isDomainError(error, 'log/sealed')) return this.options.retryMs;
+          throw error;
+        }
+        if (this.searches.get(item.job) === search) this.searches.delete(item.job);
+        tracker.wake([item.job]);
+        return 'done';
+      },
+    });
+  }
+
+  abort(job: string): void {
+    this.searches.get(job)?.abort();
+    this.searches.delete(job);
+  }
+
+  private async inLine(account: string, work: () => Promise<void>): Promise<void> {
+    const line = this.lines.get(account) ?? new Semaphore(SEARCHES_PER_ACCOUNT_MAX);
+    this.lines.set(account, line);
+    await line.run(work).finally(() => line.taken === 0 && this.lines.delete(account));
+  }
+
+  /** Returns a result whose files are all here, or the reasons why the job must run. */
+  private async search(item: TrackedJob, signal: AbortSignal): Promise<Match | string[]> {
+    signal.throwIfAborted();
+    await yieldToEventLoop();
+    try {
+      return await this.findMatch(item, signal);
+    } catch (err) {
+      signal.throwIfAborted();
+      this.deps.logger.info({ job: item.job, err }, 'failed to search for a published result');
+      return [`The search failed: ${withoutUrlSecrets(describeError(err))}`];
+    }
+  }
+
+  private async findMatch(item: TrackedJob, signal: AbortSignal): Promise<Match | string[]> {
+    const { log, results, tracker, blobs, clock, background } = this.deps;
+    const view = await log.view(item.account);
+    const job = view.get('job', item.job) as JobRecord;
+    const prepared = await this.prepare(item, view, job);
+    if (typeof prepared === 'string') return [`No result can be reused, because ${prepared}.`];
+    const { tool: toolDigest = '', fingerprint, obstacle = 'reference' } = prepared.digests ?? {};
+    if (fingerprint === undefined) return [`No result can be reused, because ${describeReuseObstacle(obstacle)}.`];
+    const wanted = { view, job, toolDigest, fingerprint };
+    const original = await runWithTimeout(clock, SEARCH_MS, signal, (limit) =>
+      raceWithAbortSignal(results.find(wanted, limit), limit),
+    );
+    if (Array.isArray(original)) return original;
+    const reject = (why: string) => [`History ${original.job.history}: Its job ${original.job.id} matched, but ${why}`];
+    const fetch = (blob: string, size: number | undefined, limit: AbortSignal) => {
+      limit.throwIfAborted();
+      tracker.move(item, 'waiting', 'fetching a published result');
+      return this.deps.fetch(item.account, blob, size, limit);
+    };
+    let taken: TakenResult | undefined;
+    try {
+      taken = await takeResult({ blobs, fetch, clock, stopped: background.signal }, original, wanted, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      if ((error as Error).name === 'TimeoutError') results.markUnreachable(original.job.history);
+      return reject(`its files could not be fetched: ${describeError(error)}`);
+    }
+    if (taken === undefined) return reject('an output with discovered datasets was renamed.');
+    if (hasControlledCopies(view)) await refreshCopyControls(view);
+    // `keep` comes last, because it protects the files of an erased account for only a few seconds.
+    const isKept =
+      (await results.confirm(original, wanted)) && (await blobs.keep(taken.blobs)).size === taken.blobs.length;
+    return isKept
+      ? { ...taken, prepared, original }
+      : reject('it was withdrawn or changed while its files were fetched.');
+  }
+
+  /** Builds the run that the job would have here, without starting it. Returns a clause if there is none to compare. */
+  private async prepare(item: TrackedJob, view: AccountView, job: JobRecord): Promise<PreparedJobRun | string> {
+    const { tracker, results, tables, capabilities } = this.deps;
+    const { router } = tracker.dispatcher;
+    const tool = findJobTool(this.deps, view, job);
+    if (results.isExcluded(job.tool)) return 'the tool is in reuse.excludedTools';
+    if (tool?.credentials) return describeReuseObstacle('credentials');
+    if (tool?.confine) return describeReuseObstacle('user-tool');
+    const route = router.route(view, job, item.note);
+    if (route.is !== 'placed' || route.destination.institution !== undefined)
+      return 'the routing rules do not let the job run at this node';
+    if (tool && usesDataTables(tool) && (await tables.untilCurrent?.(listUsedTableNames(tool))) === false)
+      return describeReuseObstacle('reference');
+    for (const reference of job.references ?? []) await capabilities?.references.verify(reference);
+    const { destination } = route;
+    const folder = join(this.options.jobsFolder, `${job.id}-1`);
+    const run = { ...router.provision({ ...item, destination }), attempt: 1, folder };
+    const request = { job, view, fetch: undefined, run, sharedHome: folder, destination };
+    return prepareJobRun({ ...this.deps, isolation: undefined }, request);
+  }
+
+  private async record(item: TrackedJob, found: Match | string[], signal: AbortSignal): Promise<void> {
+    const { log, tracker, queue, blobs } = this.deps;
+    let isFinished = false;
+    await log.append(item.account, (view) => {
+      // The job may have been cancelled, or have lost an input.
+      if (signal.aborted || tracker.placeOf(item, view).in !== 'reuse') return [];
+      if (Array.isArray(found) || !found.blobs.every((blob) => blobs.has(blob))) {
+        const all = Array.isArray(found) ? found : ['A file of the matching result was deleted.'];
+        const reasons = all.slice(0, NOT_REUSED_REASONS_MAX).map((one) => clipText(one, NOT_REUSED_REASON_CHARS_MAX));
+        return [createDraftEntry('job.not_reused', { id: item.job, reasons })];
+      }
+      isFinished = true;
+      return {
+        drafts: buildOutcomeEntries(view, this.buildOutcome(item, found), found.list),
+        also: [queue.forget(item.job)],
+      };
+    });
+    if (!isFinished || Array.isArray(found)) return;
+    this.deps.results.auditReuse(found.original, item.account);
+    tracker.forget(item);
+  }
+
+  /** The outcome has no digests, so that the job cache never passes the result on without checking its origin. */
+  private buildOutcome({ job, account, note }: TrackedJob, { outcome, prepared }: Match): JobOutcome {
+    const { leases, clock } = this.deps;
+    const { commandLine, inputBlobs, programs } = prepared;
+    const epoch = getEpochForRankingJobOutcomes(leases.current(account)) ?? note.epoch;
+    const base = { id: job, epoch, attempt: 1, executor: this.options.executor, endedAt: clock.now() };
+    return shrinkOutcomeToFit({
+      ...outcome,
+      ...base,
+      commandLine: clipText(commandLine, 16_384),
+      inputBlobs,
+      programs,
+    });
+  }
+}

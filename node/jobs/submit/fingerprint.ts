@@ -1,0 +1,200 @@
+/**
+ * Computes a run's fingerprint: digests of all that decides its result, without the paths and ids of its node and
+ * account. Any text that is not recognised as such a path stays in the digest, and so can only prevent a match.
+ */
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { dirname, extname, isAbsolute, join } from 'node:path';
+import type { DatasetContent } from '../../../protocol/account/entries.js';
+import type { JobFingerprint } from '../../../protocol/account/kinds/job.js';
+import { UNHASHED_FILES_DIGEST_PREFIX } from '../../../protocol/account/needs.js';
+import type { JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { type DataTableLookup, findDataTable, groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
+import { asLoadedTool } from '../../toolbox/loaded.js';
+import { mayUseNetwork, mayVaryBetweenRuns } from '../../toolbox/repeatability.js';
+import { listProgramCalls, type ProgramCall } from '../../toolbox/requirements/called-programs.js';
+import { identifyPrograms } from '../../toolbox/requirements/program-identity.js';
+import type { ToolDependencyResolution } from '../../toolbox/requirements/requirements.js';
+import { getTabularToolsLaunchCommand } from '../../toolbox/table-program/launch.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
+import type { JobDestination } from '../destination.js';
+import type { ReuseObstacle } from '../rules/reuse-obstacles.js';
+import type { JobRunSpec, JobRunWorkload } from '../run-spec.js';
+
+export interface FingerprintedRun {
+  tool: Tool;
+  toolDigest: string;
+  job: Pick<JobRecord, 'params' | 'outputs' | 'references'>;
+  /** The datasets that the run reads, after conversions, in order. */
+  inputs: readonly { id: string; extension: string; content: DatasetContent }[];
+  /** The paths of all blobs that the templates were given. */
+  reads: ReadonlySet<string>;
+  run: Pick<JobRunSpec, 'folder' | 'cores' | 'batch'>;
+  work: Extract<JobRunWorkload, { kind: 'command' }>;
+  destination: Pick<JobDestination, 'env' | 'setUp'> | undefined;
+  resolution: ToolDependencyResolution;
+  searchPath: string;
+}
+
+interface FingerprintDeps {
+  blobs: Pick<BlobStore, 'path'>;
+  tables: DataTableLookup;
+}
+
+/** Replaced paths are put between two of these. Templates cannot produce it. */
+const MARK = '\0';
+const TOOL_FOLDER = `${MARK}tool${MARK}`;
+const DATASET_FILE = new RegExp(`(?<=${MARK}run${MARK}/(?:in|out)puts/dataset_)[0-9a-f]{16}`, 'g');
+const TOOL_FILE = new RegExp(`${TOOL_FOLDER}['"]?/([\\w./+-]*)`, 'g');
+const ABSOLUTE_PATH = /(?<=^|[\s=<(,:]['"]?|\s-\w)(?!\/dev\/|\/(?:usr\/)?bin\/)\/[\w.-]+(?=\/)/g;
+const CODE_CHARS_MAX = 2 * 2 ** 20;
+
+/** Returns the fields that the run's outcome adds to the job cache's digests. */
+export async function computeFingerprint(
+  deps: FingerprintDeps,
+  run: FingerprintedRun,
+): Promise<{ fingerprint: JobFingerprint } | { obstacle: ReuseObstacle }> {
+  // A job must not fail because it cannot be reused.
+  const found = findDeclaredObstacle(run) ?? (await inspectRun(deps, run).catch((): ReuseObstacle => 'unreadable'));
+  return typeof found === 'string' ? { obstacle: found } : { fingerprint: found };
+}
+
+function findDeclaredObstacle({ tool, job, inputs, destination }: FingerprintedRun): ReuseObstacle | undefined {
+  if (tool.confine !== undefined) return 'user-tool';
+  if (tool.credentials) return 'credentials';
+  if (tool.dataManager || tool.entryPoints) return 'side-effects';
+  if (inputs.some(({ content }) => content.linked)) return 'file';
+  if (job.references?.some(({ digest }) => digest?.startsWith(UNHASHED_FILES_DIGEST_PREFIX) ?? true))
+    return 'reference';
+  const changesPrograms = Object.keys(destination?.env ?? {}).some((name) => /PATH$|^LD_|LIB|HOME$|ENV$/.test(name));
+  return destination?.setUp || changesPrograms ? 'set-up' : undefined;
+}
+
+async function inspectRun(deps: FingerprintDeps, given: FingerprintedRun): Promise<JobFingerprint | ReuseObstacle> {
+  const { tool, job, inputs, run, work, resolution } = given;
+  const { script, commandLine = script, configFiles, environment } = work.command;
+  const texts = [commandLine, ...configFiles.map(({ text }) => text), ...Object.entries(environment).flat()];
+  const rendered = texts.join('\n');
+  const own = readToolCode(tool, given.toolDigest);
+  if (own === undefined || rendered.length > CODE_CHARS_MAX) return 'size';
+  const inputPaths = new Set(inputs.flatMap(({ content }) => content.files.map(({ blob }) => deps.blobs.path(blob))));
+  // Such as the lengths of a custom genome build, which are never published.
+  if ([...given.reads].some((path) => !inputPaths.has(path) && rendered.includes(path))) return 'file';
+  const referencePaths = listReferencePaths(deps.tables, job);
+  if (referencePaths.some(([path]) => !existsSync(dirname(path)))) return 'reference';
+
+  const mask = createMask(given, inputPaths, referencePaths);
+  const code = `${mask(rendered)}\n${own.scripts}`;
+  const calls = [...listProgramCalls(mask(commandLine)).filter((call) => !isOwnShellScript(call)), ...own.calls];
+  const inspected = { tool, state: job.params, code, programs: calls.map(({ program }) => program) };
+  if (mayUseNetwork(inspected)) return 'network';
+  if (own.hasVaryingTemplate || mayVaryBetweenRuns(inspected)) return 'random';
+  if (!tool.bundled && readsOtherFiles(code, tool, own.files)) return 'file';
+  if (!tool.bundled && /\b\w*PATH[=\n]/.test(code)) return 'program PATH';
+  const searchPath = run.batch ? undefined : given.searchPath;
+  const programs = await identifyPrograms({ resolution, calls, searchPath, isBundled: tool.bundled === true });
+  if ('unknown' in programs) return `program ${programs.unknown.replace(/[^\w.+:$-]/g, '').slice(0, 50)}`;
+
+  const command = [
+    mask(script),
+    configFiles.map(({ path, text }) => [mask(path), mask(text)]),
+    Object.entries({ ...work.environment, ...environment }).map(([name, value]) => [name, mask(value)]),
+    work.outputs.map(({ file: _file, label: _label, ...output }) => output),
+    [work.collections, work.validates, work.place?.kind === 'container' ? work.place.arguments : undefined],
+  ];
+  return {
+    data: digestOf(inputs.map(({ extension, content }) => [extension, listContentFiles(content)])),
+    programs: digestOf(programs),
+    command: digestOf(command),
+    ...(job.references?.length && {
+      references: digestOf(job.references.map((row) => [row.table, row.key, row.digest]).sort()),
+    }),
+    ...(code.includes('GALAXY_SLOTS') && { cores: run.cores }),
+  };
+}
+
+const digestOf = (value: unknown) => hash('sha256', JSON.stringify(value), 'base64url').slice(0, 27);
+
+/** Leaves out indexes, which count through their paths if the command uses them. */
+function listContentFiles({ files }: DatasetContent): string[] {
+  return files.flatMap(({ role, path, blob }) => (role === 'metadata' ? [] : `${blob} ${path}`)).sort();
+}
+
+type NamedPath = [path: string, name: string];
+
+function listReferencePaths(tables: DataTableLookup, { references = [] }: FingerprintedRun['job']): NamedPath[] {
+  return references.flatMap(({ table: name, key }) => {
+    const table = findDataTable(tables, name);
+    const fields = (table && groupRowsByKey(table).get(key)?.flat()) ?? [];
+    return fields.flatMap((field, index): NamedPath[] =>
+      isAbsolute(field) ? [[field, digestOf([name, key, index])]] : [],
+    );
+  });
+}
+
+/** A blob keeps the last two parts of its path, which are derived from its content. */
+function createMask({ tool, job, inputs, run }: FingerprintedRun, blobs: Iterable<string>, references: NamedPath[]) {
+  const stores = new Set(Array.from(blobs, (path) => dirname(dirname(path))));
+  const paths: NamedPath[] = [
+    [getTabularToolsLaunchCommand(), 'tables'],
+    [run.folder, 'run'],
+    [dirname(tool.file), 'tool'],
+    ...Array.from(stores, (store): NamedPath => [store, 'blobs']),
+    ...references,
+  ];
+  paths.sort(([a], [b]) => b.length - a.length);
+  const names = new Map([...inputs.map(({ id }) => id), ...Object.values(job.outputs)].map((id, index) => [id, index]));
+  return (text: string) =>
+    paths
+      .reduce((rest, [path, name]) => rest.replaceAll(path, MARK + name + MARK), text)
+      .replace(DATASET_FILE, (id) => MARK + (names.get(id) ?? id) + MARK);
+}
+
+/** Whether the call starts a shell script of the tool, whose own calls are listed instead. */
+function isOwnShellScript({ program, firstArgument = '' }: ProgramCall): boolean {
+  const script = /^(?:ba)?sh$/.test(program) ? firstArgument : program;
+  return script.startsWith(TOOL_FOLDER) && script.endsWith('.sh');
+}
+
+/** Whether the code names a path on this machine, or a file beside the wrapper that the tool's digest does not cover. */
+function readsOtherFiles(code: string, tool: Tool, digested: ReadonlySet<string>): boolean {
+  if ([...new Set(code.match(ABSOLUTE_PATH))].some((folder) => existsSync(folder))) return true;
+  const named = Array.from(code.matchAll(TOOL_FILE), ([, path = '']) => join(dirname(tool.file), path));
+  return named.length < code.split(TOOL_FOLDER).length - 1 || named.some((path) => !digested.has(path));
+}
+
+interface ToolCode {
+  files: ReadonlySet<string>;
+  /** The text of the tool's scripts, without comment lines. */
+  scripts: string;
+  calls: ProgramCall[];
+  hasVaryingTemplate: boolean;
+}
+
+const BUNDLED_CODE: ToolCode = { files: new Set(), scripts: '', calls: [], hasVaryingTemplate: false };
+const toolCodes = new WeakMap<Tool, { digest: string; code: ToolCode | undefined }>();
+
+/** Returns undefined if the files are too large. The bundled tools show all that matters in their commands. */
+function readToolCode(tool: Tool, digest: string): ToolCode | undefined {
+  if (tool.bundled) return BUNDLED_CODE;
+  const known = toolCodes.get(tool);
+  if (known?.digest === digest) return known.code;
+  const files = listToolDigestFiles(tool);
+  const scripts = files.filter((file) => !/^\.(?:xml|md|rst|png|jpe?g|svg|pdf|gz|zip|jar)$/.test(extname(file)));
+  const read = (file: string) => readFileSync(file, 'utf8').replace(/^[ \t]*#.*/gm, '');
+  const isSmall = scripts.reduce((sum, file) => sum + statSync(file).size, 0) <= CODE_CHARS_MAX;
+  const code = isSmall
+    ? {
+        files: new Set(files),
+        scripts: scripts.map(read).join('\n'),
+        calls: scripts.filter((file) => file.endsWith('.sh')).flatMap((file) => listProgramCalls(read(file))),
+        hasVaryingTemplate: /\b(?:import|from) [\w, ]*\b(?:random|uuid|time|datetime)\b/.test(
+          asLoadedTool(tool).templateText ?? '',
+        ),
+      }
+    : undefined;
+  toolCodes.set(tool, { digest, code });
+  return code;
+}

@@ -1,0 +1,136 @@
+/** What two runs must share to have one fingerprint, and which runs have none. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { computeFingerprint, type FingerprintedRun } from '../../../../node/jobs/submit/fingerprint.js';
+import { listProgramCalls } from '../../../../node/toolbox/requirements/called-programs.js';
+
+const root = mkdtempSync(join(tmpdir(), 'fingerprint-'));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+let machines = 0;
+
+interface Variation {
+  /** `IN`, `OUT` and `TOOL` stand for paths. */
+  command?: string;
+  /** Relative to the machine's folder. */
+  files?: Record<string, string>;
+  blob?: string;
+  version?: string;
+  by?: string;
+  image?: string;
+  seed?: number | null;
+  tool?: object;
+  run?: object;
+  destination?: object;
+  references?: object[];
+}
+
+/** Each call has its own paths and ids, like another user at another node. */
+function fingerprintOn({
+  command = "align 'IN' > 'OUT'",
+  blob = 'reads',
+  version = '1.0',
+  by = 'path',
+  ...more
+}: Variation) {
+  const machine = join(root, `node ${++machines}`);
+  const files = { 'env/bin/align': '', [`env/conda-meta/align-${version}-h1.json`]: '', 'bin/own': '', ...more.files };
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(machine, name)), { recursive: true });
+    writeFileSync(join(machine, name), text, { mode: 0o755 });
+  }
+  const [input, output] = ['a', 'b'].map((digit) => String(machines).padStart(16, digit));
+  const path = (id: string) => `${machine}/blobs/re/${id}`;
+  const file = `${machine}/job/outputs/dataset_${output}.dat`;
+  const paths: Record<string, string> = { IN: path(blob), OUT: file, TOOL: `${machine}/tool` };
+  const script = command.replace(/\b(?:IN|OUT|TOOL)\b/g, (word) => paths[word] ?? '');
+  const inputs = 'seed' in more ? [{ name: 'seed', type: 'integer', label: '' }] : [];
+  const run = {
+    tool: { id: 'align', file: `${machine}/tool/align.xml`, source: command, requirements: [], inputs, ...more.tool },
+    job: { params: { seed: more.seed }, outputs: { out: output }, references: more.references },
+    inputs: [{ id: input, extension: 'txt', content: { files: [{ role: 'primary', path: '', blob }] } }],
+    reads: new Set([path(blob)]),
+    run: { folder: `${machine}/job`, cores: 1, ...more.run },
+    work: { command: { script, configFiles: [], environment: {} }, outputs: [{ name: 'out', file, label: machine }] },
+    destination: more.destination,
+    resolution: {
+      packages: [{ name: 'align', version: '1.0', by, prefix: `${machine}/env`, programs: ['align'] }],
+      container: more.image && { image: more.image },
+    },
+    searchPath: `${machine}/bin:${machine}/env/bin`,
+    toolDigest: 'digest',
+  };
+  return computeFingerprint(
+    { blobs: { path }, tables: { table: () => undefined } },
+    run as unknown as FingerprintedRun,
+  );
+}
+
+const BIOCONTAINER = 'quay.io/biocontainers/align:1.0--h1';
+const genome = (digest: string) => [{ table: 'all_fasta', key: 'hg38', digest }];
+
+it.each<[string, Variation, Variation]>([
+  ["an input's content", {}, { blob: 'other' }],
+  ['the command', {}, { command: "align -k 2 'IN' > 'OUT'" }],
+  ['the installed version, whatever the wrapper asks for', {}, { version: '1.1' }],
+  ['a library in the environment', { by: 'conda' }, { files: { 'env/conda-meta/zlib-1.3-h1.json': '' } }],
+  ['the image', { image: BIOCONTAINER }, { image: `${BIOCONTAINER}_2` }],
+  ['the reference data', { references: genome('a') }, { references: genome('b') }],
+  ['cores that the command uses', { command: 'align -t $GALAXY_SLOTS' }, { run: { cores: 2 } }],
+  ['the seed', { command: 'align --random 4', seed: 4 }, { command: 'align --random 5' }],
+  [
+    "a program in the tool's script",
+    { command: "sh 'TOOL/run.sh'", files: { 'tool/run.sh': 'align' } },
+    { version: '2' },
+  ],
+])('is equal on two nodes, and changes with %s', async (_, base, change) => {
+  const first = await fingerprintOn(base);
+  expect(first).toHaveProperty('fingerprint');
+  expect(await fingerprintOn(base)).toEqual(first);
+  expect(await fingerprintOn({ ...base, ...change })).not.toEqual(first);
+});
+
+it.each<[string, Variation]>([
+  ['user-tool', { tool: { confine: 'sandbox' } }],
+  ['credentials', { tool: { credentials: [] } }],
+  ['side-effects', { tool: { entryPoints: [] } }],
+  ['network', { command: 'align --db https://example.org/db' }],
+  ['network', { command: "align 'TOOL/get.py'", files: { 'tool/get.py': 'import urllib.request' } }],
+  ['network', { tool: { requirements: [{ name: 'sra-tools' }] } }],
+  ['random', { command: "shuf 'IN'" }],
+  ['random', { command: 'echo "at $(date)"' }],
+  ['random', { command: 'echo $RANDOM', seed: 4 }],
+  ['random', { command: "align 'TOOL/pick.py'", files: { 'tool/pick.py': 'import random' } }],
+  ['random', { seed: null }],
+  ['random', { seed: -1 }],
+  ['random', { seed: undefined as never }],
+  ['random', { tool: { name: 'Subsample reads' } }],
+  ['program own', { command: "align 'IN' | own" }],
+  ['program own', { command: "sh 'TOOL/run.sh'", files: { 'tool/run.sh': 'own' } }],
+  ['program python', { command: 'python -c "print(1)"' }],
+  ['program align', { files: { 'bin/align': 'built by hand' } }],
+  ['program align', { by: 'environment' }],
+  ['program align', { run: { batch: {} } }],
+  ['program align:latest', { image: 'example.org/align:latest' }],
+  ['program PATH', { command: 'PATH=bin align' }],
+  ['set-up', { destination: { setUp: 'module load align' } }],
+  ['set-up', { destination: { env: { PATH: 'bin' } } }],
+  ['reference', { references: genome('local:a') }],
+  ['file', { command: `align --db '${root}/db'` }],
+  ['file', { command: "align 'TOOL/test-data/db'", files: { 'tool/test-data/db': '' } }],
+])('gives the obstacle "%s" for %j', async (obstacle, variation) => {
+  expect(await fingerprintOn(variation)).toEqual({ obstacle });
+});
+
+it.each([
+  ["a 'b; c' | d && e; f", 'a d e f'],
+  ['X=1 a 2>&1 &> b >> c; < d e', 'a e'],
+  ['n=$(( 1 + 2 )) && a $(b c) d <(e) "f $(g)"', 'a b e g'],
+  ['case $x in a|b) c ;; *) d ;; esac && e', 'case c d e'],
+  ['x=$(a) b', 'a b'],
+  ['if a; then b; else c; fi # d; e', 'a b c fi'],
+  ['a \\\n b\nc', 'a c'],
+])('finds the programs of %j', (script, programs) => {
+  expect(listProgramCalls(script).map(({ program }) => program)).toEqual(programs.split(' '));
+});
