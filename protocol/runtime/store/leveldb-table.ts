@@ -37,6 +37,18 @@ export function findLevelDbTableCorruptionOffset(table: Uint8Array): number | un
   }
 }
 
+/** Returns the decompressed data blocks of an intact table file. They include deleted rows that await a compaction. */
+export function readLevelDbTableBlocks(table: Uint8Array): Uint8Array[] {
+  const footerAt = table.length - FOOTER_BYTES;
+  const footer = new Reader(table.subarray(footerAt), footerAt);
+  footer.handle();
+  const index = footer.handle();
+  return readHandles(block(table, index, footerAt), index.offset).map((handle) => {
+    const { bytes, kind } = block(table, handle, footerAt);
+    return kind === SNAPPY ? unsnappy(bytes, handle.offset) : bytes;
+  });
+}
+
 function checkTable(table: Uint8Array): void {
   const footerAt = table.length - FOOTER_BYTES;
   if (footerAt < 0) throw new CorruptTableError(0);
