@@ -5,6 +5,7 @@ import { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
+import { StoreResidueRemover } from '../../protocol/deletion/store-residue.js';
 import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { AccountEraser, type AccountErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { deriveUsagePseudonymKey } from '../../protocol/ops/usage/rows.js';
@@ -246,6 +247,7 @@ export function createBlobDeletionAndScrub(
         clock,
         log,
         isPaused: undefined,
+        residue: new StoreResidueRemover({ store: lineage.store, clock }),
       },
       live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS })),
     ),

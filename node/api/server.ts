@@ -230,7 +230,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installCourseReturn(app, deps);
   installSignInHandOff(app, context);
   installHomeNodeProxying(app, context);
-  installJsonStreaming(app, log);
+  installJsonStreaming(app, log, () => deps.datasets.peeks);
   if (options.secondHolder) installWaitForReplication(app, options.secondHolder);
   installAuth(app, deps, options);
   installProxyLapseCheck(app, context);

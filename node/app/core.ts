@@ -379,7 +379,11 @@ async function openData(
         isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
-      { folder: storeFolder, viewRecordsMax: bytesToCachedRecordCount(cacheBytes) },
+      {
+        folder: storeFolder,
+        viewRecordsMax: bytesToCachedRecordCount(cacheBytes),
+        omitsPeeks: () => !neighbours.now.needsLoggedPeeks?.(),
+      },
     ),
   );
   log.onApplied(({ entries, own }) => {

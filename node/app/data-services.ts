@@ -4,6 +4,7 @@ import type { InFlightBlobReaderCallback } from '../../protocol/blobs/blob.js';
 import { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
+import { StoreResidueRemover } from '../../protocol/deletion/store-residue.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isRoleGroupQuotaLogId } from '../../protocol/trust/institution.js';
@@ -14,6 +15,7 @@ import type { UnloggedJobStateChangeTracker } from '../data/datasets/activity.js
 import { DatasetChecksumService } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
 import { MetadataRefresher } from '../data/datasets/metadata-refresher.js';
+import { DatasetPeeks } from '../data/datasets/peeks.js';
 import { LinkedDatasetFileReader } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
 import { ImportedIdResolver } from '../data/imported/id-resolver.js';
@@ -62,9 +64,10 @@ export function createBlobMaintenance(core: NodeCore, { ledger, jobs, isDeletion
     },
     grace,
   );
+  const residue = new StoreResidueRemover({ store, clock });
   const deletion = lifecycle.add(
     'deletion',
-    new BlobGarbageCollector({ blobs, judges, clock, log: logger, isPaused: isDeletionPaused }, grace),
+    new BlobGarbageCollector({ blobs, judges, residue, clock, log: logger, isPaused: isDeletionPaused }, grace),
   );
   const scrub = lifecycle.add(
     'scrub',
@@ -214,6 +217,9 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     new BulkAccountLogWriteService({ log, store, secrets: core.secrets, leases, whenHere, ids, clock, logger }),
   );
   const histories = new Histories({ ...sharing, activity, changes });
+  const links = createLinkedFileReader(core);
+  const peeks = new DatasetPeeks({ blobs, links, datatypes, findRemote: () => neighbours.now.remotePeeks, clock });
+  log.onApplied(({ entries }) => peeks.forgetPurged(entries));
   const datasets = new Datasets({
     log,
     changes,
@@ -222,7 +228,8 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     activity,
     unwanted,
     blobs,
-    links: createLinkedFileReader(core),
+    links,
+    peeks,
     datatypes: createThreadedFileInspector({ datatypes, clock }),
     bringBlob,
     refresher: deps.refresher,

@@ -122,6 +122,7 @@ async function eraseLocalState(
   const sourceDeps = getFileSourceDeps({ clock: core.runtime.clock, options: core.options });
   await eraseHostKeys(sourceDeps, account);
   await forgetSourceLogins(sourceDeps, account);
+  domain.datasets.peeks.clear();
   await domain.landings.erase(account);
   await domain.volunteers.erase(account);
   await domain.suspects.erase(account);

@@ -345,6 +345,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
   readonly waiting: Services['waiting'];
   readonly waitingIds: Services['waitingIds'];
   readonly otherHomes: RemoteAccountReader;
+  readonly remotePeeks: Services['sharedReads']['remotePeeks'];
   readonly owners: Services['sharedReads']['owners'];
   private readonly services: Services;
   private readonly lifecycle: ServiceLifecycleManager;
@@ -375,6 +376,7 @@ export class MemberNodeServices implements PeerNetworkCallbacks, LifecycleServic
     this.waiting = services.waiting;
     this.waitingIds = services.waitingIds;
     this.otherHomes = services.sharedReads.otherHomes;
+    this.remotePeeks = services.sharedReads.remotePeeks;
     this.owners = services.sharedReads.owners;
     this.lifecycle = new ServiceLifecycleManager({ log: deps.core.runtime.logger });
     for (const [name, service] of listInStartOrder(deps, services)) if (service) this.lifecycle.add(name, service);

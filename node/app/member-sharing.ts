@@ -9,6 +9,7 @@ import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { SharedItemOwnerLogRefresher } from '../network/sharing/copy-check.js';
 import { NetworkSharedItemOwnerSearch } from '../network/sharing/owner-search.js';
+import { RemotePeekClient, servePeeks } from '../network/sharing/remote-peeks.js';
 import { confirmUnchangedLogs } from '../network/sharing/unchanged-logs.js';
 import type { FallbackUserRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
@@ -18,7 +19,7 @@ import type { JoinedNodeServicesDeps } from './member-peers.js';
 export type RemoteSharingServices = ReturnType<typeof createRemoteSharingServices>;
 
 export function createRemoteSharingServices(
-  { core, record: { coordinator } }: JoinedNodeServicesDeps,
+  { core, domain, record: { coordinator } }: JoinedNodeServicesDeps,
   {
     network,
     detours,
@@ -42,8 +43,23 @@ export function createRemoteSharingServices(
     coordinator,
     accountLog: core.log,
     isServing,
+    async computePeeks(peer, queries) {
+      if (!network.members.admits(peer, clock.now())) return queries.map(() => null);
+      const mayHaveBlob = (blob: string) => courier.mayGive(blob, peer);
+      const mayHaveLog = (account: string) => placement.learn(account).then(() => placement.mayPlace(account, peer));
+      const { peeks } = domain.datasets;
+      return servePeeks({ accountLog: core.log, blobs: core.blobs, peeks, mayHaveBlob, mayHaveLog, clock }, queries);
+    },
     clock,
     log: logger,
+  });
+  const remotePeeks = new RemotePeekClient({
+    accountLog: core.log,
+    isReachable: (peer) => peer !== core.key.peerId && holders.status(peer)?.routable === true,
+    call: calls.peeks.bind(calls),
+    readFirstChunk: ({ id, size }, signal) => courier.readFirstChunk({ blob: id, size }, signal),
+    clock,
+    logger,
   });
   const followersOf = (home: string) => detection.get(home)?.announcement?.followers;
   const queryLocation = detours.ask.bind(detours);
@@ -84,5 +100,5 @@ export function createRemoteSharingServices(
       confirmUnchangedLogs({ ...base, log: core.log, askHome: calls.unchanged.bind(calls) }, accounts, confirm),
     named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,
   });
-  return { calls, copies, owners, otherHomes };
+  return { calls, copies, owners, otherHomes, remotePeeks };
 }

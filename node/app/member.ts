@@ -17,6 +17,7 @@ import { canServeImports, FIRST_VERSION_THAT_SERVES_IMPORTS } from '../../protoc
 import type { RemoteUserAdministrationClient } from '../accounts/administration/remote-users.js';
 import type { UserDirectory } from '../accounts/directory.js';
 import type { SignInSite } from '../accounts/vouching/password-rules.js';
+import type { RemotePeekSource } from '../data/datasets/peeks.js';
 import type { TemporaryNodeShutdown } from '../network/away/absence.js';
 import type { ToolAndDataBundleService } from '../network/bundles/bundles.js';
 import type { NetworkBlobDeletionCheck } from '../network/deletion/deletion-policy.js';
@@ -130,6 +131,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.network.host;
   }
 
+  get remotePeeks(): RemotePeekSource {
+    return this.services.remotePeeks;
+  }
+
   get courseCalls(): CourseRpcEndpoint {
     return this.services.courseCalls;
   }
@@ -210,6 +215,10 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
 
   isUpgraded(): boolean {
     return this.network.peers.isUpgraded(this.network.registration.coordinatorVersion);
+  }
+
+  needsLoggedPeeks(): boolean {
+    return this.network.peers.needsLoggedPeeks();
   }
 
   listPeersUnableToServeImports(): { name: string; version: string | undefined }[] {

@@ -6,6 +6,7 @@
 import { hash } from 'node:crypto';
 import { getReferencedBlobs } from '../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../protocol/account/entry.js';
+import { withoutDraftPeeks } from '../../protocol/account/peeks.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { validateDraftEntry } from '../../protocol/log/draft-check.js';
@@ -82,7 +83,7 @@ interface UnitRow {
 }
 
 export interface UnitWriterDeps {
-  log: Pick<AccountLog, 'append' | 'view' | 'vector'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'vector' | 'omitsPeeks'>;
   store: Pick<KeyValueStore, 'get' | 'iterate' | 'commit'>;
   blobs: Pick<BlobStore, 'has' | 'checkFiles'>;
   isErased(account: string): boolean;
@@ -238,7 +239,9 @@ export class AccountUnitWriter {
     totals.built += 1;
     const first = this.findings.length;
     const view = await this.deps.log.view(this.target.account, { inPassing: true });
-    const drafts = await unit.build(view, (finding) => this.findings.push(finding));
+    const built = await unit.build(view, (finding) => this.findings.push(finding));
+    // A draft with its peek would differ from its record in every run.
+    const drafts = this.deps.log.omitsPeeks?.() ? built.map(withoutDraftPeeks) : built;
     const records = listRemovableRecords(drafts);
     const isStored = (id: unknown) => records.some((name) => name.endsWith(`/${id}`) && hasRecord(view, name));
     const valid = this.validate(reconcileDrafts(view, drafts, this.context.run), isStored);

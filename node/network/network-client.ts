@@ -23,6 +23,7 @@ import { accountErrors } from '../accounts/errors.js';
 import type { HomeCallClient } from '../accounts/home-calls.js';
 import type { HomeNodeOpenIdSignInClient } from '../accounts/openid/sign-in.js';
 import type { SignInSite } from '../accounts/vouching/password-rules.js';
+import type { RemotePeekSource } from '../data/datasets/peeks.js';
 import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { LibraryDatasetCopyRestrictor } from '../data/sharing/copy-restrictions.js';
 import type { OtherNodeSharedItemAccess } from '../data/sharing/owners.js';
@@ -90,6 +91,8 @@ export interface NetworkDataReplicationClient {
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   /** The holders to search for a missing file. Absent on a standalone node. */
   readonly fileHolders?: PossibleFileHolders;
+  /** Supplies the peeks of files that this node lacks. Absent on a standalone node. */
+  readonly remotePeeks?: RemotePeekSource;
   readonly mayDelete: NetworkBlobDeletionCheck;
   /** Exchanges tools and reference data with other members. Absent on a standalone node. */
   readonly bundles?: ToolAndDataBundleService | undefined;
@@ -177,6 +180,8 @@ export interface PeerNetworkStatusReader {
   addresses(): string[];
   /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
   isUpgraded(): boolean;
+  /** Whether a member is too old to compute peeks from files. Absent on a standalone node. */
+  needsLoggedPeeks?(): boolean;
   /**
    * Lists the members, and the coordinator, that cannot serve imported accounts. A peer whose version is unknown counts
    * too. Absent on a standalone node.

@@ -275,6 +275,7 @@ export class NodePeerNetwork implements LifecycleService {
           peer,
           addresses: [...(this.peers.status(peer)?.addresses ?? [])],
         })),
+      repository: record.coordinator,
       isLarge: deps.isLarge,
       sizeOf: deps.sizeOf,
       placement: deps.placement,

@@ -22,6 +22,7 @@ import type { NodeMembershipList } from '../../protocol/trust/members.js';
 import { TRACKED_PEERS_MAX } from '../../protocol/wire/limits.js';
 import {
   acceptsIndirectConnections,
+  FIRST_VERSION_THAT_COMPUTES_PEEKS,
   isAtLeastVersion030,
   isMemberReadyFor,
   isMemberReadyForVersion030,
@@ -79,6 +80,7 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
   private isUpdated = false;
   /** Whether all members run 0.3.0 or later. Cached, because computing it scans all members. */
   private areAllUpgraded: boolean | undefined;
+  private cachedNeedsLoggedPeeks: boolean | undefined;
   private readonly review: NodeListScanThrottle;
   /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
   private repository: string | undefined;
@@ -112,10 +114,10 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     }
     this.saved = this.serializeStableFields();
     const changed = () => this.review.request();
-    this.areAllUpgraded = undefined;
+    this.forgetVersions();
     this.releases.push(
       this.deps.members.onChange(() => {
-        this.areAllUpgraded = undefined;
+        this.forgetVersions();
         changed();
       }),
     );
@@ -138,8 +140,8 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
       if (!this.known.has(status.peerId) && this.known.size >= TRACKED_PEERS_MAX) continue;
-      if (isMemberReadyForVersion030(this.known.get(status.peerId)) !== isMemberReadyForVersion030(status))
-        this.areAllUpgraded = undefined;
+      const before = this.known.get(status.peerId);
+      if (before?.version !== status.version || before?.state !== status.state) this.forgetVersions();
       this.known.set(status.peerId, status);
       this.isUpdated = true;
     }
@@ -207,6 +209,23 @@ export class KnownMemberNodes implements ReplicaHolderList, LifecycleService {
     if (!this.areAllUpgraded) return false;
     if (coordinatorVersion !== undefined) return isAtLeastVersion030(coordinatorVersion);
     return [...this.known.values()].some(({ version }) => version !== undefined);
+  }
+
+  /**
+   * Whether a member is known to show only the peeks that are in the log. One without a status does not count, because
+   * a logged peek cannot be taken back.
+   */
+  needsLoggedPeeks(): boolean {
+    this.cachedNeedsLoggedPeeks ??= this.deps.members.list().some(({ peerId }) => {
+      const status = this.known.get(peerId);
+      return status !== undefined && !isMemberReadyFor(FIRST_VERSION_THAT_COMPUTES_PEEKS, status);
+    });
+    return this.cachedNeedsLoggedPeeks;
+  }
+
+  private forgetVersions(): void {
+    this.areAllUpgraded = undefined;
+    this.cachedNeedsLoggedPeeks = undefined;
   }
 
   /** Lists the other members that are not known to run at least this version. */

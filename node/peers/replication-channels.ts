@@ -89,6 +89,8 @@ export class ReplicationTransport
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolderLookup;
+      /** The repository's PeerId. Programs written against 0.4.0 omit it. */
+      repository: string | undefined;
       /** Programs written against 0.2.0 may omit it. */
       placement: () => TransferDataPlacementRules;
       /** The other nodes of this institution, which hold its local-only files. */
@@ -260,6 +262,26 @@ export class ReplicationTransport
     const by = providers.length > 0 ? 'dht' : 'asked';
     this.fetched[by] += 1;
     log.info({ blob, by }, 'a blob was fetched');
+  }
+
+  /** Whether the placement rules let a peer have a blob's content. */
+  async mayGive(blob: string, peer: string): Promise<boolean> {
+    return (await this.deps.placement().blobRules.whyNotGiven(blob, peer)) === undefined;
+  }
+
+  /**
+   * Returns a blob's verified first chunk without storing it, or undefined if no likely holder sends it.
+   * @throws `placement/forbidden`
+   */
+  async readFirstChunk(ref: BlobRef, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const { host, likelyHolders, repository } = this.deps;
+    const local = this.rules ? await this.localSources(this.rules, ref.blob) : [];
+    const likely = likelyHolders(ref.blob);
+    // The repository has nearly every file, so it is asked before the holders that probably lack it.
+    const sources = [...local, ...likely.slice(0, 1), ...(repository ? [{ peer: repository }] : []), ...likely];
+    const distinct = [...new Map(sources.map((source) => [source.peer, source])).values()];
+    distinct.sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
+    return this.fetcher.readFirstChunk(ref, distinct, signal);
   }
 
   /** Looks up a blob's providers in the DHT, and adds them to `found` and to any fetch in progress. Never rejects. */

@@ -4,6 +4,7 @@ import { IMPORT_INDEX_SECTIONS } from '../../protocol/account/kinds/imported.js'
 import { SHARING_OWNERS_LISTED_MAX } from '../../protocol/calls/directory.js';
 import {
   type ExpectedAccountLogPositions,
+  type PeekQuery,
   type SharedItemOwnerQuery,
   sharedItemFailoverCalls,
 } from '../../protocol/calls/sharing.js';
@@ -24,6 +25,7 @@ export class SharedItemLookupRpcEndpoint implements LifecycleService {
       accountLog: Pick<AccountLog, 'ownerOf' | 'listedFor' | 'vector'>;
       /** Whether this node is the account's home, and has no doubt about that. */
       isServing(account: string): boolean;
+      computePeeks(peer: string, queries: readonly PeekQuery[]): Promise<(string | null)[]>;
       clock: Clock;
       log: Logger;
     },
@@ -40,6 +42,9 @@ export class SharedItemLookupRpcEndpoint implements LifecycleService {
           accounts: served.filter(({ digest }, index) => digest === digests[index]).map(({ account }) => account),
         };
       }),
+      defineRpcHandler(sharedItemFailoverCalls.peeks, async ({ files }, { peer }) => ({
+        peeks: await this.deps.computePeeks(peer, files),
+      })),
     ]);
   }
 
@@ -49,6 +54,10 @@ export class SharedItemLookupRpcEndpoint implements LifecycleService {
 
   async unchanged(peer: string, logs: LogDigest[], signal: AbortSignal): Promise<string[]> {
     return (await callPeer(this.deps.host, peer, sharedItemFailoverCalls.unchanged, { logs }, signal)).accounts;
+  }
+
+  async peeks(peer: string, files: PeekQuery[], signal: AbortSignal): Promise<(string | null)[]> {
+    return (await callPeer(this.deps.host, peer, sharedItemFailoverCalls.peeks, { files }, signal)).peeks;
   }
 
   extent(account: string, signal: AbortSignal): Promise<ExpectedAccountLogPositions> {

@@ -81,7 +81,7 @@ export const datasetContentSchema = z.object({
   deferred: deferredDatasetUploadOptionsSchema.optional(),
   validation: datatypeValidationResultSchema.optional(),
   size: z.number().int().nonnegative(),
-  /** A preview of the first lines as plain text, at most 4 KiB. The API layer converts it to HTML. */
+  /** The first lines as plain text. Usually empty, so read it through `DatasetPeeks`; see peeks.ts. */
   peek: z.string().max(8192),
   blurb: z.string().max(1024),
   info: z.string().max(4096),

@@ -5,6 +5,8 @@
 
 import type { LifecycleService } from '../runtime/lifecycle.js';
 import { LruCache } from '../runtime/lru-cache.js';
+import { waitAtMost } from '../runtime/waiting/deadline.js';
+import { createDeferred } from '../runtime/waiting/deferred.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import {
   ACTIVE_AND_QUEUED_BLOB_FETCHES_MAX,
@@ -15,7 +17,7 @@ import { ActiveBlobFetch, type BlobFetchDeps, type BlobSourcePeer } from './acti
 import type { BlobId, BlobRef, InFlightBlobReaderCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 import { canBatchBlobFetch } from './fetch-many.js';
-import { isBlobId } from './manifest.js';
+import { isBlobId, isValidChunk, verifyManifest } from './manifest.js';
 import { SmallBlobClient } from './small-gets.js';
 
 export type { BlobFetchDeps, BlobSourcePeer };
@@ -31,6 +33,11 @@ export interface BlobToFetchWithSources {
   /** Lets the caller read the blob while it is being fetched. */
   onComing?: InFlightBlobReaderCallback | undefined;
 }
+
+/** The first chunk comes with the whole manifest, which has 32 MiB for a blob of this size. */
+const FIRST_CHUNK_BLOB_BYTES_MAX = 2 ** 40;
+/** How long a source of a first chunk may be silent before the next one is asked too. */
+const FIRST_CHUNK_PATIENCE_MS = 1500;
 
 export class BlobFetcher implements LifecycleService {
   private readonly activeFetches = new Map<BlobId, ActiveBlobFetch>();
@@ -65,6 +72,34 @@ export class BlobFetcher implements LifecycleService {
     const flight = running ?? this.launch(request);
     if (request.onComing !== undefined) flight.addReader(request.onComing);
     return flight.join(signal);
+  }
+
+  /** Returns a blob's verified first chunk without storing it, or undefined if none of the sources sends it. */
+  async readFirstChunk(
+    { blob, size }: BlobRef,
+    sources: readonly BlobSourcePeer[],
+    signal: AbortSignal,
+  ): Promise<Uint8Array | undefined> {
+    if (!isBlobId(blob) || size > FIRST_CHUNK_BLOB_BYTES_MAX) return undefined;
+    const arrival = createDeferred();
+    let chunk: Uint8Array | undefined;
+    const read = async (source: BlobSourcePeer) => {
+      const response = await this.smallGets.get(source, blob, signal, () => {}, size);
+      if (response.is !== 'given' || !isValidChunk(verifyManifest(blob, response.manifest), 0, response.bytes)) return;
+      chunk = response.bytes;
+      arrival.end();
+    };
+    const attempts: Promise<void>[] = [];
+    for (const source of sources) {
+      if (chunk !== undefined || this.stopped || signal.aborted) break;
+      const attempt = read(source).catch((err: unknown) =>
+        this.deps.log.debug({ blob, peer: source.peer, err }, 'failed to read the first chunk of a blob'),
+      );
+      attempts.push(attempt);
+      await waitAtMost(this.deps.clock, FIRST_CHUNK_PATIENCE_MS, Promise.race([attempt, arrival.ended]));
+    }
+    await Promise.race([Promise.all(attempts), arrival.ended]);
+    return chunk;
   }
 
   /** Adds sources to the blob's fetch, if one is in progress. */

@@ -51,7 +51,8 @@ export class SmallBlobClient {
   constructor(private readonly deps: BlobSourceDialDeps) {}
 
   /**
-   * Requests a small blob. `onProgress` is called for each earlier response on the same stream.
+   * Requests a small blob. `onProgress` is called for each earlier response on the same stream. With a higher
+   * `sizeMax`, the response has the first chunk of a larger blob.
    * @throws Host and stream errors, or the signal's reason
    */
   async get(
@@ -59,11 +60,12 @@ export class SmallBlobClient {
     id: BlobId,
     signal: AbortSignal,
     onProgress: () => void,
+    sizeMax = PIPELINE_ELIGIBLE_BLOB_BYTES_MAX,
   ): Promise<SmallBlobResponse> {
     const { clock } = this.deps;
     while (!this.quota.take(source.peer, clock.monotonic())) await sleep(clock, QUOTA_PAUSE_MS, signal);
     signal.throwIfAborted();
-    return raceWithAbortSignal(this.pipelineTo(source).get(id, onProgress), signal);
+    return raceWithAbortSignal(this.pipelineTo(source).get(id, onProgress, sizeMax), signal);
   }
 
   async stop(): Promise<void> {
@@ -86,6 +88,7 @@ interface Request {
   resolve(response: SmallBlobResponse): void;
   reject(error: unknown): void;
   onProgress(): void;
+  sizeMax: number;
 }
 
 class Pipeline {
@@ -122,11 +125,11 @@ class Pipeline {
     return this.requests.length;
   }
 
-  get(id: BlobId, onProgress: () => void): Promise<SmallBlobResponse> {
+  get(id: BlobId, onProgress: () => void, sizeMax: number): Promise<SmallBlobResponse> {
     // Limit the queue: cancelled requests remain until answered, so they accumulate if the source hangs.
     if (this.length >= SMALL_BLOB_FETCH_CONCURRENCY) throw blobErrors('too-many');
     return new Promise((resolve, reject) => {
-      this.requests.push({ resolve, reject, onProgress });
+      this.requests.push({ resolve, reject, onProgress, sizeMax });
       this.unsent.push(encodeFrame(encodeBlobRequest({ kind: 'get', id, manifest: true, start: 0, count: 1 })));
       queueMicrotask(() => this.flush());
       this.wakeups.tell();
@@ -149,7 +152,7 @@ class Pipeline {
     this.stream = stream;
     this.flush();
     while (this.length > 0) {
-      const response = await readResponse(reader);
+      const response = await readResponse(reader, this.requests[0]?.sizeMax ?? 0);
       this.requests.shift()?.resolve(response);
       for (const { onProgress } of this.requests) onProgress();
       if (this.length > 0) continue;
@@ -160,11 +163,11 @@ class Pipeline {
   }
 }
 
-async function readResponse(reader: FrameReader): Promise<SmallBlobResponse> {
+async function readResponse(reader: FrameReader, sizeMax: number): Promise<SmallBlobResponse> {
   const { refusal, size, count } = await readBlobGetReply(reader, 1);
   if (refusal !== undefined) return { is: 'refused', refusal };
   if (count !== Math.min(1, chunkCount(size))) throw createBlobProtocolError('received fewer chunks than requested');
-  const isLarge = size > PIPELINE_ELIGIBLE_BLOB_BYTES_MAX;
+  const isLarge = size > sizeMax;
   const read = async (length: number) => {
     if (!isLarge) return reader.readExactly(length);
     for await (const _ of reader.stream(length));

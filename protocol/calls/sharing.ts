@@ -10,6 +10,7 @@ import { entityId, sha256HexSchema } from './shapes.js';
 const protocol = 'sharing';
 
 export const COMPARED_LOGS_PER_CALL_MAX = 500;
+export const PEEKS_PER_CALL_MAX = 100;
 
 const ownerQuery = z.discriminatedUnion('of', [
   z.object({ of: z.literal('item'), id: entityId }),
@@ -28,6 +29,15 @@ const logExtent = z.object({
 });
 export type ExpectedAccountLogPositions = z.output<typeof logExtent>;
 
+const peekQuery = z.object({
+  /** The id of a blob or of a linked file. */
+  file: z.string().max(128),
+  extension: z.string().max(255),
+  /** For a linked file: datasets that have it, of which the called node must know one. */
+  linkedBy: z.array(entityId).max(2).optional(),
+});
+export type PeekQuery = z.output<typeof peekQuery>;
+
 export const sharedItemFailoverCalls = {
   /** Lists the matching owners according to the called node's logs. The caller verifies each owner's log itself. */
   owners: defineCall({
@@ -44,6 +54,13 @@ export const sharedItemFailoverCalls = {
       logs: z.array(z.object({ account: entityId, digest: sha256HexSchema })).max(COMPARED_LOGS_PER_CALL_MAX),
     }),
     response: z.object({ accounts: z.array(entityId).max(COMPARED_LOGS_PER_CALL_MAX) }),
+  }),
+  /** Returns the first lines of each file, or null if the called node does not supply them. Since 0.5.0. */
+  peeks: defineCall({
+    protocol,
+    name: 'peeks',
+    request: z.object({ files: z.array(peekQuery).max(PEEKS_PER_CALL_MAX) }),
+    response: z.object({ peeks: z.array(z.string().max(4096).nullable()).max(PEEKS_PER_CALL_MAX) }),
   }),
   /** Asks the coordinator which entries an up-to-date copy of the account log must contain. */
   extent: defineCall({ protocol, name: 'extent', request: z.object({ account: entityId }), response: logExtent }),

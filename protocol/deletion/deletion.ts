@@ -14,6 +14,7 @@ import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js'
 import type { Logger } from '../runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import type { BlobDeletionDecision } from './decision.js';
+import type { StoreResidueRemover } from './store-residue.js';
 
 const SCAN_FAILED = 'failed to scan for unreferenced blobs; will retry';
 const FIRST_MS = 60_000;
@@ -57,6 +58,8 @@ export interface BlobGarbageCollectionStatus {
 export interface BlobGarbageCollectorDeps {
   blobs: Pick<BlobStore, 'list' | 'remove'>;
   judges: BlobDeletionPolicy;
+  /** Programs written against 0.4.0 omit it. */
+  residue: Pick<StoreResidueRemover, 'noteDeletion' | 'removeIfDue'> | undefined;
   clock: Clock;
   log: Logger;
   /** Whether deletion is suspended, as it is while a draining node's inventory is verified. */
@@ -111,7 +114,7 @@ export class BlobGarbageCollector implements LifecycleService {
   }
 
   private async scan(signal: AbortSignal, isTolerated: (error: unknown) => boolean): Promise<boolean> {
-    const { blobs, judges, clock, log } = this.deps;
+    const { blobs, judges, residue, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
     const found = createEmptyCounts();
     const by = new Map<string, BlobCountAndTotalBytes>();
@@ -125,6 +128,7 @@ export class BlobGarbageCollector implements LifecycleService {
           const decision = decisions[index];
           if (decision === undefined) throw new Error('missing deletion decision for a blob');
           if (decision.may === 'go') {
+            await residue?.noteDeletion(blob);
             if (await blobs.remove(blob.blob, (now) => this.isStillDeletable(blob, now))) add(this.deleted, blob.size);
           } else if (decision.because !== 'needed') {
             add(found.waiting, blob.size);
@@ -137,6 +141,8 @@ export class BlobGarbageCollector implements LifecycleService {
       }
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
       this.found = found;
+      signal.throwIfAborted();
+      await residue?.removeIfDue();
       this.lookedAt = clock.now();
       this.problem = null;
       return true;

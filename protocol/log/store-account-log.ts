@@ -16,6 +16,7 @@ import {
   type JsonObject,
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
+import { withoutDraftPeeks } from '../account/peeks.js';
 import { isAccountReadOnly, isPermittedWhileReadOnly } from '../account/read-only.js';
 import type { AccountRecordKind, AccountView } from '../account/records.js';
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
@@ -94,6 +95,7 @@ export interface AccountLogOptions {
   folder: string;
   /** Maximum number of cached records across all accounts. Accounts in use are never evicted. */
   viewRecordsMax?: number;
+  omitsPeeks?: () => boolean;
 }
 
 type Build = Parameters<AccountLog['append']>[1];
@@ -110,6 +112,7 @@ export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOp
 export class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
+  readonly omitsPeeks: () => boolean;
   protected readonly rows: AccountLogRowParser;
   private readonly reader: AccountLogReplicationReader;
   private readonly memory: CachedAccountOperationRunner;
@@ -130,6 +133,7 @@ export class StoreAccountLog implements AccountLog {
     private readonly ownJournal: CrossAccountWriteOrderJournal,
   ) {
     const { isErased } = deps;
+    this.omitsPeeks = options.omitsPeeks ?? (() => false);
     this.futureDates = new FutureTimestampWarner(deps);
     this.rows = new AccountLogRowParser({ folder: options.folder });
     this.tail = new JournalTailCache(deps.trust);
@@ -198,7 +202,8 @@ export class StoreAccountLog implements AccountLog {
       if (lease.standIn !== undefined && drafts.some(requiresHomeNode)) throw accountLogErrors('home-only');
       if (!options?.ignoresReadOnly && isAccountReadOnly(state.view) && !drafts.every(isPermittedWhileReadOnly))
         throw accountLogErrors('read-only');
-      const sealed = this.deps.secrets?.sealDrafts(state.view, drafts) ?? drafts;
+      const bare = this.omitsPeeks() ? drafts.map(withoutDraftPeeks) : drafts;
+      const sealed = this.deps.secrets?.sealDrafts(state.view, bare) ?? bare;
       const isControlled = (id: string) => Boolean(state.view.storedOf('dataset', id)?.last.control?.[1]);
       const payloads = hideControlledContent(sealed, isControlled).map(validateDraftEntry);
       if (payloads.length === 0) {

@@ -13,6 +13,9 @@ export const FIRST_RELEASE_VERSION = '0.1.0';
 /** The first version that can serve imported accounts. It is the oldest supported one in a network that has any. */
 export const FIRST_VERSION_THAT_SERVES_IMPORTS = '0.4.0';
 
+/** The first version that computes a peek which the log omits. */
+export const FIRST_VERSION_THAT_COMPUTES_PEEKS = '0.5.0';
+
 /** The first version that supports placement rules, institution logs and ranking successful results above failures. */
 const UPGRADED_VERSION = '0.3.0';
 

@@ -3,9 +3,8 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { ComputedHistoryItemState } from '../../data/datasets/item-info.js';
-import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
+import { planArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, encodeExportId } from '../../data/model-store/exports.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { serializeExportRecords } from '../exports/export-records.js';
@@ -125,8 +124,13 @@ export async function planItemArchive(
   const history = deps.histories.own(view, item.record.history);
   // An item requested by id is exported even if it is hidden or deleted.
   const options = { ...wanted, includeDeleted: true, includeHidden: true, places: deps.fileSourceCatalog?.places };
-  const members = await new EventLoopYielder('exporting a history item').run(
-    buildHistoryArchiveMembers(view, history, [item], (id) => deps.datasets.get(view, id), options),
+  const members = await planArchiveMembers(
+    deps.datasets.peeks,
+    view,
+    history,
+    [item],
+    (id) => deps.datasets.get(view, id),
+    options,
   );
   const { name } = item.record;
   const description = `The Galaxy ${item.kind} "${name}"`;

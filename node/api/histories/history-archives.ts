@@ -4,13 +4,12 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isAccountReadOnly } from '../../../protocol/account/read-only.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { requirePopulated } from '../../data/collections/new-collection.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
 import { requireUnpurged } from '../../data/exports/omissions.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
+import { planArchiveMembers } from '../../data/model-store/export.js';
 import { type ArchiveExportRequest, decodeExportId, encodeExportId } from '../../data/model-store/exports.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import { getSharingLinkKey, type UserRequestingDataAccess } from '../../data/sharing/access.js';
@@ -265,12 +264,10 @@ export async function planHistoryArchive(
 ): Promise<ExportArchive> {
   const { datasets } = deps;
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
-  const members = await new EventLoopYielder('exporting a history').run(
-    buildHistoryArchiveMembers(view, history, items, (id) => datasets.get(view, id), {
-      ...wanted,
-      places: deps.fileSourceCatalog?.places,
-    }),
-  );
+  const members = await planArchiveMembers(datasets.peeks, view, history, items, (id) => datasets.get(view, id), {
+    ...wanted,
+    places: deps.fileSourceCatalog?.places,
+  });
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;
   return addRoCrateMetadata(deps, view, { name, description, format: wanted.format, members });

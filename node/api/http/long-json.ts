@@ -1,4 +1,5 @@
 /** Incremental JSON serialisation. The concatenated chunks equal the output of `JSON.stringify`. */
+import type { PeekRequest } from '../../data/datasets/peeks.js';
 
 /** A list in a JSON response whose items are serialised lazily, as they are sent. */
 export class LazyJsonList<Item, Shaped> implements Iterable<Shaped> {
@@ -22,6 +23,27 @@ export class LazyJsonValue<Value> {
   constructor(readonly toJSON: () => Value) {}
 }
 
+/** A peek in a JSON response. Its file is read only if the field is sent (streamed-responses.ts). */
+export class PendingPeek {
+  text = '';
+
+  constructor(
+    readonly request: PeekRequest,
+    private readonly render: (text: string) => string,
+  ) {}
+
+  toJSON(): string {
+    return this.render(this.text);
+  }
+}
+
+/** A JSON fragment whose text is complete once its peeks are loaded. `length` is an estimate. */
+export interface PendingJsonChunk {
+  peeks: readonly PendingPeek[];
+  length: number;
+  toString(): string;
+}
+
 /** Length above which a plain array is also serialised in chunks. */
 const ARRAY_ITEMS_MAX = 1000;
 
@@ -42,30 +64,32 @@ const VALUE_CHARS = 8;
 
 /**
  * Whether a value is large, or has a lazy part or a long list at any depth. A response can repeat one list or text many
- * times, and so be far larger than the memory that it takes. The search reads no more than one piece.
+ * times, and so be far larger than the memory that it takes. The search reads no more than one piece, and adds the
+ * peeks that it passes to `peeks`.
  */
-export function needsChunks(value: unknown): boolean {
-  return containsLongList(value, 1) || subtractSize(value, PIECE_CHARS_MAX) < 0;
+export function needsChunks(value: unknown, peeks?: PendingPeek[]): boolean {
+  return containsLongList(value, 1) || subtractSize(value, PIECE_CHARS_MAX, peeks) < 0;
 }
 
-function subtractSize(value: unknown, chars: number): number {
+function subtractSize(value: unknown, chars: number, peeks?: PendingPeek[]): number {
   let left = chars - VALUE_CHARS;
   if (typeof value === 'string') return left - value.length;
   if (typeof value !== 'object' || value === null) return left;
   if (Array.isArray(value)) {
-    for (let index = 0; index < value.length && left >= 0; index++) left = subtractSize(value[index], left);
+    for (let index = 0; index < value.length && left >= 0; index++) left = subtractSize(value[index], left, peeks);
     return left;
   }
+  if (value instanceof PendingPeek) peeks?.push(value);
   if ('toJSON' in value) return value instanceof LazyJsonList || value instanceof LazyJsonValue ? -1 : left;
   for (const name in value) {
-    left = subtractSize((value as Record<string, unknown>)[name], left - name.length);
+    left = subtractSize((value as Record<string, unknown>)[name], left - name.length, peeks);
     if (left < 0) break;
   }
   return left;
 }
 
 /** Serialises a value as JSON fragments, about one per item. An empty fragment follows the computing of a lazy value. */
-export function* generateJsonChunks(value: object): Generator<string, void, undefined> {
+export function* generateJsonChunks(value: object): Generator<string | PendingJsonChunk, void, undefined> {
   const isList = Array.isArray(value) || value instanceof LazyJsonList;
   let before = isList ? '[' : '{';
   let isEmpty = true;
@@ -76,9 +100,14 @@ export function* generateJsonChunks(value: object): Generator<string, void, unde
       part = part.toJSON();
       yield '';
     }
-    if (typeof part === 'object' && needsChunks(part)) {
+    const peeks: PendingPeek[] = [];
+    if (typeof part === 'object' && needsChunks(part, peeks)) {
       yield before + name;
       yield* generateJsonChunks(part as object);
+    } else if (peeks.length > 0) {
+      const start = before + name;
+      const length = PIECE_CHARS_MAX - subtractSize(part, PIECE_CHARS_MAX);
+      yield { peeks, length, toString: () => start + JSON.stringify(part) };
     } else {
       const text: string | undefined = JSON.stringify(part);
       if (text === undefined && !isList) continue;

@@ -7,12 +7,14 @@ import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { type ComputedDatasetState, getShownState } from '../../data/datasets/item-info.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { isLargeMetadataFile } from '../../data/datasets/large-metadata.js';
+import { toPeekRequest } from '../../data/datasets/peeks.js';
 import { addSuspectNotice } from '../../data/provenance/suspect-tag.js';
 import { correctBlurb } from '../../formats/datatypes/blurb.js';
 import { getColumnTitles } from '../../formats/datatypes/column-titles.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
+import { PendingPeek } from '../http/long-json.js';
 import {
   serializeDatasetHashes,
   serializeDatasetSources,
@@ -106,7 +108,7 @@ export function serializeDatasetDetails(
         })),
       misc_blurb: escapeActiveMarkup(blurbOf(facts)),
       misc_info: escapeActiveMarkup(facts.isLost ? LOST_INFO : addSuspectNotice(facts)),
-      peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
+      peek: serializeDatasetPeek(facts, owner),
       permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
       rerunnable: facts.job !== undefined && !isUploadJob(facts.job),
       resubmitted: false,
@@ -142,6 +144,13 @@ function blurbOf(facts: ComputedDatasetState): string | null {
 
 export function getContentBlurb({ content, extension }: ComputedDatasetState): string | undefined {
   return content && correctBlurb({ ...content, extension });
+}
+
+/** Returns the `peek` field of a response. A peek that the log omits becomes a string only as the response is sent. */
+export function serializeDatasetPeek(facts: ComputedDatasetState, owner: string): string | null {
+  const request = toPeekRequest(owner, facts);
+  if (request) return new PendingPeek(request, (text) => renderDatasetPeek(text, facts)) as unknown as string;
+  return facts.content ? renderDatasetPeek(facts.purged ? '' : facts.content.peek, facts) : null;
 }
 
 /** Renders a dataset's peek as an HTML table. All content is escaped, because the client inserts it as HTML. */

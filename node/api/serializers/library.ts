@@ -19,7 +19,7 @@ import {
 } from '../../data/libraries/libraries.js';
 import { addSuspectNotice } from '../../data/provenance/suspect-tag.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { getContentBlurb, renderDatasetPeek } from './dataset.js';
+import { getContentBlurb, serializeDatasetPeek } from './dataset.js';
 import { formatGalaxySize, formatGalaxyTime } from './time.js';
 
 type Schemas = components['schemas'];
@@ -167,7 +167,7 @@ function common({ view, library, folder }: LibraryDataset, facts: ComputedDatase
     message: escapeActiveMarkup(record.message ?? null),
     misc_blurb: escapeActiveMarkup(getContentBlurb(facts) ?? null),
     misc_info: escapeActiveMarkup(addSuspectNotice(facts)),
-    peek: content ? renderDatasetPeek(facts.purged ? '' : content.peek, facts) : null,
+    peek: serializeDatasetPeek(facts, view.account),
     update_time: formatGalaxyTime(facts.updatedAt),
     uploaded_by: isAccountPurged(view) ? null : (view.get('account', view.account)?.username ?? null),
     uuid: record.uuid,

@@ -64,12 +64,11 @@ export const visualizationPluginRoutes: ApiRouteRegistrar<Uses> = (app, deps) =>
       }
       const { view, facts } = await datasetOf(deps, request, id);
       const mayRead = ({ record }: typeof facts) => histories.items.mayRead(request.caller, view, record);
-      const config = buildInitialVisualizationConfig(
-        plugin.name,
-        facts,
-        createReferenceGenomeDatasetLookup(datasets, view, mayRead),
-        deps.tables,
-      );
+      const lookup = createReferenceGenomeDatasetLookup(datasets, view, mayRead);
+      const candidates = plugin.name === 'igv' ? lookup.sequences(facts.record.history) : [];
+      const [shown = facts, ...sequences] = await datasets.peeks.fill(view.account, [facts, ...candidates], 'response');
+      const source = { ...lookup, sequences: () => sequences };
+      const config = buildInitialVisualizationConfig(plugin.name, shown, source, deps.tables);
       return sendVisualization(reply, plugin, { id: null, title: facts.record.name, config });
     }),
   );

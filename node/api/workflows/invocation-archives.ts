@@ -5,8 +5,7 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
+import { planArchiveMembers } from '../../data/model-store/export.js';
 import {
   type ArchiveExportRequest,
   encodeExportId,
@@ -197,8 +196,14 @@ export async function planInvocationArchive(
   const options = { ...wanted, places, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
-  const dataMembers = await new EventLoopYielder('exporting an invocation').run(
-    buildHistoryArchiveMembers(view, history, items, facts, options, buildInvocationExportData(invocation)),
+  const dataMembers = await planArchiveMembers(
+    datasets.peeks,
+    view,
+    history,
+    items,
+    facts,
+    options,
+    buildInvocationExportData(invocation),
   );
   const marked = await markSourceInstitution(places, definition, view.account);
   const [workflow, ...otherFormats] = buildWorkflowArchiveMembers({ ...invocation, definition: marked });

@@ -7,7 +7,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { buildOmissionNote, UNFINISHED_STATES } from '../../data/exports/omissions.js';
-import { buildHistoryArchiveMembers, type ExportArchiveFile } from '../../data/model-store/export.js';
+import { type ExportArchiveFile, planArchiveMembers } from '../../data/model-store/export.js';
 import { getCopyControl } from '../../data/sharing/copy-control.js';
 import { getRequiredRoles, isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
 import { withoutUrlSecrets } from '../../data/sharing/url-secrets.js';
@@ -90,7 +90,8 @@ export class HistoryExport {
       else items.push(item);
     });
     const texts = withholdLinks({ name: history.name, annotation: history.annotation });
-    const building = buildHistoryArchiveMembers(view, { ...history, ...texts }, items, (id) => this.prepare(id), {
+    const { peeks } = this.context.deps.datasets;
+    const members = await planArchiveMembers(peeks, view, { ...history, ...texts }, items, (id) => this.prepare(id), {
       ...{ includeFiles: true, includeHidden: true, includeFailed: true, includeDeleted, places: undefined },
       listsClosedCopies: true,
       redact: { job: withoutJobSecrets, collection: toSharedCollection },
@@ -101,7 +102,7 @@ export class HistoryExport {
         listNotes: () => buildOmissionNote(gaps.map(({ hid, name }) => `${hid}: ${String(name).replace(/\s/g, ' ')}`)),
       },
     });
-    return { members: await this.yielder.run(building), gaps };
+    return { members, gaps };
   }
 
   private getDataset(id: string): ComputedDatasetState {

@@ -36,7 +36,7 @@ export interface UserExportDeps {
   clock: Pick<Clock, 'now'>;
   accounts: Pick<Accounts, 'homed' | 'roles' | 'quotas' | 'isAdmin' | 'refreshRights'>;
   audit: Pick<AuditLog, 'record'>;
-  datasets: Pick<Datasets, 'allItems' | 'get' | 'open'>;
+  datasets: Pick<Datasets, 'allItems' | 'get' | 'open' | 'peeks'>;
   workflows: Pick<Workflows, 'definition'>;
   pages: Pick<GalaxyPageService, 'list'>;
   /** Undefined on a standalone node, whose users are all its own. */

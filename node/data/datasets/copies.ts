@@ -14,6 +14,8 @@ import { type DatasetDerivation, deriveDatasetAccess } from '../sharing/derivati
 import { controlledCopyErrors } from '../sharing/errors.js';
 import { getOwnerView } from '../sharing/owner-view.js';
 import { getKnownChecksums } from './checksums.js';
+import { resolveDatasetExtension } from './item-info.js';
+import { withoutMisreadHeader } from './outdated-metadata.js';
 
 /**
  * Builds the `dataset.created` entry for a copy. Returns undefined for an unfinished dataset of another account,
@@ -29,7 +31,8 @@ export function buildDatasetCopyDraft(
   assertCopyOpen(source, dataset);
   // In these two moves, the new account succeeds the old one.
   const changesOwner = !to.sharesJob && !['anonymous-takeover', 'library-transfer'].includes(to.derivation?.kind);
-  const content = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset), { changesOwner });
+  const stored = withDeferredSource(source, dataset.id, getDatasetContent(source, dataset), { changesOwner });
+  const content = stored && withoutMisreadHeader(resolveDatasetExtension(dataset.extension, stored), stored);
   const decided = content
     ? { content: { ...content, ...originOf(content, dataset), metadata: getMergedMetadata(content, dataset) } }
     : to.sharesJob && dataset.job !== undefined && dataset.output !== undefined

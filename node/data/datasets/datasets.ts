@@ -49,6 +49,7 @@ import {
 import { listHistoryItems } from './listing.js';
 import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryItems } from './long-lists.js';
 import type { MetadataRefresher } from './metadata-refresher.js';
+import { DatasetPeeks } from './peeks.js';
 
 export interface DatasetsDeps extends DatasetReaderDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -59,6 +60,8 @@ export interface DatasetsDeps extends DatasetReaderDeps {
   unwanted: HistoryItemDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
   refresher: Pick<MetadataRefresher, 'indexAfterEdit' | 'refreshSelected'> | undefined;
+  /** Without it, peeks are computed only from this node's files. */
+  peeks: DatasetPeeks | undefined;
 }
 
 export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
@@ -69,9 +72,11 @@ export const BULK_CHANGE_HISTORY_ITEMS_MAX = 10_000;
 const BULK_INSPECT_MS = 20_000;
 
 export class Datasets {
+  readonly peeks: DatasetPeeks;
   private readonly reader: DatasetReader;
 
   constructor(private readonly deps: DatasetsDeps) {
+    this.peeks = deps.peeks ?? new DatasetPeeks({ ...deps, links: deps.links, findRemote: () => undefined });
     this.reader = new DatasetReader(deps, this);
   }
 

@@ -62,7 +62,7 @@ export function clipTextToBytes(text: string, bytesMax: number): string {
   return clipped;
 }
 
-function mapOutputs(outcome: JobOutcome, change: (content: DatasetContent) => DatasetContent): JobOutcome {
+export function mapOutputs(outcome: JobOutcome, change: (content: DatasetContent) => DatasetContent): JobOutcome {
   const outputs = Object.fromEntries(Object.entries(outcome.outputs).map(([name, it]) => [name, change(it)]));
   return { ...outcome, outputs };
 }

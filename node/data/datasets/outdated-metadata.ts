@@ -33,6 +33,16 @@ export function repairMetadata(extension: string, content: StoredContent, detect
   return repaired;
 }
 
+/**
+ * Removes the values that only the peek shows to be outdated. A new dataset does not store the peek, so it gets them
+ * detected again because they are missing.
+ */
+export function withoutMisreadHeader<T extends StoredContent>(extension: string, content: T): T {
+  if (!hasHeaderLine(extension) || !hasSkippedHeader(content)) return content;
+  const { column_names: _names, column_types: _types, comment_lines: _comments, ...metadata } = content.metadata;
+  return { ...content, metadata };
+}
+
 function lacksExpectedField(extension: string, { metadata }: StoredContent): boolean {
   return Object.entries(getMetadataFields(extension)).some(([name, field]) => field.isExpected && !(name in metadata));
 }

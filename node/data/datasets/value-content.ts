@@ -1,12 +1,11 @@
 /** Datasets that hold one value as JSON: the outputs of expression tools, and the nulls of skipped workflow steps. */
 import type { DatasetContent } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { getValuePeek } from '../../formats/datatypes/peek.js';
 
 export const JSON_NULL_TEXT = 'null';
 /** The datatype of a dataset that holds one value as JSON. */
 export const JSON_VALUE_DATATYPE = 'expression.json';
-
-const PEEK_CHARS_MAX = 1024;
 
 /** Stores the text as a blob and returns the blob's id. */
 export async function storeText(blobs: Pick<BlobStore, 'put'>, text: string): Promise<string> {
@@ -23,7 +22,7 @@ export function storeJsonNullBlob(blobs: Pick<BlobStore, 'put'>): Promise<string
 export function createJsonValueContent(blob: string, json: string): DatasetContent {
   const size = Buffer.byteLength(json);
   const files: DatasetContent['files'] = [{ role: 'primary', path: '', blob, size }];
-  const peek = json.slice(0, PEEK_CHARS_MAX);
+  const peek = getValuePeek(json);
   return { state: 'ok', extension: JSON_VALUE_DATATYPE, files, size, peek, blurb: 'value', info: '', metadata: {} };
 }
 

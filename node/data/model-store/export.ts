@@ -1,4 +1,4 @@
-/** Lists the members of a Galaxy-compatible history archive. No I/O: the caller streams the dataset content. */
+/** Lists the members of a Galaxy-compatible history archive. The caller streams the dataset content. */
 
 import { GALAXY_HASH_ALGORITHM_NAMES, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -9,6 +9,7 @@ import {
   type HistoryRecord,
   type JobRecord,
 } from '../../../protocol/account/records.js';
+import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
 import {
   COLLECTION_NESTING_MAX,
@@ -20,6 +21,7 @@ import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import { isLargeMetadataFile } from '../datasets/large-metadata.js';
+import type { DatasetPeeks } from '../datasets/peeks.js';
 import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { isCopyOpen } from '../sharing/copy-control.js';
@@ -79,7 +81,31 @@ const OTHER_HISTORY = 'other';
 const WITHHELD_SOURCE_NOTE =
   'This deferred dataset was exported without its URL, which is private to another user. Fetch its data before exporting it.';
 
-/** Builds the member list of a history archive. Yields after each item, for `EventLoopYielder.run`. */
+interface ArchiveItems {
+  collections: CollectionRecord[];
+  listed: Map<string, ComputedDatasetState>;
+  /** The listed datasets that were requested. The others only connect the jobs. */
+  wanted: Set<string>;
+}
+
+/** Builds the member list of a history archive, with the datasets' peeks, which Galaxy does not compute on import. */
+export async function planArchiveMembers(
+  peeks: Pick<DatasetPeeks, 'fill'>,
+  view: AccountView,
+  history: HistoryRecord,
+  items: readonly ComputedHistoryItemState[],
+  facts: (id: string) => ComputedDatasetState,
+  options: ArchiveMemberOptions,
+  run?: InvocationExportData,
+): Promise<ExportArchiveFile[]> {
+  const yielder = new EventLoopYielder('planning an archive');
+  const selected = await yielder.run(selectItems(view, items, facts, options));
+  const wanted = [...selected.listed.values()].filter(({ id }) => selected.wanted.has(id));
+  for (const dataset of await peeks.fill(view.account, wanted, 'archive')) selected.listed.set(dataset.id, dataset);
+  return yielder.run(serializeItems(view, history, selected, options, run));
+}
+
+/** @deprecated Kept for programs written against 0.4.0. It has only the peeks that are in the log. */
 export function* buildHistoryArchiveMembers(
   view: AccountView,
   history: HistoryRecord,
@@ -88,7 +114,16 @@ export function* buildHistoryArchiveMembers(
   options: ArchiveMemberOptions,
   run?: InvocationExportData,
 ): Generator<void, ExportArchiveFile[]> {
-  const { includeFiles, includeDeleted, includeHidden, mayRead, isWanted, omissions, places, redact } = options;
+  return yield* serializeItems(view, history, yield* selectItems(view, items, facts, options), options, run);
+}
+
+function* selectItems(
+  view: AccountView,
+  items: readonly ComputedHistoryItemState[],
+  facts: (id: string) => ComputedDatasetState,
+  options: ArchiveMemberOptions,
+): Generator<void, ArchiveItems> {
+  const { includeDeleted, includeHidden, mayRead, isWanted, omissions } = options;
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
   const isReadable = (id: string) =>
     (options.listsClosedCopies || isCopyOpen(view, view.get('dataset', id) ?? {})) &&
@@ -122,6 +157,17 @@ export function* buildHistoryArchiveMembers(
       yield;
     }
   }
+  return { collections, listed, wanted };
+}
+
+function* serializeItems(
+  view: AccountView,
+  history: HistoryRecord,
+  { collections, listed, wanted }: ArchiveItems,
+  options: ArchiveMemberOptions,
+  run: InvocationExportData | undefined,
+): Generator<void, ExportArchiveFile[]> {
+  const { includeFiles, includeDeleted, includeHidden, mayRead, omissions, places, redact } = options;
   const datasets = [...listed.values()];
   const jobs = new ExportArchiveJobSerializer(view, mayRead);
   for (const { record } of datasets) yield jobs.addDataset(record);
@@ -258,7 +304,7 @@ function serializeDataset(
     extension,
     info: content?.deferred && content.origin?.uri === undefined ? `${WITHHELD_SOURCE_NOTE}\n${info}`.trim() : info,
     blurb: content?.blurb ?? '',
-    peek: content?.peek ?? '',
+    peek: facts.purged ? '' : (content?.peek ?? ''),
     state,
     designation: null,
     visible,

@@ -6,8 +6,8 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { getBinaryPeek } from '../../../protocol/account/peeks.js';
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
-import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { decompressFile, type StreamCompression, underestimateGunzippedSize } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import { BAM_HEADER_READ_BYTES, bamMetadata } from './bam-header.js';
@@ -19,6 +19,7 @@ import { LineCounter, type LineCounts } from './line-counts.js';
 import { getCountsBelowHeader } from './metadata/line-readers.js';
 import { detectBinaryMetadata, detectTextMetadata } from './metadata/metadata.js';
 import { stripCompressionSuffix } from './metadata-names.js';
+import { getTextPeek, PEEK_PREFIX_BYTES } from './peek.js';
 import {
   COMPRESSION_HEAD_BYTES,
   detectCompression,
@@ -42,16 +43,12 @@ export const DEFAULT_FILE_INSPECTION_LIMITS: FileLineCountingLimits = {
   decompressedBytesMax: 1024 ** 3,
 };
 
-const PREFIX_BYTES = 256 * 1024;
 /** Number of bytes read to detect column types, which needs many rows and may have to get past a long header. */
 const TABLE_BYTES = 16 * 1024 * 1024;
 /** A lower line-counting limit for bzip2, which is slow to decompress. */
 const BZIP2_COUNTED_BYTES = 128 * 1024 * 1024;
 /** A gzip file that is this many times smaller than the limit is always read, since a damaged trailer may claim any size. */
 const SKIPPED_RATIO_MAX = 20;
-const PEEK_LINES = 5;
-const PEEK_LINE_CHARS = 256;
-const PEEK_BYTES_MAX = 4096;
 
 export interface DatatypeWithAncestors {
   extension: string;
@@ -71,15 +68,15 @@ export async function inspectFile(
   if (extension === 'bam' || extension.endsWith('.bam')) {
     const header = await readDecompressedPrefix(file, 'gzip', BAM_HEADER_READ_BYTES).catch(() => undefined);
     const metadata = header ? bamMetadata(header.bytes) : {};
-    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata };
+    return { extension, state: 'ok', peek: getBinaryPeek(extension), blurb: formatGalaxySize(size), metadata };
   }
   const base = stripCompressionSuffix(extension);
   const packing = base === extension ? undefined : await detectFileCompression(file);
-  const prefix = await readStart(file, packing, PREFIX_BYTES);
+  const prefix = await readStart(file, packing, PEEK_PREFIX_BYTES);
   const form = prefix && detectTextEncoding(prefix.bytes);
   if (!prefix || !form || !(is('txt') || packing || extension === 'data')) {
     const metadata = await detectBinaryMetadata(file, kind.lineage);
-    return { extension, state: 'ok', peek: binaryPeek(kind), blurb: formatGalaxySize(size), metadata };
+    return { extension, state: 'ok', peek: getBinaryPeek(extension), blurb: formatGalaxySize(size), metadata };
   }
   const text = decodeFileStartAsText(prefix.bytes);
   const table = tableForm(is, text);
@@ -108,7 +105,7 @@ export async function inspectFile(
   if (is('vcf')) Object.assign(metadata, parseVcfHeaderMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
   else if (is('interval')) Object.assign(metadata, detectIntervalColumns(text));
-  const peek = peekOf(text);
+  const peek = getTextPeek(text);
   const blurb = (counts && buildBlurb({ extension, metadata, peek, blanks: counts.blanks })) ?? formatGalaxySize(size);
   return { extension, state: 'ok', peek, blurb, metadata, ...(fault ? { fault } : {}) };
 }
@@ -135,25 +132,6 @@ function tableForm(is: (type: string) => boolean, text: string): DelimitedTextFo
   if (is('gff') || is('vcf')) return { delimiter: '\t', comment: /^#/, header: 'never' };
   if (is('tsv') || is('sra_manifest.tabular')) return { delimiter: '\t', comment: /^#/, header: 'always' };
   return is('tabular') ? { delimiter: '\t', comment: /^#/, header: 'perhaps' } : undefined;
-}
-
-function binaryPeek({ extension }: DatatypeWithAncestors): string {
-  return extension === 'data' || extension === 'binary' ? 'binary data' : `${extension} file`;
-}
-
-/** Returns the first lines as plain text. The API layer renders them as HTML. */
-function peekOf(text: string): string {
-  const lines = text.split(/\r\n|\n|\r/, PEEK_LINES + 1);
-  if (lines.length > PEEK_LINES || lines.at(-1) === '') lines.pop();
-  const shown = lines.map((line) => printableLine(line.slice(0, PEEK_LINE_CHARS * 2)));
-  let peek = shown.join('\n');
-  while (Buffer.byteLength(peek) > PEEK_BYTES_MAX) peek = peek.slice(0, Math.floor(peek.length * 0.9));
-  return peek;
-}
-
-function printableLine(line: string): string {
-  const short = [...line].slice(0, PEEK_LINE_CHARS).join('');
-  return replaceControlCharacters(short, '?', '\t\n');
 }
 
 interface CountOptions {

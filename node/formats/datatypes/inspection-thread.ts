@@ -8,12 +8,18 @@ import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
 import type { DatasetFileInspectionResult, Datatypes, FileLineCountingLimits } from './datatypes.js';
 import { fileInspectionErrors } from './inspection-error.js';
 import { hasHdf5Signature } from './metadata/hdf5-metadata.js';
+import { computePeek, findPeekCompression } from './peek.js';
 import { detectCompression, readLeadingFileBytes } from './prefix.js';
 
 export interface FileInspectionRequest {
   file: string;
   /** Options for a full inspection. If absent, the datatype is only sniffed. */
   inspect?: { extension: string; limits: FileLineCountingLimits | undefined };
+}
+
+export interface PeekComputationRequest {
+  start: Uint8Array;
+  extension: string;
 }
 
 export type FileInspectionResponse =
@@ -37,10 +43,7 @@ type Inspector = Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 /** Wraps `datatypes` so that large files are handled in a worker thread. Its methods can throw `datasets/not-seen`. */
 export function createThreadedFileInspector(
   { datatypes, clock }: { datatypes: Inspector; clock: Pick<Clock, 'after'> },
-  {
-    entry = fileURLToPath(new URL('./look-main.js', import.meta.url)),
-    wallMs = WALL_MS,
-  }: FileInspectionThreadOptions = {},
+  { entry = getDefaultEntry(), wallMs = WALL_MS }: FileInspectionThreadOptions = {},
 ): Inspector {
   const thread = new WorkerThreadQueue<FileInspectionRequest, FileInspectionResponse>(
     { clock },
@@ -71,6 +74,24 @@ export function createThreadedFileInspector(
       return { ...response.inspection, extension, ...(validation && { validation: { ...validation, extension } }) };
     },
   };
+}
+
+/** Wraps `computePeek` so that bzip2, which is decoded in JavaScript, runs in a thread. Undefined if that fails. */
+export function createThreadedPeekComputer(clock: Pick<Clock, 'after'>) {
+  const thread = new WorkerThreadQueue<PeekComputationRequest, { peek: string }>(
+    { clock },
+    { entry: getDefaultEntry(), wallMs: WALL_MS, resourceLimits: RESOURCES },
+  );
+  return async (bytes: Uint8Array, extension: string): Promise<string | undefined> => {
+    const start = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    if (findPeekCompression(start, extension) !== 'bzip2') return computePeek(start, extension);
+    const response = await thread.ask({ start, extension });
+    return typeof response === 'string' ? undefined : response.peek;
+  };
+}
+
+function getDefaultEntry(): string {
+  return fileURLToPath(new URL('./look-main.js', import.meta.url));
 }
 
 async function isSmall(file: string): Promise<boolean> {

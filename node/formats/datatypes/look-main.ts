@@ -3,7 +3,8 @@
 import { parentPort } from 'node:worker_threads';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { createDatatypes } from './datatype-registry.js';
-import type { FileInspectionRequest, FileInspectionResponse } from './inspection-thread.js';
+import type { FileInspectionRequest, FileInspectionResponse, PeekComputationRequest } from './inspection-thread.js';
+import { computePeek } from './peek.js';
 
 const datatypes = createDatatypes();
 
@@ -16,4 +17,10 @@ async function handle({ file, inspect }: FileInspectionRequest): Promise<FileIns
   }
 }
 
-parentPort?.on('message', async (request: FileInspectionRequest) => parentPort?.postMessage(await handle(request)));
+parentPort?.on('message', async (request: FileInspectionRequest | PeekComputationRequest) =>
+  parentPort?.postMessage(
+    'start' in request
+      ? { peek: await computePeek(Buffer.from(request.start), request.extension) }
+      : await handle(request),
+  ),
+);

@@ -10,13 +10,18 @@ import {
   DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
 } from '../outputs/discovered-list.js';
+import { withoutListedPeeks } from '../rules/discovered-format.js';
 import type { CollectionOpElement, CollectionOpLeafElement, CollectionOpResult } from './elements.js';
 
 /**
  * Serialises the result's elements as JSON. Returns undefined if there is no collection, an element is unfinished, or
  * the list would be too large.
  */
-export function collectionOpElementsToJson(view: AccountView, { collections }: CollectionOpResult): string | undefined {
+export function collectionOpElementsToJson(
+  view: AccountView,
+  { collections }: CollectionOpResult,
+  omitsPeeks = false,
+): string | undefined {
   if (collections === undefined) return undefined;
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   for (const [output, elements] of Object.entries(collections)) {
@@ -35,7 +40,7 @@ export function collectionOpElementsToJson(view: AccountView, { collections }: C
       list.collections[output].push({ identifiers, key });
     }
   }
-  const text = JSON.stringify(list);
+  const text = JSON.stringify(omitsPeeks ? withoutListedPeeks(list) : list);
   return Buffer.byteLength(text) > DISCOVERED_OUTPUT_LIST_BYTES_MAX ? undefined : text;
 }
 

@@ -6,6 +6,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
+import { withoutPeek } from '../../../protocol/account/peeks.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -20,6 +21,7 @@ import {
   type RunLogsAndExit,
 } from '../outputs/outcome.js';
 import type { OutputBlobWriter } from '../outputs/output-blob-writer.js';
+import { isJobAt } from '../queue/place.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../queue/tracked.js';
 import { getEpochForRankingJobOutcomes } from '../rules/failover-jobs.js';
@@ -38,7 +40,7 @@ export interface JobOutcomeRecorder {
 
 export interface FinishedJobFinalizerDeps {
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
-  log: Pick<AccountLog, 'view'>;
+  log: Pick<AccountLog, 'view' | 'omitsPeeks'>;
   leases: Pick<AccountLogWriteLeaseSource, 'current'>;
   executor: Pick<JobExecutor, 'remove'> | undefined;
   outbox: JobOutcomeRecorder;
@@ -75,9 +77,10 @@ export class FinishedJobFinalizer {
   async outcomeOf(
     item: TrackedJob,
     ready: PreparedJobRunWithEpoch,
-    result: JobRunResult,
+    reported: JobRunResult,
     blobs: OutputBlobWriter,
   ): Promise<JobOutcome> {
+    const result = this.withoutPeeks(item, reported);
     const { spec } = ready;
     await this.deps.dataManagers?.fillTables(spec, result);
     const { adopted, found } = await storeJobOutputsAsBlobs({ blobs }, spec, await this.keepingRenames(item, result));
@@ -98,6 +101,15 @@ export class FinishedJobFinalizer {
       createdFrom: new Map(names),
       found,
     });
+  }
+
+  /**
+   * Removes the peeks before the outbox or the list of discovered outputs stores them. The home node decides on those of
+   * a borrowed job, and a check is compared with a volunteer's result, which has them.
+   */
+  private withoutPeeks(item: TrackedJob, result: JobRunResult): JobRunResult {
+    if (!this.deps.log.omitsPeeks?.() || item.note.loan !== undefined || isJobAt(item, 'check')) return result;
+    return { ...result, outputs: result.outputs.map(withoutPeek), found: result.found?.map(withoutPeek) };
   }
 
   /** Drops the name that a server suggested for a download if the user has renamed the dataset meanwhile. */

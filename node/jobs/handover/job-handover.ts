@@ -22,7 +22,7 @@ import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { RemoteJob, TrackedJob } from '../queue/tracked.js';
 import { getFailureReason, isFailureAtLender, shouldRetryJobFailedOnLender } from '../rules/failed-runs.js';
 import { getLatestLentAttempt } from '../rules/fence.js';
-import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox } from './outbox.js';
+import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox, recordOutcome } from './outbox.js';
 import type { RemoteJobStatus, RemoteNodesByJobId } from './remote-runs.js';
 import type { JobResultConflictResolver } from './result-conflicts.js';
 
@@ -36,7 +36,7 @@ export interface MovedAccountJobHandoverDeps {
   log: AccountLog;
   store: Pick<KeyValueStore, 'commit'>;
   leases: AccountLogWriteLeaseSource;
-  blobs: Pick<BlobStore, 'has' | 'read' | 'checkFiles'>;
+  blobs: Pick<BlobStore, 'has' | 'read' | 'put' | 'checkFiles'>;
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   queue: JobQueue<TrackedJob>;
   keeper: JobTracker;
@@ -165,7 +165,7 @@ export class MovedAccountJobHandover {
     await fetchBlobs([...outputs, ...logs, ...(outcome.found ? [outcome.found] : [])]);
     const found = await readDiscoveredOutputList(blobs, outcome);
     await fetchBlobs(listDiscoveredFiles(found));
-    await appendOutcome(log, account, outcome, found, []);
+    await recordOutcome(this.deps, account, outcome, found, []);
   }
 
   /**

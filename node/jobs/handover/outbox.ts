@@ -11,6 +11,7 @@
 
 import { createDraftEntry, getReferencedBlobs, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
+import { withoutPeek } from '../../../protocol/account/peeks.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { StoredRowSealer } from '../../../protocol/account/url-secrets.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -27,6 +28,8 @@ import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.
 import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop.js';
+import { mapOutputs } from '../../data/datasets/outcome-size.js';
+import { storeText } from '../../data/datasets/value-content.js';
 import { jobErrors } from '../errors.js';
 import { JOB_DB_NAMESPACES } from '../namespaces.js';
 import {
@@ -36,6 +39,7 @@ import {
   readDiscoveredOutputList,
 } from '../outputs/discovered-list.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
+import { withoutListedPeeks } from '../rules/discovered-format.js';
 import { isLentJobOutcomeStale } from '../rules/fence.js';
 import { assignOutcomeRank, isJobOutcomeOutranked } from '../rules/ranked-outcome.js';
 import { addInheritedDatasetPermissions, buildLateRestrictionDrafts } from '../submit/new-access.js';
@@ -70,7 +74,7 @@ export interface JobOutcomeOutboxDeps {
   leases: AccountLogWriteLeaseSource;
   store: KeyValueStore;
   secrets: StoredRowSealer | undefined;
-  blobs: Pick<BlobStore, 'read'>;
+  blobs: Pick<BlobStore, 'read' | 'put'>;
   clock: Clock;
   logger: Logger;
   home: Pick<HomeNodeJobReportClient, 'deliver'>;
@@ -203,7 +207,7 @@ export class JobOutcomeOutbox implements LifecycleService {
       try {
         if (this.deps.leases.current(account) !== undefined) {
           const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
-          return await appendOutcome(this.deps.log, account, outcome, found, also);
+          return await recordOutcome(this.deps, account, outcome, found, also);
         }
       } catch (error) {
         if (!isNotHomeError(error)) {
@@ -284,7 +288,7 @@ export class JobOutcomeOutbox implements LifecycleService {
    * account's remaining outcomes.
    */
   private async repeat(keys: Set<string>, signal: AbortSignal): Promise<void> {
-    const { leases, log, blobs, home, store, logger } = this.deps;
+    const { leases, blobs, home, store, logger } = this.deps;
     const failed = new Set<string>();
     for (const key of [...keys]) {
       if (signal.aborted || this.repeating?.keys !== keys) return;
@@ -295,7 +299,7 @@ export class JobOutcomeOutbox implements LifecycleService {
       const { account, outcome } = one;
       try {
         if (leases.current(account) === undefined) await home.deliver(account, outcome, signal);
-        else await appendOutcome(log, account, outcome, await readDiscoveredOutputList(blobs, outcome), []);
+        else await recordOutcome(this.deps, account, outcome, await readDiscoveredOutputList(blobs, outcome), []);
         if (this.isExpired(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
       } catch (error) {
         if (isDomainError(error) && PERMANENT_ERRORS.includes(error.code)) continue;
@@ -333,7 +337,7 @@ export class JobOutcomeOutbox implements LifecycleService {
     try {
       if (isHome) {
         const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
-        await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
+        await recordOutcome(this.deps, account, outcome, found, [removal(key)]);
       } else await this.deps.home.deliver(account, outcome, signal);
     } catch (error) {
       signal.throwIfAborted();
@@ -355,9 +359,14 @@ export class JobOutcomeOutbox implements LifecycleService {
     }
     if (isLoan) await this.dropLoan(made.id);
     else if (!isHome && this.pending.has(key))
-      await this.markDelivered(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
+      await this.markDelivered(key, { account, outcome: this.toRetained(made), deliveredAt: this.deps.clock.now() });
     this.pending.delete(key);
     return 'done';
+  }
+
+  /** A delivered outcome can stay for longer than a purged dataset's files. A volunteer's result still has its peeks. */
+  private toRetained(outcome: JobOutcome): JobOutcome {
+    return this.deps.log.omitsPeeks?.() ? mapOutputs(outcome, withoutPeek) : outcome;
   }
 
   /** Marks an outcome as delivered, and evicts expired and excess outcomes in the same write. */
@@ -402,6 +411,21 @@ export async function listOutcomeBlobs(blobs: Pick<BlobStore, 'read'>, outcome: 
 
 function removal(key: string): KeyValueWriteOp {
   return { ns: JOB_DB_NAMESPACES.outbox, key, delete: true };
+}
+
+/** Appends an outcome, after replacing a list of discovered outputs that another machine has stored with peeks. */
+export async function recordOutcome(
+  { log, blobs }: { log: AccountLog; blobs: Pick<BlobStore, 'put'> },
+  account: string,
+  outcome: JobOutcome,
+  found: DiscoveredOutputList | undefined,
+  also: readonly KeyValueWriteOp[],
+): Promise<void> {
+  const list = found && log.omitsPeeks?.() ? withoutListedPeeks(found) : found;
+  if (list === found) return appendOutcome(log, account, outcome, found, also);
+  const text = JSON.stringify(list);
+  const stored = { blob: await storeText(blobs, text), size: Buffer.byteLength(text) };
+  return appendOutcome(log, account, { ...outcome, found: stored }, list, also);
 }
 
 /**

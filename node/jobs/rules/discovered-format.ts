@@ -1,6 +1,7 @@
 /** The format and the limits of the list of a run's discovered outputs. See outputs/discovered-list.ts. */
 import { z } from 'zod';
 import { datasetContentFileSchema, datasetContentSchema, type JobOutcome } from '../../../protocol/account/entries.js';
+import { withoutPeek } from '../../../protocol/account/peeks.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { jobErrors } from '../errors.js';
@@ -52,6 +53,12 @@ export const discoveredOutputListSchema = z.object({
 export type DiscoveredDataset = z.output<typeof discoveredDatasetSchema>;
 export type DiscoveredCollectionElement = z.output<typeof discoveredCollectionElementSchema>;
 export type DiscoveredOutputList = z.output<typeof discoveredOutputListSchema>;
+
+/** Removes the peeks, because a job retains its list after a purge. Returns the same list if it has none. */
+export function withoutListedPeeks(list: DiscoveredOutputList): DiscoveredOutputList {
+  if (list.datasets.every(({ content }) => withoutPeek(content) === content)) return list;
+  return { ...list, datasets: list.datasets.map((one) => ({ ...one, content: withoutPeek(one.content) })) };
+}
 
 /**
  * Reads an outcome's list of discovered outputs, if it has one. The blob must be local.

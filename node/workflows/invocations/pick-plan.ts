@@ -58,5 +58,6 @@ function isNullInput(view: AccountView, input: InvocationInput): boolean {
   const dataset = view.get('dataset', input.id);
   const content = dataset && getDatasetContent(view, dataset);
   if (content?.state !== 'ok' || ![dataset?.extension, content.extension].includes(JSON_VALUE_DATATYPE)) return false;
+  // The log retains this one peek; see `withoutPeek`.
   return content.blurb === 'skipped' || content.peek.trim() === JSON_NULL_TEXT;
 }

@@ -15,6 +15,7 @@ import { type Clock, yieldToEventLoop } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
+import { Semaphore } from '../waiting/semaphore.js';
 import { DatabaseBatchMarkerGenerator, isBatchInWriteAheadLog, LAST_WRITE_BATCH_MARKER_KEY } from './batch-mark.js';
 import { collectCommitGroup } from './commit-group.js';
 import {
@@ -87,7 +88,7 @@ export interface KeyValueStore {
   snapshot?(): KeyValueStoreSnapshot;
   /**
    * Rewrites the store's files without deleted rows. For the namespaces in `personalKeys`, deleted keys are removed
-   * from metadata files too. Calls must not overlap.
+   * from metadata files too. Concurrent calls run in turn.
    * @throws `store/failed` while a snapshot is open
    */
   compact?(personalKeys: readonly string[]): Promise<void>;
@@ -154,6 +155,7 @@ export class LevelStore implements KeyValueStore {
   private readonly marks = new DatabaseBatchMarkerGenerator(systemRandom);
   private readonly iterators = new Set<{ close(): Promise<void> }>();
   private readonly snapshots = new Set<KeyValueStoreSnapshot>();
+  private readonly compactions = new Semaphore(1);
   private isReopenDue = false;
   private broken = false;
   private closed = false;
@@ -264,7 +266,11 @@ export class LevelStore implements KeyValueStore {
     return { next: snapshot.next, close: () => snapshot.close().finally(() => this.snapshots.delete(snapshot)) };
   }
 
-  async compact(personalKeys: readonly string[]): Promise<void> {
+  compact(personalKeys: readonly string[]): Promise<void> {
+    return this.compactions.run(() => this.rewriteFiles(personalKeys));
+  }
+
+  private async rewriteFiles(personalKeys: readonly string[]): Promise<void> {
     const db = await this.readable();
     const outerRows = LEVELDB_COMPACTION_BOUND_NAMESPACES.map((ns) => ({ ns, key: '' }));
     // The first compaction moves all rows to LevelDB's deepest level, and the second rewrites that level.

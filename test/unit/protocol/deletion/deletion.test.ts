@@ -25,7 +25,7 @@ function setUp(verdicts: Record<string, BlobDeletionDecision>) {
     mayGo: async () => true,
   };
   const deletion = new BlobGarbageCollector(
-    { blobs, judges, clock, log: silentLogger, isPaused: undefined },
+    { blobs, judges, clock, log: silentLogger, residue: undefined, isPaused: undefined },
     { graceMs: 30 * DAY_MS },
   );
   running.push(deletion);

@@ -92,7 +92,7 @@ async function member(name: string, account: string) {
   );
   test.log.needs.onNeeded((named) => blobs.refer(named));
   const deletion = new BlobGarbageCollector(
-    { blobs, judges, clock, log: silentLogger, isPaused: undefined },
+    { blobs, judges, clock, log: silentLogger, residue: undefined, isPaused: undefined },
     { graceMs },
   );
   const written = new AccountLogSyncWatermarkTracker({
