@@ -191,6 +191,7 @@ export class TestNode implements ReplicaHolderList {
       accountLog: log,
       blobs,
       likelyHolders: () => this.list().flatMap(({ peer, connected }) => (connected ? [{ peer }] : [])),
+      repository: undefined,
       isLarge: () => false,
       clock,
       log: logger,

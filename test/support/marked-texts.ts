@@ -54,7 +54,7 @@ export async function publishPage(
   return `/published/page?id=${id}`;
 }
 
-/** Imports a history archive with markers, which is the only way for a user to set a dataset's blurb and peek. */
+/** Imports a history archive with markers, which is the only way for a user to set a dataset's blurb. */
 async function importHistory(user: SimulatedUser): Promise<{ history: string; dataset: string }> {
   const attributes = {
     hid: 1,
@@ -73,7 +73,7 @@ async function importHistory(user: SimulatedUser): Promise<{ history: string; da
       path: 'datasets_attrs.txt',
       text: JSON.stringify([attributes, { ...attributes, hid: 2, extension: createXssMarker('extension') }]),
     },
-    { path: attributes.file_name, text: createXssMarker('content') },
+    { path: attributes.file_name, text: `${attributes.peek}\n${createXssMarker('content')}` },
   ]);
   const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar"\r\n\r\n';
   await user.api('/api/histories', {

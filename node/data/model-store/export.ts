@@ -105,7 +105,7 @@ export async function planArchiveMembers(
   return yielder.run(serializeItems(view, history, selected, options, run));
 }
 
-/** @deprecated Kept for programs written against 0.4.0. It has only the peeks that are in the log. */
+/** @deprecated Kept for programs written against earlier releases. It has only the peeks that are in the log. */
 export function* buildHistoryArchiveMembers(
   view: AccountView,
   history: HistoryRecord,

@@ -106,6 +106,8 @@ export const NETWORK_E2E_FILES = [
   'tutorial',
   'upgrade-derived',
   'upgrade-copies',
+  'upgrade-peeks',
+  'purge',
   'upgrade-features',
   'upgrade-large-account',
   'upgrade-rights',

@@ -17,7 +17,7 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
   ['sniffing', /^formats\/datatypes\/(sniff|prefix)/, 'c76a24e3'],
   [
     'metadata',
-    /^formats\/datatypes\/(metadata|inspect\.|blurb|(interval-)?columns|line-|\w+-header|datatype-registry)|^jobs\/outputs\/index-files/,
+    /^formats\/datatypes\/(metadata|inspect\.|peek|blurb|(interval-)?columns|line-|\w+-header|datatype-registry)|^jobs\/outputs\/index-files/,
     '48d7f11b',
   ],
 ];

@@ -36,6 +36,17 @@ function corrupt(peer: string, afterBytes: number): void {
   });
 }
 
+it('reads the first chunk from the first source that has it intact, and stores nothing', async () => {
+  const bytes = generateTestBytes(3 * MiB);
+  const blob = await holders(['corrupt', 'intact'], bytes);
+  corrupt('corrupt', 0);
+  const read = (...peers: string[]) =>
+    local.fetcher.readFirstChunk({ blob, size: bytes.length }, from(...peers), new AbortController().signal);
+  expect(await read('nobody', 'corrupt')).toBeUndefined();
+  expect(Buffer.from((await read('corrupt', 'intact')) ?? []).equals(bytes.subarray(0, MiB))).toBe(true);
+  expect(local.blobs.has(blob)).toBe(false);
+});
+
 describe('a fetch', () => {
   it.each([0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB, 18 * MiB + 3])('downloads a blob of %i bytes', async (size) => {
     const bytes = generateTestBytes(size);

@@ -80,6 +80,15 @@ it.each(['library', 'dataset'] as const)('sharing and copying never get past the
   expect([await read(bob, further), await read(bob, copy), await read(ana, copy)]).toEqual([403, 403, 200]);
 });
 
+it('a closed copy shows no peek, although it is cached', async () => {
+  const { history, copy, setMembers } = await openCohort();
+  const paths = [`/api/datasets/${copy}`, `/api/histories/${history}/contents?v=dev&keys=peek`];
+  const showsPeek = () => Promise.all(paths.map(async (path) => (await ana.get(path)).text.includes('genotypes')));
+  expect(await showsPeek()).toEqual([true, true]);
+  await setMembers(bob);
+  expect(await showsPeek()).toEqual([false, false]);
+});
+
 it("a copy follows the original's permissions, and a manager can open her own", async () => {
   const { role, copy, admit } = await openCohort('dataset');
   const stored = async () => (await api.core.log.view(ana.account)).get('dataset', copy)?.control;

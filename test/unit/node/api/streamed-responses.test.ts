@@ -2,14 +2,16 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { fastify } from 'fastify';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   generateJsonChunks,
   LazyJsonList,
   LazyJsonValue,
+  PendingPeek,
   stringifyIndented,
 } from '../../../../node/api/http/long-json.js';
 import { installJsonStreaming } from '../../../../node/api/http/streamed-responses.js';
+import { PEEK_BATCH_SIZE, type PeekRequest } from '../../../../node/data/datasets/peeks.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
 const numbers = (length: number) => Array.from({ length }, (_, index) => index);
@@ -17,7 +19,10 @@ const numbers = (length: number) => Array.from({ length }, (_, index) => index);
 async function serve(getBody: () => unknown, connectionTimeout = 0) {
   const app = fastify({ forceCloseConnections: true });
   const logged: unknown[] = [];
-  installJsonStreaming(app, { error: (fields: unknown) => void logged.push(fields) });
+  const loadPeeks = vi.fn(async (requests: readonly PeekRequest[]) => requests.map(({ dataset }) => dataset));
+  installJsonStreaming(app, { error: (fields: unknown) => void logged.push(fields) }, () => ({
+    createLoader: () => loadPeeks,
+  }));
   // Like the real API server, do not close the connection just because a response is slow.
   app.addHook('onRequest', async (_request, { raw }) => void raw.setTimeout(connectionTimeout, () => {}));
   const closed = new Promise((resolve) =>
@@ -27,7 +32,7 @@ async function serve(getBody: () => unknown, connectionTimeout = 0) {
     }),
   );
   onTestFinished(() => app.close());
-  return { url: await app.listen({ host: '127.0.0.1', port: 0 }), logged, closed };
+  return { url: await app.listen({ host: '127.0.0.1', port: 0 }), logged, closed, loadPeeks };
 }
 
 /**
@@ -53,6 +58,15 @@ async function startStalledResponse(connectionTimeout = 0) {
 }
 
 describe('a streamed response', () => {
+  it.each([1, 3000])('loads the peeks of %i datasets in few batches', async (count) => {
+    const pending = (n: number) => ({
+      object: { peek: new PendingPeek({ dataset: `${n}` } as PeekRequest, (text) => `<${text}>`) },
+    });
+    const { url, loadPeeks } = await serve(() => numbers(count).map(pending));
+    expect(await (await fetch(url)).json()).toEqual(numbers(count).map((n) => ({ object: { peek: `<${n}>` } })));
+    expect(loadPeeks.mock.calls.length).toBeLessThanOrEqual(Math.ceil(count / PEEK_BATCH_SIZE));
+  });
+
   it('equals the output of JSON.stringify, and has a Content-Length if it fits in one batch', async () => {
     const inner = (length: number) => new LazyJsonList(numbers(length), (n) => (n % 7 ? { n, é: '"\n😀' } : undefined));
     const values = [

@@ -40,7 +40,15 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
   }
   const lane = new ReplicationTransport({
     ...omitGuards('placement'),
-    ...{ blobs, clock, log, accountLog: {} as AccountLog, mayStore: async () => undefined, isLarge: () => true },
+    ...{
+      blobs,
+      clock,
+      log,
+      accountLog: {} as AccountLog,
+      mayStore: async () => undefined,
+      repository: undefined,
+      isLarge: () => true,
+    },
     host: { ...host, findProviders: async function* () {} },
     likelyHolders: () => names.map((peer) => ({ peer })),
   });

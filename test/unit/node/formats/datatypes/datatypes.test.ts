@@ -6,6 +6,7 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import { computePeek, getPeekSourceBytes } from '../../../../../node/formats/datatypes/peek.js';
 import { formatGalaxySize } from '../../../../../protocol/runtime/text/amounts.js';
 
 const datatypes = createDatatypes();
@@ -93,6 +94,25 @@ describe('sniffing detects', () => {
       { numRuns: 100 },
     );
   });
+});
+
+it.each<[extension: string, content: string | Buffer]>([
+  ['bed', BED.repeat(20_000)],
+  ['fasta', `>one\n${'ACGT'.repeat(100_000)}\n>two\nAC\n`],
+  ['txt', Buffer.from('\ufeffMünchen\r\nKöln', 'utf16le')],
+  ['txt', 'text with a \0 in it'],
+  ['data', 'text'],
+  ['data', Buffer.from([0, 1, 2])],
+  ['pdf', '%PDF-1.7\n'],
+  ['bam', gzipSync('BAM\x01')],
+  ['fastqsanger.gz', gzipSync(FASTQ.repeat(20_000), { level: 0 })],
+  ['fastqsanger.gz', FASTQ],
+  ['vcf_bgzip', gzipSync(VCF)],
+  ['fasta.bz2', Buffer.from('QlpoOTFBWSZTWZW5u4gAAAFPAAAQAAEogAQAAgGgACINGEIMmIKFcU5PF3JFOFCQlbm7iA==', 'base64')],
+  ['expression.json', '"a value"'],
+])('the start of a %s file gives the peek of a full inspection (example %#)', async (extension, content) => {
+  const start = Buffer.from(content).subarray(0, getPeekSourceBytes(extension));
+  expect(await computePeek(start, extension)).toBe((await datatypes.inspect(await file(content), extension)).peek);
 });
 
 describe('inspection reports', () => {
