@@ -140,9 +140,9 @@ export class BlobGarbageCollector implements LifecycleService {
         await yieldToEventLoop();
       }
       found.heldUp.by = [...by].map(([name, amount]) => ({ name, ...amount })).sort((a, b) => b.bytes - a.bytes);
-      this.found = found;
       signal.throwIfAborted();
       await residue?.removeIfDue();
+      this.found = found;
       this.lookedAt = clock.now();
       this.problem = null;
       return true;

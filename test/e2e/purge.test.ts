@@ -36,9 +36,9 @@ const TOOL = `<tool id="split" name="Split" version="1" profile="22.05">
   </outputs>
 </tool>`;
 
-/** Puts a program's clock past the grace period, and shortens the minutes between the steps of a sweep. */
-const MONTH_LATER = `const [now, after] = [Date.now, setTimeout];
-Date.now = () => now() + ${31 * DAY_MS};
+/** Returns a script that advances a program's clock, and shortens the minutes between the steps of a sweep. */
+const buildClockScript = (days: number) => `const [now, after] = [Date.now, setTimeout];
+Date.now = () => now() + ${days * DAY_MS};
 globalThis.setTimeout = (run, ms, ...rest) => after(run, ms > 29000 && ms < 3600000 ? 3000 : ms, ...rest);`;
 
 const scratch = scratchFolder('galaxy-purge-');
@@ -79,6 +79,26 @@ function listFinished(user: SimulatedUser, history: string, count: number) {
 
 async function expectPeeks(user: SimulatedUser, history: string, count: number): Promise<void> {
   for (const { name, peek } of await listFinished(user, history, count)) expect(peek, name).toContain(CONTENT);
+}
+
+/** Starts all programs some days after the purge, and waits until each reports a sweep with the expected result. */
+async function sweepAfter(days: number, expected: object): Promise<void> {
+  const preload = join(scratch.path, 'clock.cjs');
+  writeFileSync(preload, buildClockScript(days));
+  launcher = ['env', `NODE_OPTIONS=--require=${preload}`];
+  await startAll();
+  for (const id of HOLDERS) {
+    await eventually(`${id} has swept its files`, async () => {
+      const status = await sendControlCommand(network.folderOf(id), 'status', {});
+      const { deletion } = status as { deletion: BlobGarbageCollectionStatus };
+      expect(deletion, JSON.stringify(deletion)).toMatchObject({
+        ...expected,
+        lookedAt: expect.any(Number),
+        problem: null,
+      });
+      return true;
+    });
+  }
 }
 
 beforeAll(async () => {
@@ -183,18 +203,10 @@ it('leaves the content in no file and no row after a purge and its grace period'
   await network.stop(60_000);
   for (const id of HOLDERS) expect(await findTextsInDataFolder(network.folderOf(id), [CONTENT]), id).not.toEqual([]);
 
-  const preload = join(scratch.path, 'month-later.cjs');
-  writeFileSync(preload, MONTH_LATER);
-  launcher = ['env', `NODE_OPTIONS=--require=${preload}`];
-  await startAll();
-  for (const id of HOLDERS) {
-    await eventually(`${id} has deleted the files`, async () => {
-      const status = await sendControlCommand(network.folderOf(id), 'status', {});
-      const { deletion } = status as { deletion: BlobGarbageCollectionStatus };
-      expect(deletion).toMatchObject({ waiting: { objects: 0 }, lookedAt: expect.any(Number), problem: null });
-      return true;
-    });
-  }
+  // Until its next daily sweep, a home node still confirms the copies, which restarts their grace period.
+  await sweepAfter(1, {});
+  await network.stop(60_000);
+  await sweepAfter(32, { waiting: { objects: 0 } });
   await killAllPrograms();
   for (const id of [...HOLDERS, 'logs'])
     expect.soft(await findTextsInDataFolder(network.folderOf(id), [CONTENT]), id).toEqual([]);

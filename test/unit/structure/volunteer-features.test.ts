@@ -18,7 +18,7 @@ const REVIEWED: [feature: string, files: RegExp, digest: string][] = [
   [
     'metadata',
     /^formats\/datatypes\/(metadata|inspect\.|peek|blurb|(interval-)?columns|line-|\w+-header|datatype-registry)|^jobs\/outputs\/index-files/,
-    '48d7f11b',
+    'f5adce5c',
   ],
 ];
 const IMPORTS_AND_COMMENTS = /^import [^;]*;|^ *\/\*[\s\S]*?\*\/|^ *\/\/.*/gm;
