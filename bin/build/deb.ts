@@ -221,7 +221,7 @@ Maintainer: ${info.maintainer}
 Installed-Size: ${kibibytes}
 Depends: ${runtime}, libgcc-s1, libstdc++6, bubblewrap, mercurial, init-system-helpers, systemd-standalone-sysusers | systemd | systemd-sysusers
 Recommends: ca-certificates
-Suggests: bcftools, bedtools, bowtie, bowtie2, bwa, caddy, datamash, fastp, fastqc, minimap2, openbabel, python3-biom-format, samtools, seqtk, tabix
+Suggests: age, bcftools, bedtools, bowtie, bowtie2, bwa, caddy, datamash, fastp, fastqc, minimap2, openbabel, python3-biom-format, samtools, seqtk, tabix
 Section: science
 Priority: optional
 Description: peer-to-peer network of Galaxy nodes

@@ -17,6 +17,7 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
+import { checkBackupEncryption } from './backup.js';
 import {
   assessCoordinatorConnection,
   assessCredentialExpiry,
@@ -99,6 +100,7 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'trusted proxy': () => assessProxyTrust(effective),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkIdentityKey(folder),
+    'backup encryption': () => checkBackupEncryption(folder),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     LDAP: () => report?.ldapProblems && createDoctorWarning(report.ldapProblems.join(' '), LDAP_PROBLEM_REMEDY),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),

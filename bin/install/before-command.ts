@@ -43,7 +43,8 @@ export async function selectDataFolderAndSystemUser(
 ): Promise<void> {
   const words = getCommandPath(command);
   const root = resolve(process.env[SYSTEM_ROOT_OVERRIDE_ENV_VAR] ?? '/');
-  const target = words[0] === 'backup' && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
+  const hasTarget = words[0] === 'backup' && words[1] !== 'encrypt';
+  const target = hasTarget && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
   if (words[0] === 'service' || words[0] === 'volunteer') return;
   if (!command.options.some(({ long }) => long === '--data')) {
     // Run as the owner of the backup target, because only the owner may modify it.

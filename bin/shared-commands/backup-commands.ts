@@ -17,11 +17,13 @@ import {
 } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
+import { addBackupEncryptCommand, IDENTITY_FLAG, loadIdentityFile } from './backup-encrypt.js';
 import {
   backupResultToJson,
   formatBackupResult,
   formatBackupVerification,
   formatPruneResult,
+  formatRecipient,
   formatRestoreResult,
   formatSnapshotList,
   listedSnapshotToJson,
@@ -39,6 +41,9 @@ export interface AddBackupCommandsDeps<T> {
 
 interface Flags extends CommonCliFlags {
   keep?: number;
+  full?: boolean;
+  unencrypted?: boolean;
+  identity?: string;
   snapshot?: number;
   sharedFolder?: string;
   storageFolder?: string[];
@@ -57,13 +62,15 @@ export function addBackupCommands<T>(
   const example = (...lines: string[]) => `\nExample:\n${lines.map((line) => `  $ ${name} ${line}\n`).join('')}`;
   const backup = program
     .command('backup')
-    .description(`Back up the ${kind}, running or stopped; list, verify and prune its backups.`)
+    .description(`Back up the ${kind}, running or stopped; encrypt, list, verify and prune its backups.`)
     .addHelpText('after', example(`backup /backups/${kind} --keep 14`, `backup verify /backups/${kind}`));
 
   const create = addCommonFlags(backup.command('create', { isDefault: true }))
     .description('Create a backup; the word "create" is optional. Only changes since the last backup are copied.')
     .argument('<target>', `${TARGET}; created if it does not exist`)
     .option('--keep <count>', 'after the backup, keep only this many of the newest snapshots', parsePositiveIntegerFlag)
+    .option('--full', 'read the whole database, so that the snapshot holds no deleted rows')
+    .option('--unencrypted', 'do not encrypt this backup, although `backup encrypt` has set a key')
     .addHelpText('after', example(`backup /backups/${kind} --keep 14 --data /srv/galaxy`))
     .action((target: string, flags: Flags) =>
       run(flags, 'Interrupted. Earlier backups are intact.', async (deps, print) => {
@@ -73,6 +80,8 @@ export function addBackupCommands<T>(
           target,
           folder: DataFolder.open(folder, kind),
           keep: flags.keep,
+          full: flags.full,
+          unencrypted: flags.unencrypted,
           skipBucket: flags.skipBucket,
           config: configFile === undefined ? undefined : { file: configFile, name: `${name}.yml` },
           openBucket: openBucket && (() => openBucket(options)),
@@ -82,6 +91,8 @@ export function addBackupCommands<T>(
       }),
     );
   if (openBucket) create.option('--skip-bucket', "do not back up the user files stored in the repository's bucket");
+
+  addBackupEncryptCommand(backup, kind, (flags) => optionsOf(flags).folder);
 
   backup
     .command('list')
@@ -97,9 +108,10 @@ export function addBackupCommands<T>(
         const target = await BackupTarget.open(deps, path, kind);
         const ids = await target.ids().catch((error: unknown) => Promise.reject(toBackupTargetError(path, error)));
         const listed = await listSnapshots(target, ids);
-        print({ target: target.path, ...target.info, snapshots: listed.map(listedSnapshotToJson) }, () =>
-          formatSnapshotList(listed),
-        );
+        print({ target: target.path, ...target.info, snapshots: listed.map(listedSnapshotToJson) }, () => [
+          ...formatSnapshotList(listed),
+          ...formatRecipient(target.info.encryption?.recipient),
+        ]);
         return 0;
       }),
     );
@@ -109,15 +121,17 @@ export function addBackupCommands<T>(
     .description('Read all backed-up data and verify its checksums. Exits with 1 if anything is damaged.')
     .argument('<target>', TARGET)
     .option('--snapshot <id>', 'verify only this snapshot', parsePositiveIntegerFlag)
+    .option(IDENTITY_FLAG, 'also decrypt everything with the private key in this file; - reads standard input')
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup verify /backups/${kind}`))
     .action((path: string, flags: Flags) =>
       run(flags, 'Interrupted.', async (deps, print) => {
         const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
         const { verifyBackups } = await import('../../protocol/ops/backup/verify.js');
+        const keys = await loadIdentityFile(flags.identity, deps.signal);
         const verified = await withLockedBackupTarget(deps, { path, kind, use: 'read' }, async (target) => {
           const id = await target.choose(flags.snapshot);
-          return verifyBackups(deps, target, flags.snapshot === undefined ? await target.ids() : [id]);
+          return verifyBackups(deps, target, flags.snapshot === undefined ? await target.ids() : [id], keys);
         });
         print(verified, () => formatBackupVerification(verified));
         return verified.damaged.length === 0 ? 0 : 1;
@@ -149,6 +163,7 @@ export function addBackupCommands<T>(
     .argument('<target>', TARGET)
     .requiredOption('--data <folder>', 'the data folder to create; it must be empty or not exist')
     .option('--snapshot <id>', 'the snapshot to restore (default: the newest)', parsePositiveIntegerFlag)
+    .option(IDENTITY_FLAG, 'the file with the private key of an encrypted backup; - reads standard input')
     .option('--skip-damaged', 'skip and list files that are damaged in the backup')
     .option(...JSON_FLAG)
     .addHelpText('after', example(`restore /backups/${kind} --data /srv/galaxy`))
@@ -157,6 +172,7 @@ export function addBackupCommands<T>(
         const { withLockedBackupTarget } = await import('../../protocol/ops/backup/target.js');
         const { restoreBackup } = await import('../../protocol/ops/backup/restore.js');
         const { snapshot: id, sharedFolder, skipBucket, skipDamaged } = flags;
+        const keys = await loadIdentityFile(flags.identity, deps.signal);
         const isStandbyRow = await loadStandbyTest?.();
         let isStandby = false;
         const onRow =
@@ -168,6 +184,7 @@ export function addBackupCommands<T>(
           restoreBackup(deps, target, {
             folder: flags.data,
             snapshot: id,
+            keys,
             sharedFolder,
             storageFolders: flags.storageFolder,
             skipBucket,

@@ -25,20 +25,35 @@ export function summarizeBackupSnapshot({
   files,
   copied,
 }: BackupSnapshot) {
-  const store = { rows: tables.store.rows, bytes: tables.store.bytes };
+  const changes = tables.storeChanges;
+  const store = { rows: tables.store.rows + (changes?.rows ?? 0), bytes: tables.store.bytes + (changes?.bytes ?? 0) };
   const bytes = store.bytes + blobs.bytes + files.bytes;
-  return { id, takenAt, version, wasRunning, bucket, bytes, store, blobs, files, copied, lacking: tables.lacking.rows };
+  return {
+    id,
+    takenAt,
+    version,
+    wasRunning,
+    bucket,
+    bytes,
+    store,
+    blobs,
+    files,
+    copied,
+    lacking: tables.lacking.rows,
+    isFull: changes === undefined,
+  };
 }
 
 export function backupResultToJson(result: BackupResult) {
   return { ...result, snapshot: summarizeBackupSnapshot(result.snapshot) };
 }
 
-export function formatBackupResult({ snapshot, lacking, isGood, pruned, notes }: BackupResult): string[] {
+export function formatBackupResult({ snapshot, lacking, isGood, recipient, pruned, notes }: BackupResult): string[] {
   const { id, takenAt, bytes, blobs, copied, bucket } = summarizeBackupSnapshot(snapshot);
   const held = bucket === 'skipped' ? "without the bucket's files" : `with ${pluralise(blobs.files, 'user file')}`;
   return [
     `Created snapshot ${id} at ${formatUtcDateTime(takenAt)}: ${formatBytes(bytes)}, ${held}. Copied and verified ${formatBytes(copied.bytes)} of new data.`,
+    ...formatRecipient(recipient ?? undefined),
     ...damageText('Not in the backup, because it is damaged in the data folder', lacking),
     ...(isGood
       ? []
@@ -46,6 +61,10 @@ export function formatBackupResult({ snapshot, lacking, isGood, pruned, notes }:
     ...(pruned === null ? [] : [formatPruneResult(pruned)]),
     ...notes.map(sanitiseForDisplay),
   ];
+}
+
+export function formatRecipient(recipient: string | undefined): string[] {
+  return recipient === undefined ? [] : [`Encrypted to ${recipient}.`];
 }
 
 export function listedSnapshotToJson(listed: BackupSnapshotListItem) {
@@ -56,7 +75,9 @@ export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): s
   if (listed.length === 0) return ['There is no finished backup yet.'];
   const rows = listed.map((one) => {
     if (one.damage !== undefined) return [String(one.id), '', '', '', '', '', `damaged: ${one.damage.reason}`];
-    const { id, takenAt, version, bytes, blobs, copied, lacking, bucket } = summarizeBackupSnapshot(one.snapshot);
+    const { id, takenAt, version, bytes, blobs, copied, lacking, bucket, isFull } = summarizeBackupSnapshot(
+      one.snapshot,
+    );
     const remark =
       lacking > 0 ? `lacks ${pluralise(lacking, 'file')}` : bucket === 'skipped' ? 'without the bucket' : '';
     return [
@@ -66,7 +87,7 @@ export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): s
       String(blobs.files),
       formatBytes(copied.bytes),
       version,
-      remark,
+      [remark, isFull ? '' : 'incremental'].filter(Boolean).join(', '),
     ];
   });
   return formatColumns([['SNAPSHOT', 'TAKEN', 'SIZE', 'FILES', 'NEW', 'VERSION', ''], ...rows]);

@@ -67,7 +67,16 @@ export function manifestToBytes(manifest: BlobManifest): Uint8Array {
 }
 
 export function computeBlobId(manifestBytes: Uint8Array): BlobId {
-  return base32.encode(Buffer.concat([CID_HEAD, blake3(manifestBytes)]));
+  return toBlobId(blake3(manifestBytes));
+}
+
+export function toBlobId(manifestHash: Uint8Array): BlobId {
+  return base32.encode(Buffer.concat([CID_HEAD, manifestHash]));
+}
+
+/** Reverses `toBlobId`. */
+export function getBlobIdHash(id: BlobId): Uint8Array {
+  return base32.decode(id).subarray(CID_HEAD.length);
 }
 
 /** Computes the id and manifest of content that fits in one chunk. */

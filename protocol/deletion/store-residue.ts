@@ -48,7 +48,7 @@ export class StoreResidueRemover {
     if (store.compact === undefined || !(await this.load()).isDue) return;
     // Soon after a start, rows of any age may still await their deletion.
     const cleanBefore = clock.monotonic() - this.startedAt < ROW_LIFETIME_MS ? 0 : clock.now() - ROW_LIFETIME_MS;
-    await store.compact([]);
+    await store.compact([], { keepsJournal: true });
     await this.save({ isDue: false, cleanBefore });
   }
 

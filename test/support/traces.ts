@@ -7,7 +7,7 @@ import { readLevelDbTableBlocks } from '../../protocol/runtime/store/leveldb-tab
 import { openOfflineStoreSnapshot, splitStoreRowKey } from '../../protocol/runtime/store/store-snapshots.js';
 
 /** Searches the files' paths and bytes. Gzip files and LevelDB's files are also decoded, which reveals deleted rows. */
-export function findTextsInFiles(folder: string, texts: readonly string[]): string[] {
+export function findTextsInFiles(folder: string, texts: readonly (string | Buffer)[]): string[] {
   return listFiles(folder).flatMap((path) => {
     const stored = readFileSync(path);
     const bytes = Buffer.concat([Buffer.from(path), stored, ...decode(path, stored)]);
@@ -16,7 +16,7 @@ export function findTextsInFiles(folder: string, texts: readonly string[]): stri
 }
 
 /** Searches the files, and the rows of all stores below the folder. */
-export async function findTextsInDataFolder(folder: string, texts: readonly string[]): Promise<string[]> {
+export async function findTextsInDataFolder(folder: string, texts: readonly (string | Buffer)[]): Promise<string[]> {
   const traces = findTextsInFiles(folder, texts);
   for (const marker of listFiles(folder).filter((path) => path.endsWith('/CURRENT'))) {
     // Opening a store rewrites files, so a copy is opened.

@@ -54,24 +54,50 @@ export function isCausedByFullDisk(error: unknown): boolean {
 }
 
 /**
- * Reads a file in chunks up to its size when opened, without following a symbolic link.
+ * Reads a file in chunks up to its size when opened, without following a symbolic link. With `reusesBuffer`, each
+ * chunk overwrites the one before.
  * @throws `BackupSourceFileReadError`
  */
-export async function* readFileInPieces(file: string, pieceBytes: number): AsyncGenerator<Buffer, void, undefined> {
+export async function* readFileInPieces(
+  file: string,
+  pieceBytes: number,
+  { reusesBuffer = false } = {},
+): AsyncGenerator<Buffer, void, undefined> {
   const failed = (cause: unknown): never => {
     throw new BackupSourceFileReadError(file, cause);
   };
   const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(failed);
   try {
     const { size } = await handle.stat().catch(failed);
+    const shared = reusesBuffer ? Buffer.allocUnsafe(Math.min(pieceBytes, size)) : undefined;
     for (let at = 0; at < size; at += pieceBytes) {
-      const piece = Buffer.allocUnsafe(Math.min(pieceBytes, size - at));
+      const piece = shared?.subarray(0, size - at) ?? Buffer.allocUnsafe(Math.min(pieceBytes, size - at));
       const length = await readFully(handle, piece, at).catch(failed);
       if (length > 0) yield piece.subarray(0, length);
       if (length < piece.length) return;
     }
   } finally {
     await handle.close();
+  }
+}
+
+/** Reads content into memory. Returns undefined if it has more than `bytesMax` bytes. */
+export async function collectBytes(content: AsyncIterable<Uint8Array>, bytesMax: number): Promise<Buffer | undefined> {
+  const parts: Buffer[] = [];
+  let size = 0;
+  for await (const part of content) {
+    size += part.length;
+    if (size > bytesMax) return undefined;
+    parts.push(Buffer.from(part));
+  }
+  return parts.length === 1 ? parts[0] : Buffer.concat(parts);
+}
+
+export function tryParseJsonBytes(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(Buffer.from(bytes).toString('utf8'));
+  } catch {
+    return undefined;
   }
 }
 

@@ -127,6 +127,56 @@ export const backupErrors = defineErrors('backup', {
     say: 'The disk that holds {folder} has too little free space for the restore ({needed} needed); nothing was restored.',
     mend: 'Free some space, or choose a folder on another disk.',
   },
+  'bad-recipient': {
+    kind: 'bad-request',
+    say: 'The value of --recipient is not a public age key of the X25519 type.',
+    mend: 'Pass the 62 characters, starting with age1, that `age-keygen -y KEYFILE` prints.',
+  },
+  'bad-identity': {
+    kind: 'bad-request',
+    say: 'The file given with --identity cannot be used: {reason}.',
+    mend: 'Pass a file that `age-keygen` wrote. If it has a passphrase, pipe `age -d KEYFILE` into `--identity -`.',
+  },
+  'wrong-proof': {
+    kind: 'bad-request',
+    say: 'This is not the code from the encrypted message, so nothing was changed.',
+    mend: 'Run `backup encrypt --recipient KEY`, and decrypt its message with the private key.',
+  },
+  'bad-setting': {
+    kind: 'corrupt',
+    say: '{file} is damaged, so the key for backups is unknown.',
+    mend: 'Take that file from a restored backup. Or delete it, run `backup encrypt`, and back up to a new folder.',
+  },
+  'needs-identity': {
+    kind: 'bad-request',
+    say: 'The backups in {target} are encrypted to {recipient}.',
+    mend: 'Pass the file with the private key as --identity.',
+  },
+  'wrong-identity': {
+    kind: 'bad-request',
+    say: 'The given private key does not belong to {recipient}, to which the backups in {target} are encrypted.',
+    mend: 'Pass the right file. `age-keygen -y KEYFILE` prints the public key of a file.',
+  },
+  'not-encrypted': {
+    kind: 'bad-request',
+    say: 'The backups in {target} are not encrypted.',
+    mend: 'Leave out --identity. To encrypt future backups, run `backup encrypt`.',
+  },
+  'unencrypted-target': {
+    kind: 'conflict',
+    say: 'Backups are set to be encrypted, but {target} holds unencrypted ones; nothing was written there.',
+    mend: 'Back up to a new folder, or pass --unencrypted.',
+  },
+  'other-key': {
+    kind: 'conflict',
+    say: '{target} is encrypted to {recipient}, and this backup would not be; nothing was written there.',
+    mend: 'Back up to a new folder, or return to that key with `backup encrypt` and leave out --unencrypted.',
+  },
+  'other-secret': {
+    kind: 'conflict',
+    say: '{target} is encrypted to {recipient}, but with a backup-encryption.json that the data folder no longer has.',
+    mend: 'Back up to a new folder. The private key still restores the backups in this one.',
+  },
   'no-bucket': {
     kind: 'bad-request',
     say: '--skip-bucket would omit the only copy of the user files, because this coordinator does not use a bucket.',

@@ -9,7 +9,7 @@ import { type BackupDeps, BackupSourceFileReadError, readFileInPieces } from './
 import { backupErrors } from './errors.js';
 import { isSkippedByBackupWalk } from './layout.js';
 import { type SubmitPoolTask, withTaskPool } from './pool.js';
-import { BACKUP_FILE_PIECE_BYTES, type BackupFileEntry, type BackupFileSystemEntry, blake3Hex } from './snapshot.js';
+import { BACKUP_FILE_PIECE_BYTES, type BackupFileEntry, type BackupFileSystemEntry } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
 export type BackupEntriesByPath = Map<string, BackupFileSystemEntry>;
@@ -23,7 +23,7 @@ export interface BackupWalkOptions {
   /** The folders to walk, relative to `root`. An empty string means `root` itself. */
   from: readonly string[];
   /** Entries from an earlier walk or backup, used to skip unchanged files. */
-  known: ReadonlyMap<string, BackupFileSystemEntry>;
+  known: Pick<BackupEntriesByPath, 'get'>;
   onBytes: (bytes: number) => void;
 }
 
@@ -83,15 +83,16 @@ export async function backUpFile(
   { file, found, known }: { file: string; found: BigIntStats; known?: BackupFileSystemEntry | undefined },
   onBytes: (bytes: number) => void,
 ): Promise<BackupFileEntry | undefined> {
-  const stamp = [found.ino, found.size, found.mtimeNs, found.ctimeNs].join(':');
-  if (known?.is === 'file' && known.stamp === stamp && (await hasAll(target, known.pieces))) return known;
+  const stamp = target.naming.blind([found.ino, found.size, found.mtimeNs, found.ctimeNs].join(':'));
+  if (known?.is === 'file' && known.stamp === stamp && (await hasAll(target, known.pieces)))
+    return { ...known, mode: modeOf(found), mtimeMs: Number(found.mtimeMs) };
   const isFresh = clock.now() - Number(found.ctimeMs) < TIMESTAMP_GRANULARITY_MS;
   const pieces: string[] = [];
   let size = 0;
   try {
     for await (const piece of readFileInPieces(file, BACKUP_FILE_PIECE_BYTES)) {
       signal.throwIfAborted();
-      const hash = blake3Hex(piece);
+      const hash = target.pieces.nameOf(piece);
       await target.putPiece(hash, piece);
       pieces.push(hash);
       size += piece.length;

@@ -6,12 +6,15 @@
 import { STORAGE_TOKENS_FILE } from '../../blobs/ownership/storage-ownership.js';
 import { SHARE_NOTE } from '../../blobs/shared-folder.js';
 import { CONTROL_SOCKET } from '../../runtime/process-lock.js';
+import { LAST_BACKUP_FILE } from '../../runtime/store/change-journal.js';
+
+export { LAST_BACKUP_FILE };
 
 /** Folder of hard links to in-progress uploads, which exists during the backup of a running node. */
 export const BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER = 'backup-hold';
 /** Staging folder of a restore in progress. */
 export const RESTORE_STAGING_FOLDER = 'restore-unfinished';
-export const LAST_BACKUP_FILE = 'last-backup.json';
+export const BACKUP_ENCRYPTION_FILE = 'backup-encryption.json';
 export const RESTORED_FROM_BACKUP_FILE = 'restored.json';
 
 /**

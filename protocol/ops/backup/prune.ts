@@ -19,8 +19,11 @@ export interface BackupPruneResult {
   freed: FileCountAndSize;
 }
 
-/** Whether a file name is one that backups create. Other files are never removed. */
-const isBackupFileName = (name: string) => isBlobId(name) || /^[0-9a-f]{64}$/.test(name);
+/** Returns the name of the object in a file. Undefined for files that backups do not create, which are never removed. */
+function getObjectName(file: string): string | undefined {
+  const name = /^(\w+)(?:\.[0-9a-f]{32}\.age)?(?:\.damaged)?$/.exec(file)?.[1] ?? '';
+  return isBlobId(name) || /^[0-9a-f]{64}$/.test(name) ? name : undefined;
+}
 
 /**
  * Keeps the newest `keep` snapshots and deletes all other data. `target` must be locked for writing.
@@ -51,7 +54,8 @@ export async function pruneBackups(deps: BackupDeps, target: BackupTarget, keep:
       for (const fan of (await readdirOrEmpty(target.file(area))).filter(({ length }) => length === 2)) {
         await target.assertHeld();
         for (const name of await readdirOrEmpty(target.file(area, fan))) {
-          if (referenced.all.has(name) || !isBackupFileName(name)) continue;
+          const object = getObjectName(name);
+          if (object === undefined || referenced.all.has(object)) continue;
           await begin(async () => {
             const file = target.file(area, fan, name);
             const { size } = await lstat(file);

@@ -8,10 +8,18 @@ import { z } from 'zod';
 import { writeDurably } from '../../runtime/data-folder.js';
 import { formatUtcDateTime } from '../../runtime/text/amounts.js';
 import { LAST_BACKUP_FILE, RESTORED_FROM_BACKUP_FILE } from './layout.js';
+import { BACKUP_CHAIN_AGE_MS_MAX, type BackupSnapshot } from './snapshot.js';
 
 /** A timestamp in ms since 1970, up to the largest value that `Date` accepts. */
 export const backupTimestampSchema = z.number().int().nonnegative().max(8.64e15);
-const lastBackup = z.object({ takenAt: backupTimestampSchema.optional(), targets: z.array(z.string()).optional() });
+const lastBackup = z.object({
+  takenAt: backupTimestampSchema.optional(),
+  targets: z.array(z.string()).optional(),
+  /** How far each series of incremental backups has read the change journal. Several disks can share a path. */
+  chains: z.array(z.object({ fullAt: z.number(), position: z.number() })).optional(),
+  /** The lowest of these positions. The store keeps its journal from there on. */
+  journalFrom: z.number().optional(),
+});
 const TARGETS_MAX = 100;
 const restored = z.object({
   snapshot: z.number().int(),
@@ -59,6 +67,22 @@ export function readBackupTargetPaths(folder: string): string[] {
 export function recordBackupTarget(folder: string, target: string): void {
   const known = readBackupTargetPaths(folder);
   if (!known.includes(target)) updateLastBackup(folder, { targets: [...known, target].slice(-TARGETS_MAX) });
+}
+
+/** Records where the backup after `snapshot` will continue in the change journal, instead of after `previous`. */
+export function recordJournalPosition(
+  folder: string,
+  { takenAt, chain }: BackupSnapshot,
+  previous: BackupSnapshot | undefined,
+): void {
+  const known = readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.chains ?? [];
+  if (chain === undefined && known.length === 0) return;
+  const chains = known
+    .filter(({ fullAt }) => fullAt !== previous?.chain?.fullAt && Math.abs(takenAt - fullAt) < BACKUP_CHAIN_AGE_MS_MAX)
+    .concat(chain === undefined ? [] : [{ fullAt: chain.fullAt, position: chain.cursor.position }])
+    .slice(-TARGETS_MAX);
+  const journalFrom = chains.length === 0 ? undefined : Math.min(...chains.map(({ position }) => position));
+  updateLastBackup(folder, { chains, journalFrom });
 }
 
 function updateLastBackup(folder: string, change: z.output<typeof lastBackup>): void {

@@ -6,8 +6,9 @@ import { isDomainError } from '../../runtime/errors.js';
 import { BACKUP_FILE_PIECE_BYTES, type BackupSnapshot } from './snapshot.js';
 import {
   BACKUP_TABLE_LABELS,
+  type BlobListRow,
+  listBlobRows,
   readBlobsMissingFromBackup,
-  readSnapshotBlobRefs,
   readSnapshotFileEntries,
 } from './tables.js';
 import type { BackupContentFolder, BackupTarget } from './target.js';
@@ -20,11 +21,23 @@ export interface SnapshotReferencedBackupFile {
   what: string;
 }
 
+const TABLES = [
+  ['store', 'pieces', BACKUP_TABLE_LABELS.store],
+  ['storeChanges', 'pieces', BACKUP_TABLE_LABELS.store],
+  ['files', 'pieces', BACKUP_TABLE_LABELS.files],
+  ['stamps', 'lists', BACKUP_TABLE_LABELS.files],
+  ['blobs', 'lists', BACKUP_TABLE_LABELS.blobs],
+  ['blobChanges', 'lists', BACKUP_TABLE_LABELS.blobs],
+  ['lacking', 'lists', BACKUP_TABLE_LABELS.lacking],
+] as const;
+
 export class SnapshotReferencedBackupFiles {
   /** The referenced files by name. The map grows with the size of the backup target. */
   readonly all = new Map<string, SnapshotReferencedBackupFile>();
   /** Hashes of the table pieces already scanned. Snapshots share most pieces, so each is read only once. */
   private readonly listed = new Set<string>();
+  /** For each scanned piece of a list of blobs, the rows that no snapshot has needed yet. */
+  private readonly unneeded = new Map<string, BlobListRow[]>();
 
   constructor(
     private readonly target: BackupTarget,
@@ -34,13 +47,9 @@ export class SnapshotReferencedBackupFiles {
   /** Adds the files that a snapshot refers to. If a table piece is damaged, adds the rest and returns the reason. */
   async add({ tables }: BackupSnapshot): Promise<string | undefined> {
     const { target, all } = this;
-    for (const name of ['store', 'blobs', 'lacking', 'files'] as const) {
-      const { pieces, bytes } = tables[name];
-      const need: SnapshotReferencedBackupFile = {
-        area: 'pieces',
-        size: Math.round(bytes / pieces.length),
-        what: BACKUP_TABLE_LABELS[name],
-      };
+    for (const [name, area, what] of TABLES) {
+      const { pieces = [], bytes = 0 } = tables[name] ?? {};
+      const need = { area: target.isEncrypted ? area : 'pieces', size: Math.round(bytes / pieces.length), what };
       for (const hash of pieces) all.set(hash, need);
     }
     let problem: string | undefined;
@@ -55,30 +64,55 @@ export class SnapshotReferencedBackupFiles {
     await read(async () => {
       lacking = await readBlobsMissingFromBackup(target, tables.lacking);
     });
-    for (const hash of tables.blobs.pieces.filter((one) => !this.listed.has(one))) {
+    // The newest row of a blob counts, so the changes are read backwards.
+    const changed = new Set<string>();
+    const isSkipped = (name: string) => changed.has(name) || lacking.has(name);
+    await read(async () => {
+      for (const hash of [...(tables.blobChanges?.pieces ?? [])].reverse())
+        await this.addBlobs(hash, isSkipped, changed);
+      // Damaged changes end the reading, because the older rows would name blobs that were pruned.
+      for (const hash of tables.blobs.pieces) await read(() => this.addBlobs(hash, isSkipped, undefined));
+    });
+    const [files, reader] =
+      tables.stamps && !target.isReadable ? [tables.stamps, target.lists] : [tables.files, target.pieces];
+    for (const hash of files.pieces.filter((one) => !this.listed.has(one))) {
       await read(async () => {
-        let isWhole = true;
-        for await (const { blob, size } of readSnapshotBlobRefs(target, { pieces: [hash] })) {
-          if (lacking.has(blob)) isWhole = false;
-          else all.set(blob, { area: 'blobs', size, what: `the user's file ${blob}` });
-        }
-        // Mark a piece of the blob table as scanned only if none of its blobs was skipped: another snapshot that shares
-        // the piece may have those blobs.
-        if (isWhole) this.listed.add(hash);
-      });
-    }
-    for (const hash of tables.files.pieces.filter((one) => !this.listed.has(one))) {
-      await read(async () => {
-        for await (const [path, entry] of readSnapshotFileEntries(target, { pieces: [hash] })) {
+        for await (const [path, entry] of readSnapshotFileEntries(reader, { pieces: [hash] })) {
           if (entry.is !== 'file') continue;
           for (const [index, piece] of entry.pieces.entries()) {
             const size = Math.min(BACKUP_FILE_PIECE_BYTES, entry.size - index * BACKUP_FILE_PIECE_BYTES);
-            all.set(piece, { area: 'pieces', size, what: `the file ${path}` });
+            all.set(piece, {
+              area: 'pieces',
+              size,
+              what: target.isReadable ? `the file ${path}` : 'a file of the data folder',
+            });
           }
         }
         this.listed.add(hash);
       });
     }
     return problem;
+  }
+
+  /** Adds the blobs in one piece of a list, and notes its rows' names in `seen`. */
+  private async addBlobs(
+    hash: string,
+    isSkipped: (name: string) => boolean,
+    seen: Set<string> | undefined,
+  ): Promise<void> {
+    const { target } = this;
+    let rows = this.unneeded.get(hash);
+    if (rows === undefined) for await (const page of listBlobRows(target, { pieces: [hash] })) rows = page;
+    const unneeded: BlobListRow[] = [];
+    for (const row of rows ?? []) {
+      const [name, size] = row;
+      if (size === null || isSkipped(name)) unneeded.push(row);
+      else {
+        const what = target.isReadable ? `the user's file ${target.naming.blobOfName(name)}` : "a user's file";
+        this.all.set(name, { area: 'blobs', size, what });
+      }
+      seen?.add(name);
+    }
+    this.unneeded.set(hash, unneeded);
   }
 }

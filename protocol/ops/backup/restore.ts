@@ -18,7 +18,8 @@ import { randomHex } from '../../runtime/random.js';
 import { LEVELDB_FOLDER_NAME, writeDatabaseFormatVersion } from '../../runtime/store/migrations/store-format.js';
 import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
 import { formatBytes, formatUtcDateTime } from '../../runtime/text/amounts.js';
-import { BLOB_CHUNK_BYTES, REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../wire/limits.js';
+import { REGISTRATION_CLOCK_SKEW_MS_MAX } from '../../wire/limits.js';
+import type { AgeKeyPair } from './age.js';
 import {
   BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
@@ -27,16 +28,16 @@ import {
   type DamagedBackupItem,
   fileMatchesBlob,
   isCausedByFullDisk,
-  readFileInPieces,
   writeSynced,
   writeVerifiedBlobFile,
 } from './copying.js';
 import { backupErrors } from './errors.js';
+import { BACKUP_ENCRYPTION_FILE } from './layout.js';
 import { withTaskPool } from './pool.js';
 import { recordBackupTarget, recordRestore } from './record.js';
 import { chownAndSyncTree, RestoreDestination } from './restore-destination.js';
 import { createRestoreChooser, prepareRestoredFolders } from './restored-folders.js';
-import { getEncodedBackupRowSize } from './rows.js';
+import { fromChangeRow, getEncodedBackupRowSize } from './rows.js';
 import { type BackupFileEntry, type BackupSnapshot, getSnapshotRestoreBytes } from './snapshot.js';
 import {
   BACKUP_TABLE_LABELS,
@@ -59,6 +60,8 @@ export interface BackupRestoreOptions {
   folder: string;
   /** Id of the snapshot to restore. Defaults to the newest. */
   snapshot?: number | undefined;
+  /** The private keys, of which an encrypted backup needs one. */
+  keys?: readonly AgeKeyPair[] | undefined;
   /** If set, blobs are restored to the node's subfolder of this shared folder instead of the data folder. */
   sharedFolder?: string | undefined;
   /** Further folders over which a node's blobs are spread. They become its storage folders. */
@@ -84,7 +87,7 @@ export async function restoreBackup(
   target: BackupTarget,
   options: BackupRestoreOptions,
 ): Promise<BackupRestoreResult> {
-  const snapshot = await target.snapshot(await target.choose(options.snapshot));
+  const snapshot = await target.unlock(await target.snapshot(await target.choose(options.snapshot)), options.keys);
   const found = Math.max(snapshot.folder.format, snapshot.storeFormat ?? 0);
   if (found > DATA_FOLDER_FORMAT_VERSION) {
     const what = `Snapshot ${snapshot.id} in ${target.path}, of version ${snapshot.version},`;
@@ -191,20 +194,19 @@ class Restore {
 
   private async writeStore(): Promise<void> {
     const { deps, target, snapshot } = this;
-    const onBytes = createProgressCounter(deps, 'restoring the store', snapshot.tables.store.bytes);
-    const { onRow } = this.options;
+    const { store: base, storeChanges: changes } = snapshot.tables;
+    const onBytes = createProgressCounter(deps, 'restoring the store', base.bytes + (changes?.bytes ?? 0));
     async function* pages() {
-      for await (const rows of readSnapshotTableRows(target, snapshot.tables.store, BACKUP_TABLE_LABELS.store)) {
-        deps.signal.throwIfAborted();
-        if (onRow)
-          for (const [key, value] of rows)
-            onRow(String(snapshot.folder.peerId), Buffer.from(key).toString('utf8'), value);
-        yield rows;
-        onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
+      for (const table of changes === undefined ? [base] : [base, changes]) {
+        for await (const rows of readSnapshotTableRows(target, table, BACKUP_TABLE_LABELS.store)) {
+          deps.signal.throwIfAborted();
+          yield table === changes ? rows.map(fromChangeRow) : rows;
+          onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
+        }
       }
     }
     const store = join(this.folder.staging, LEVELDB_FOLDER_NAME);
-    await createStoreFromRows(store, pages());
+    await createStoreFromRows(store, pages(), this.options.onRow?.bind(undefined, String(snapshot.folder.peerId)));
     if (snapshot.storeFormat !== undefined) writeDatabaseFormatVersion(store, snapshot.storeFormat);
   }
 
@@ -246,7 +248,7 @@ class Restore {
       await chmod(file, entry.mode);
       await utimes(file, entry.mtimeMs / 1000, entry.mtimeMs / 1000);
     } catch (error) {
-      if (KEYS_AND_OPTIONS.test(path)) throw error;
+      if (KEYS_AND_OPTIONS.test(path) || path === BACKUP_ENCRYPTION_FILE) throw error;
       this.skipIfDamaged(error);
       await rm(file, { force: true });
     }
@@ -259,7 +261,7 @@ class Restore {
     await mkdir(join(first, 'tmp'), { recursive: true });
     const choose = added.length > 0 ? await createRestoreChooser(first, added) : () => first;
     await withTaskPool(deps.signal, async (begin) => {
-      for await (const ref of readSnapshotBlobRefs(target, snapshot.tables.blobs)) {
+      for await (const ref of readSnapshotBlobRefs(target, snapshot.tables.blobs, snapshot.tables.blobChanges)) {
         await begin(async () => {
           const fileIn = (root: string) => join(root, ref.blob.slice(-2), ref.blob);
           // The blob may already exist in a shared or added folder that survived the loss of the data folder.
@@ -267,7 +269,7 @@ class Restore {
             if (await fileMatchesBlob(fileIn(root), ref, deps.signal).catch(() => false)) return onBytes(ref.size);
           const blobs = choose(ref);
           const file = fileIn(blobs);
-          const reason = lacking.get(ref.blob);
+          const reason = lacking.get(target.naming.nameOfBlob(ref.blob));
           // A later backup may have copied a blob that this snapshot lacks.
           if (reason !== undefined && !(await target.hasBlob(ref))) {
             this.leftOut.push({ what: `the user's file ${ref.blob}`, reason: `when the backup was made, ${reason}` });
@@ -282,7 +284,7 @@ class Restore {
     const what = `the user's file ${ref.blob}`;
     const file = join(blobs, 'tmp', randomHex(deps.random, 12));
     try {
-      const content = readFileInPieces(target.fileOf('blobs', ref.blob), BLOB_CHUNK_BYTES);
+      const content = target.objects.blobs.read(target.naming.nameOfBlob(ref.blob), ref.size);
       if (!(await writeVerifiedBlobFile(deps, ref, content, { file, mode: 0o444, onBytes })))
         throw target.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
       await chmod(file, 0o444);

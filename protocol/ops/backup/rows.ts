@@ -3,14 +3,23 @@
  * the row's key hash and size. Adding, removing or changing a row therefore changes one piece, whereas fixed-size
  * pieces would all shift.
  */
+import { SMALL_BLOB_CONTENT_DB_NAMESPACE } from '../../blobs/blob-index.js';
+import type { RawRowChange } from '../../runtime/store/change-journal.js';
 import { crc32c } from '../../runtime/store/crc32c.js';
 import type { RawKeyValueRow as Row } from '../../runtime/store/store-snapshots.js';
 
 export type { Row };
 
+/**
+ * The namespaces whose few, short-lived rows hold users' content: small blobs, and previews in undelivered job outcomes.
+ * Each backup reads them whole, and no later snapshot inherits them, so that purged content leaves the target.
+ */
+export const TRANSIENT_NAMESPACES = [SMALL_BLOB_CONTENT_DB_NAMESPACE, 'jobs.outbox'];
+
 const PIECE_BYTES_USUAL = 64 * 1024;
 const PIECE_BYTES_MAX = 1024 * 1024;
 const LENGTHS_BYTES = 8;
+const PRESENT = Uint8Array.of(1);
 
 export function getEncodedBackupRowSize([key, value]: Row): number {
   return LENGTHS_BYTES + key.length + value.length;
@@ -42,15 +51,29 @@ export function encodeBackupRows(rows: readonly Row[]): Buffer {
 
 /** Decodes rows as views into `bytes`. Returns undefined if the last row is truncated. */
 export function decodeBackupRows(bytes: Buffer): Row[] | undefined {
-  const rows: Row[] = [];
+  return sliceBackupRows(bytes, (start, end) => bytes.subarray(start, end));
+}
+
+/** Like `decodeBackupRows`, with `slice` creating each key and value from its place in `bytes`. */
+export function sliceBackupRows<T>(bytes: Buffer, slice: (start: number, end: number) => T): [T, T][] | undefined {
+  const rows: [T, T][] = [];
   for (let at = 0; at < bytes.length; ) {
     const keyAt = at + LENGTHS_BYTES;
     if (keyAt > bytes.length) return undefined;
     const valueAt = keyAt + bytes.readUInt32BE(at);
     const end = valueAt + bytes.readUInt32BE(at + 4);
     if (end > bytes.length) return undefined;
-    rows.push([bytes.subarray(keyAt, valueAt), bytes.subarray(valueAt, end)]);
+    rows.push([slice(keyAt, valueAt), slice(valueAt, end)]);
     at = end;
   }
   return rows;
+}
+
+/** Encodes a change as a row. Its value is empty for a deletion, and otherwise one byte followed by the new value. */
+export function toChangeRow([key, value]: RawRowChange): Row {
+  return [key, Buffer.concat(value === undefined ? [] : [PRESENT, value])];
+}
+
+export function fromChangeRow([key, value]: Row): RawRowChange {
+  return [key, value.length === 0 ? undefined : value.subarray(PRESENT.length)];
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { controlSocketErrors, sendControlCommand } from '../../runtime/control.js';
 import { isDomainError } from '../../runtime/errors.js';
+import { storeCursorSchema } from '../../runtime/store/change-journal.js';
 import { raceWithAbortSignal, runWithTimeout } from '../../runtime/waiting/deadline.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { BackupDeps } from './copying.js';
@@ -20,6 +21,8 @@ const CONCURRENT_REQUESTS_MAX = 4;
 
 const opened = z.object({ session: z.string(), hasBucket: z.boolean() });
 const bytes = z.string().transform((text) => Buffer.from(text, 'base64'));
+const moment = z.object({ takenAt: backupTimestampSchema, cursor: storeCursorSchema.optional() });
+const rowPage = z.object({ bytes, isWhole: z.boolean() }).nullable();
 const unexpected = () => controlSocketErrors('malformed', { reason: 'an unexpected response' });
 
 /**
@@ -64,27 +67,30 @@ export async function openOnlineBackupSource(
     semaphore.run(async () =>
       parseResponse(schema, await awaitResponse(RESPONSE_TIMEOUT_MS, deps.signal, send(command, args))),
     );
+  const requestRows = async (command: string, args: object) => {
+    const parts: Buffer[] = [];
+    for (let isWhole = false; !isWhole; ) {
+      const page = await request(rowPage, command, args);
+      if (page === null) return undefined;
+      parts.push(page.bytes);
+      isWhole = page.isWhole;
+    }
+    const rows = decodeBackupRows(Buffer.concat(parts));
+    if (rows === undefined) throw unexpected();
+    return rows;
+  };
   // Ignore keep-alive errors: the session's own connection reports it if the server exits.
   const cancel = clock.every(BACKUP_SESSION_IDLE_MS_MAX / 10, () => void send('backup-alive').catch(() => {}));
 
   return {
     isRunning: true,
     signal: closed.signal,
-    freeze: async () => {
-      const { takenAt } = await request(z.object({ takenAt: backupTimestampSchema }), 'backup-moment');
-      return { takenAt, underWay: join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER) };
-    },
-    rows: async () => {
-      const parts: Buffer[] = [];
-      for (let isWhole = false; !isWhole; ) {
-        const page = await request(z.object({ bytes, isWhole: z.boolean() }), 'backup-rows');
-        parts.push(page.bytes);
-        isWhole = page.isWhole;
-      }
-      const rows = decodeBackupRows(Buffer.concat(parts));
-      if (rows === undefined) throw unexpected();
-      return rows;
-    },
+    freeze: async () => ({
+      ...(await request(moment, 'backup-moment')),
+      underWay: join(folder, BACKUP_PARTIAL_UPLOAD_LINKS_FOLDER),
+    }),
+    rows: async () => (await requestRows('backup-rows', {})) ?? Promise.reject(unexpected()),
+    changes: (since) => requestRows('backup-changes', { since }),
     fromBucket: hasBucket
       ? ({ blob, size }) =>
           readBackupSourceInRanges(

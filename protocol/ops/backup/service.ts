@@ -11,6 +11,7 @@ import type { Clock } from '../../runtime/clock.js';
 import { type ControlCommandHandler, controlSocketErrors } from '../../runtime/control.js';
 import type { DataFolder } from '../../runtime/data-folder.js';
 import type { Logger } from '../../runtime/logging/logger.js';
+import { type StoreCursor, storeCursorSchema } from '../../runtime/store/change-journal.js';
 import type { KeyValueStore } from '../../runtime/store/store.js';
 import type { KeyValueStoreSnapshot } from '../../runtime/store/store-snapshots.js';
 import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
@@ -18,7 +19,7 @@ import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { backupErrors } from './errors.js';
 import { hardLinkUploadsForBackup, removeStaleBackupHardLinks, removeUploadBackupHardLinks } from './held-files.js';
 import { backupTimestampSchema, saveLastBackupTime } from './record.js';
-import { encodeBackupRows } from './rows.js';
+import { encodeBackupRows, type Row, TRANSIENT_NAMESPACES, toChangeRow } from './rows.js';
 import { backupBlobSizeSchema, blobIdSchema } from './snapshot.js';
 
 export const BACKUP_RANGE_BYTES_MAX = 4 * 2 ** 20;
@@ -31,11 +32,12 @@ const inSession = z.object({ session: z.string().max(64) });
 const blobArgs = inSession
   .extend({ blob: blobIdSchema, start: backupBlobSizeSchema, end: backupBlobSizeSchema })
   .refine(({ start, end }) => end - start <= BACKUP_RANGE_BYTES_MAX, 'asks for too many bytes');
+const changesArgs = inSession.extend({ since: storeCursorSchema });
 const endArgs = inSession.extend({ isGood: z.boolean() });
 
 export interface BackupServiceDeps {
   folder: Pick<DataFolder, 'path'>;
-  store: Pick<KeyValueStore, 'snapshot'>;
+  store: Pick<KeyValueStore, 'snapshot' | 'prepareForBackup'>;
   blobs: () => Pick<BlobStore, 'holdAll' | 'open' | 'read'>;
   clock: Clock;
   log: Logger;
@@ -68,6 +70,7 @@ export function createBackupHandlers(deps: BackupServiceDeps): Record<string, Co
       if (current?.signal.aborted) await current.over;
       if (current !== undefined) throw backupErrors('under-way', { folder });
       count += 1;
+      deps.store.prepareForBackup?.();
       const session = new Session(deps, `${process.pid}-${count}`);
       current = session;
       const held = session.hold(signal, () => progress({ session: session.name, hasBucket: !!deps.blobs().open }));
@@ -80,7 +83,10 @@ export function createBackupHandlers(deps: BackupServiceDeps): Record<string, Co
     },
     'backup-alive': command(inSession, async () => ({})),
     'backup-moment': command(inSession, (session) => session.freeze()),
-    'backup-rows': command(inSession, (session) => session.rows()),
+    'backup-rows': command(inSession, (session) => session.page((rows) => rows.next())),
+    'backup-changes': command(changesArgs, (session, { since }) =>
+      session.page(async (rows) => (await rows.nextChanges(since, TRANSIENT_NAMESPACES))?.map(toChangeRow)),
+    ),
     'backup-blob': command(blobArgs, async (_session, { blob, start, end }) => {
       const parts: Uint8Array[] = [];
       for await (const part of deps.blobs().read(blob, { start, end })) parts.push(part);
@@ -138,7 +144,7 @@ class Session {
     });
   }
 
-  freeze(): Promise<{ takenAt: number }> {
+  freeze(): Promise<{ takenAt: number; cursor: StoreCursor }> {
     const { folder, store, clock } = this.deps;
     return this.steps.run(async () => {
       if (this.frozen === undefined) {
@@ -148,17 +154,23 @@ class Session {
           this.frozen = { rows, takenAt: backupTimestampSchema.parse(Math.floor(clock.now())) };
         });
       }
-      return { takenAt: this.moment.takenAt };
+      return { takenAt: this.moment.takenAt, cursor: await this.moment.rows.getCursor() };
     });
   }
 
   /**
    * Returns the next page of encoded rows, which is empty at the end. `isWhole` is true if the page ends on a row
-   * boundary.
+   * boundary. Returns null if `read` returns undefined.
    */
-  rows(): Promise<{ bytes: string; isWhole: boolean }> {
+  page(
+    read: (rows: KeyValueStoreSnapshot) => Promise<Row[] | undefined>,
+  ): Promise<{ bytes: string; isWhole: boolean } | null> {
     return this.steps.run(async () => {
-      if (this.unsent.length === 0) this.unsent = encodeBackupRows(await this.moment.rows.next());
+      if (this.unsent.length === 0) {
+        const rows = await read(this.moment.rows);
+        if (rows === undefined) return null;
+        this.unsent = encodeBackupRows(rows);
+      }
       const page = this.unsent.subarray(0, PAGE_BYTES_MAX);
       this.unsent = this.unsent.subarray(page.length);
       return { bytes: page.toString('base64'), isWhole: this.unsent.length === 0 };

@@ -1,18 +1,25 @@
 /**
- * The snapshot format. A snapshot is one backup, stored as four tables of sorted rows. Each table is a list of
+ * The snapshot format. A snapshot is one backup, stored as tables of rows. Each table is a list of
  * content-addressed pieces, so snapshots share unchanged data.
  *
  * - `store`: the database's keys and values
- * - `blobs`: blob id → size
- * - `lacking`: blob id → why the blob could not be copied
+ * - `blobs`: a blob's name in the target (naming.ts) → size
+ * - `lacking`: a blob's name → why the blob could not be copied
  * - `files`: path in the data folder → `BackupFileSystemEntry`
+ * - `storeChanges`, `blobChanges`: in an incremental snapshot, what changed since `store` and `blobs`, oldest first
+ * - `stamps`: in an encrypted snapshot, the pieces of `files` under blinded paths, for use without the private key
  */
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../blobs/manifest.js';
 import { blake3 } from '../../runtime/blake3.js';
 import type { DataFolderKind } from '../../runtime/data-folder.js';
+import { storeCursorSchema } from '../../runtime/store/change-journal.js';
 
 export const BACKUP_FORMAT_VERSION = 1;
+/** The format of an encrypted target, which keeps earlier versions from adding unencrypted data to it. */
+export const ENCRYPTED_BACKUP_FORMAT_VERSION = 2;
+/** A full backup follows after this time at the latest. It drops deleted rows, and checks the whole store. */
+export const BACKUP_CHAIN_AGE_MS_MAX = 30 * 86_400_000;
 /** Files of the data folder are cut into pieces of this size. */
 export const BACKUP_FILE_PIECE_BYTES = 4 * 2 ** 20;
 
@@ -22,11 +29,22 @@ const amount = z.object({ files: count, bytes: count });
 const table = z.object({ pieces: z.array(hash), rows: count, bytes: count });
 const kind = z.enum(['node', 'coordinator']) satisfies z.ZodType<DataFolderKind>;
 
+export const ageRecipientSchema = z.string().regex(/^age1[02-9ac-hj-np-z]{58}$/);
+export const backupSecretSchema = hash;
+/** Identifies the public key and the naming secret of an encrypted target. */
+const encryptionLabel = z.object({ recipient: ageRecipientSchema, secretId: z.string().regex(/^[0-9a-f]{32}$/) });
+
+export type BackupEncryptionLabel = z.output<typeof encryptionLabel>;
 export type FileCountAndSize = z.output<typeof amount>;
 export type BackupSnapshotTable = z.output<typeof table>;
 
 /** Schema of `backup.json`, which identifies the node or coordinator whose backups a target holds. */
-export const backupTargetOwnerFileSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });
+export const backupTargetOwnerFileSchema = z.object({
+  format: count,
+  kind,
+  peerId: z.string().regex(/^\w{1,128}$/),
+  encryption: encryptionLabel.optional(),
+});
 export type BackupTargetOwnerFile = z.output<typeof backupTargetOwnerFileSchema>;
 
 export const backupSnapshotSchema = z.object({
@@ -49,7 +67,30 @@ export const backupSnapshotSchema = z.object({
   storeFormat: z.number().int().positive().optional(),
   /** Whether the blobs are in a bucket, and whether they were left out for that reason. */
   bucket: z.enum(['none', 'copied', 'skipped']),
-  tables: z.object({ store: table, blobs: table, lacking: table, files: table }),
+  tables: z.object({
+    store: table,
+    blobs: table,
+    lacking: table,
+    files: table,
+    storeChanges: table.optional(),
+    blobChanges: table.optional(),
+    stamps: table.optional(),
+  }),
+  /** What the next backup needs in order to copy only changes. */
+  chain: z
+    .object({
+      /** When the last full backup was taken. */
+      fullAt: count,
+      storeId: z.string(),
+      cursor: storeCursorSchema,
+      /** The highest number among the store's table files, up to which their checksums have been verified. */
+      checkedTable: count,
+      /** The end of the table `store`, which belongs to this snapshot only. */
+      tail: table,
+    })
+    .optional(),
+  /** `sealed` is an age file in base64, with the real `path`, `uid` and `folder` (snapshot-file.ts). */
+  encryption: encryptionLabel.extend({ sealed: z.string() }).optional(),
   blobs: amount,
   files: amount,
   /** The number and size of the files that this backup added to the target. */
@@ -88,10 +129,14 @@ export function blake3Hex(bytes: Uint8Array): string {
 
 /** Returns the total number of bytes that restoring the snapshot writes. */
 export function getSnapshotRestoreBytes({ tables, blobs, files }: BackupSnapshot): number {
-  return tables.store.bytes + blobs.bytes + files.bytes;
+  return tables.store.bytes + (tables.storeChanges?.bytes ?? 0) + blobs.bytes + files.bytes;
 }
 
 /** Returns all snapshot ids except the newest `keep`, oldest first. The newest snapshot is always kept. */
 export function selectBackupsToPrune(ids: readonly number[], keep: number): number[] {
   return [...ids].sort((a, b) => a - b).slice(0, Math.max(0, ids.length - Math.max(1, keep)));
+}
+
+export function isSameEncryption(a: BackupEncryptionLabel | undefined, b: BackupEncryptionLabel | undefined): boolean {
+  return a?.recipient === b?.recipient && a?.secretId === b?.secretId;
 }

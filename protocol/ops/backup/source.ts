@@ -2,6 +2,7 @@
  * The source of a backup: a running server (running-source.ts) or a stopped server's data folder (stopped-source.ts).
  */
 import type { BlobRef } from '../../blobs/blob.js';
+import type { StoreCursor } from '../../runtime/store/change-journal.js';
 import type { Row } from './rows.js';
 import { BACKUP_RANGE_BYTES_MAX } from './service.js';
 
@@ -9,10 +10,18 @@ export interface BackupSource {
   readonly isRunning: boolean;
   /** Aborts when the source of the backup becomes unavailable. */
   readonly signal: AbortSignal;
-  /** Takes the point-in-time snapshot. `underWay` is the folder that holds the pending uploads as of that time. */
-  freeze(): Promise<{ takenAt: number; underWay: string }>;
+  /**
+   * Takes the point-in-time snapshot. `underWay` is the folder that holds the pending uploads as of that time. A server
+   * of an earlier version returns no cursor.
+   */
+  freeze(): Promise<{ takenAt: number; underWay: string; cursor?: StoreCursor | undefined }>;
   /** Returns the next rows of the store snapshot, or an empty list at the end. */
   rows(): Promise<Row[]>;
+  /**
+   * Like `rows`, for the changes after `since` and all transient rows, encoded by `toChangeRow`. Returns
+   * undefined if the changes are not known.
+   */
+  changes(since: StoreCursor): Promise<Row[] | undefined>;
   /** Reads a blob from the repository's bucket. Undefined if there is no bucket. */
   readonly fromBucket: ((ref: BlobRef) => AsyncIterable<Uint8Array>) | undefined;
   /**

@@ -18,6 +18,7 @@ import { type KeyValueStoreSnapshot, openOfflineStoreSnapshot } from '../../runt
 import { type BackupDeps, BackupSourceFileReadError, isCausedByFullDisk } from './copying.js';
 import { backupErrors } from './errors.js';
 import { saveLastBackupTime } from './record.js';
+import { TRANSIENT_NAMESPACES, toChangeRow } from './rows.js';
 import { type BackupSource, readBackupSourceInRanges } from './source.js';
 
 const TABLE = /^\d+\.(?:ldb|sst)$/;
@@ -55,9 +56,10 @@ export function createOfflineBackupSource(
           ? Object.assign(new Error('the disk is full', { cause: error }), { code: 'ENOSPC' })
           : error;
       });
-      return { takenAt: frozen.takenAt, underWay: folder.path };
+      return { takenAt: frozen.takenAt, underWay: folder.path, cursor: await rows.getCursor() };
     },
     rows: async () => (await rows?.next()) ?? [],
+    changes: async (since) => (await rows?.nextChanges(since, TRANSIENT_NAMESPACES))?.map(toChangeRow),
     fromBucket:
       bucket && ((ref) => readBackupSourceInRanges(ref.size, (range) => fromBucket(bucket, ref, range, signal))),
     confirm: async () => {

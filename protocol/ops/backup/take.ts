@@ -1,18 +1,18 @@
 /**
  * This folder implements incremental backup and restore of a data folder. This file creates a backup. It copies the
  * ordinary files, takes the snapshot, re-copies changed files, copies pending uploads, the store and its blobs, and
- * finally commits the snapshot. See docs/design/decisions/041-backups.md.
+ * finally commits the snapshot. See docs/design/decisions/041-backups.md and 130-incremental-encrypted-backups.md.
  */
-import { lstat, readFile, realpath, stat } from 'node:fs/promises';
+import { lstat, readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve, sep } from 'node:path';
-import type { BlobRef } from '../../blobs/blob.js';
-import { getSmallBlobIdFromDbKey, parseBlobRecordRow } from '../../blobs/blob-index.js';
 import type { ObjectStorageClient } from '../../blobs/bucket-storage.js';
 import { getStorageRoot, listAddedFolders } from '../../blobs/location-file.js';
 import { listBlobFolders } from '../../blobs/shared-folder.js';
 import { DataFolder } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { packageVersion } from '../../runtime/package.js';
+import { randomHex } from '../../runtime/random.js';
 import { isMigrationRollbackInProgress } from '../../runtime/store/migrations/rollback-copy.js';
 import {
   LEVELDB_FOLDER_NAME,
@@ -21,44 +21,38 @@ import {
 } from '../../runtime/store/migrations/store-format.js';
 import { keyValueStoreErrors } from '../../runtime/store/store.js';
 import { verifyLevelDbTableChecksums } from '../../runtime/store/store-check.js';
-import { splitStoreRowKey } from '../../runtime/store/store-snapshots.js';
-import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
+import { copyMissingBlobs } from './blob-copy.js';
 import {
-  BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
   BackupSourceFileReadError,
   createProgressCounter,
   type DamagedBackupItem,
-  readFileInPieces,
 } from './copying.js';
+import { BackupEncryption } from './encryption.js';
 import { backupErrors } from './errors.js';
 import { type BackupEntriesByPath, backUpFile, backUpFolderFiles, listChangedPaths } from './folder-walk.js';
 import { PENDING_UPLOAD_FOLDERS } from './layout.js';
-import { withTaskPool } from './pool.js';
 import { type BackupPruneResult, pruneBackups } from './prune.js';
-import { recordBackupTarget } from './record.js';
-import { getEncodedBackupRowSize } from './rows.js';
+import { recordBackupTarget, recordJournalPosition } from './record.js';
 import { openOnlineBackupSource } from './running-source.js';
-import {
-  type BackupSnapshot,
-  type BackupSnapshotTable,
-  backupSnapshotSchema,
-  type FileCountAndSize,
-} from './snapshot.js';
-import { type BackupSource, readBackupSourceInRanges } from './source.js';
+import { type BackupSnapshot, backupSnapshotSchema } from './snapshot.js';
+import type { BackupSource } from './source.js';
 import { createOfflineBackupSource } from './stopped-source.js';
 import {
-  BackupTableWriter,
-  readBlobsMissingFromBackup,
-  readSnapshotBlobRefs,
-  readSnapshotFileEntries,
-} from './tables.js';
+  type ChainedSnapshot,
+  type CopiedStore,
+  canExtendSnapshot,
+  INCREMENTAL_STORE_ROWS_MIN,
+  StoreCopier,
+} from './store-copy.js';
+import { readBlobsMissingFromBackup, readSnapshotFileEntries, writeSortedTable } from './tables.js';
 import { BackupTarget, formatTruncatedNameList, toBackupTargetError, tryParseJsonBytes } from './target.js';
 
 /** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
 const WALKS_MAX = 4;
-/** With more new files than this, they are looked for a second time instead of being listed in memory. */
-const WANTED_BLOBS_MAX = 500_000;
+/** Incremental backups take turns to check the store's older tables: about this many bytes of rows, or a seventh. */
+const CHECKED_STORE_BYTES = 128 * 2 ** 20;
+const CHECK_TURNS_MAX = 7;
 
 export interface BackupOptions {
   folder: DataFolder;
@@ -68,6 +62,10 @@ export interface BackupOptions {
   /** Opens a stopped coordinator's bucket. A running coordinator reads the bucket itself. */
   openBucket?: (() => Promise<ObjectStorageClient | undefined>) | undefined;
   skipBucket?: boolean | undefined;
+  /** Read the whole store, even if its changes are known. */
+  full?: boolean | undefined;
+  /** Ignore the data folder's setting for encryption. */
+  unencrypted?: boolean | undefined;
   /** If set, prune to this many snapshots after the backup. */
   keep?: number | undefined;
 }
@@ -81,6 +79,8 @@ export interface BackupResult {
    * the previous backup.
    */
   isGood: boolean;
+  /** The public key that the backup is encrypted to, if any. */
+  recipient: string | null;
   pruned: BackupPruneResult | null;
   notes: string[];
 }
@@ -90,12 +90,13 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
   let target: BackupTarget | undefined;
   try {
     await assertPathsNotNested(options.target, folder.path);
-    target = await BackupTarget.prepare(deps, options.target, folder.info);
+    const key = options.unencrypted ? undefined : new BackupEncryption(deps, folder.path).key;
+    target = await BackupTarget.prepare(deps, options.target, folder.info, key);
     await target.take('write');
     const notes = hideFromJobs(folder, target);
     const result = await withSource(deps, target, options);
     result.notes.push(...notes);
-    if (!(await target.isPrivate())) {
+    if (!target.isEncrypted && !(await target.isPrivate())) {
       result.notes.push(
         `Other users can read ${target.path}, which holds private keys, because its file system does not support permissions.`,
       );
@@ -139,6 +140,18 @@ async function realPathOf(path: string): Promise<string> {
   return realpath(full).catch(async () => join(await realPathOf(dirname(full)), basename(full)));
 }
 
+/** Returns a path for the scratch copy of a stopped store. That copy is not encrypted, so it stays out of such a target. */
+async function prepareScratch({ random }: BackupDeps, target: BackupTarget): Promise<string> {
+  if (!target.isEncrypted) return target.scratch();
+  const prefix = `galaxy-backup-${target.naming.blind(target.path).slice(0, 16)}-`;
+  // The target is locked, so these are leftovers of a killed backup. Any user can create such a name, though.
+  for (const name of await readdir(tmpdir()).catch(() => [])) {
+    const path = join(tmpdir(), name);
+    if (name.startsWith(prefix) && (await lstat(path)).uid === process.geteuid?.()) await rm(path, { recursive: true });
+  }
+  return join(tmpdir(), prefix + randomHex(random, 8));
+}
+
 async function withSource(deps: BackupDeps, target: BackupTarget, options: BackupOptions): Promise<BackupResult> {
   const { folder } = options;
   const running = DataFolder.running(folder.path);
@@ -148,11 +161,12 @@ async function withSource(deps: BackupDeps, target: BackupTarget, options: Backu
   if (isMigrationRollbackInProgress(folder)) throw backupErrors('half-a-store', { folder: folder.path });
   // Throws for a store of a newer format, in which this version might miss references to files.
   readFormatVersions(folder);
+  const scratch = await prepareScratch(deps, target);
   const source = running
     ? await openOnlineBackupSource(deps, folder.path)
     : createOfflineBackupSource(deps, {
         folder,
-        scratch: await target.scratch(),
+        scratch,
         bucket: await options.openBucket?.(),
       });
   let result: BackupResult;
@@ -173,11 +187,8 @@ async function withSource(deps: BackupDeps, target: BackupTarget, options: Backu
 
 class Backup {
   private readonly notes: string[] = [];
-  /**
-   * Content of small blobs that is still in the store, because a power failure may have lost their files. The blob
-   * store's backlog limits their number.
-   */
-  private readonly unsynced = new Map<string, Uint8Array>();
+  private readonly checkedTables = new Set<number>();
+  private newestTable = 0;
 
   constructor(
     private readonly deps: BackupDeps,
@@ -194,14 +205,23 @@ class Backup {
     await listBlobFolders(folder.path);
     const lastId = (await target.ids()).at(-1) ?? 0;
     const before = await this.loadPrevious(lastId);
-    await this.checkStore();
-    const { takenAt, entries } = await this.copyFiles(before.entries);
-    const { blobs, ...tables } = await this.copyStore(before.storeBytes);
-    // The folders are listed after the records, so that a storage folder which was added meanwhile is included.
-    const lacking = await this.copyBlobs(tables.list, blobs, await listBlobFolders(folder.path));
+    const { storeId } = folder.info;
+    const bucket = source.fromBucket === undefined ? 'none' : skipBucket ? 'skipped' : 'copied';
+    const previous = this.options.full ? undefined : before.snapshot;
+    const base = canExtendSnapshot(previous, { now: this.deps.clock.now(), storeId, bucket }) ? previous : undefined;
+    await this.checkStore(base);
+    const { takenAt, cursor, entries } = await this.copyFiles({
+      get: (path) => before.entries.get(target.naming.blind(path)),
+    });
+    const { tables, tail, blobs, lacking } = await this.copyData(
+      cursor && base,
+      before.snapshot?.tables.store.bytes ?? 0,
+    );
+    const fullAt = base && tables.storeChanges ? base.chain.fullAt : takenAt;
+    const isChained = cursor !== undefined && tables.store.rows >= INCREMENTAL_STORE_ROWS_MIN;
     const isDiskAway = lacking.size > 0 && (await this.noteMissingFolders());
     const sizes = [...entries.values()].flatMap((entry) => (entry.is === 'file' ? [entry.size] : []));
-    const lists = { lacking: await this.list(lacking), files: await this.list(entries) };
+    const lists = await this.writeLists(lacking, entries);
     const snapshot: BackupSnapshot = {
       id: lastId + 1,
       takenAt,
@@ -211,19 +231,26 @@ class Backup {
       uid: (await stat(folder.path)).uid,
       folder: backupSnapshotSchema.shape.folder.parse(tryParseJsonBytes(await readFile(folder.file('folder.json')))),
       storeFormat: readDatabaseFormatVersion(folder.file(LEVELDB_FOLDER_NAME)),
-      bucket: source.fromBucket === undefined ? 'none' : skipBucket ? 'skipped' : 'copied',
-      tables: { store: tables.store, blobs: tables.list, ...lists },
+      bucket,
+      tables: { ...tables, ...lists },
+      chain: isChained ? { fullAt, storeId, cursor, checkedTable: this.newestTable, tail } : undefined,
       blobs,
       files: { files: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0) },
       copied: { ...target.copied },
     };
     await source.confirm();
     await target.commit(snapshot);
+    try {
+      recordJournalPosition(folder.path, snapshot, before.snapshot);
+    } catch (error) {
+      this.notes.push(`The next backup may have to read the whole database: ${describeError(error)}`);
+    }
     return {
       snapshot,
       lacking: [...lacking].map(([blob, reason]) => ({ what: `the user's file ${blob}`, reason })),
       // A permanently lost file must not fail every later backup.
-      isGood: !isDiskAway && [...lacking.keys()].every((blob) => before.lacking.has(blob)),
+      isGood: !isDiskAway && [...lacking.keys()].every((blob) => before.lacking.has(target.naming.nameOfBlob(blob))),
+      recipient: target.info.encryption?.recipient ?? null,
       pruned: null,
       notes: this.notes,
     };
@@ -244,38 +271,45 @@ class Backup {
     const { target } = this;
     const entries: BackupEntriesByPath = new Map();
     try {
-      const { tables } = await target.snapshot(id);
-      for await (const pair of readSnapshotFileEntries(target, tables.files)) entries.set(...pair);
-      return {
-        entries,
-        lacking: await readBlobsMissingFromBackup(target, tables.lacking),
-        storeBytes: tables.store.bytes,
-      };
+      const snapshot = await target.snapshot(id);
+      const { stamps, files, lacking } = snapshot.tables;
+      for await (const pair of readSnapshotFileEntries(target.lists, stamps ?? files)) entries.set(...pair);
+      return { entries, lacking: await readBlobsMissingFromBackup(target, lacking), snapshot };
     } catch (error) {
       if (!isDomainError(error, 'backup/damaged')) throw error;
-      return { entries, lacking: new Map<string, string>(), storeBytes: 0 };
+      return { entries, lacking: new Map<string, string>(), snapshot: undefined };
     }
   }
 
   /**
    * Verifies the store's block checksums. The database would return corrupt bytes unnoticed, and the backup would hash
-   * them as valid.
+   * them as valid. A backup that adds to `base` reads rows only from newer tables, and checks a share of the others.
    */
-  private async checkStore(): Promise<void> {
+  private async checkStore(base: ChainedSnapshot | undefined): Promise<void> {
+    const turns = Math.min(CHECK_TURNS_MAX, Math.ceil((base?.tables.store.bytes ?? 1) / CHECKED_STORE_BYTES));
+    const isDue = (table: number) => {
+      this.newestTable = Math.max(this.newestTable, table);
+      if (this.checkedTables.has(table)) return false;
+      if (base && table <= base.chain.checkedTable && table % turns !== base.id % turns) return false;
+      this.checkedTables.add(table);
+      return true;
+    };
     const folder = this.options.folder.file('store');
     const onBytes = createProgressCounter(this.deps, 'checking the store', 0);
-    const reason = await verifyLevelDbTableChecksums(folder, this.deps.signal, onBytes).catch((cause: unknown) => {
-      throw this.deps.signal.aborted ? cause : new BackupSourceFileReadError(folder, cause);
-    });
+    const reason = await verifyLevelDbTableChecksums(folder, this.deps.signal, onBytes, isDue).catch(
+      (cause: unknown) => {
+        throw this.deps.signal.aborted ? cause : new BackupSourceFileReadError(folder, cause);
+      },
+    );
     if (reason !== undefined) throw keyValueStoreErrors('damaged', { folder, reason });
   }
 
-  private async copyFiles(known: BackupEntriesByPath): Promise<{ takenAt: number; entries: BackupEntriesByPath }> {
+  private async copyFiles(known: Pick<BackupEntriesByPath, 'get'>) {
     const { deps, target, notes } = this;
     const onBytes = createProgressCounter(deps, 'copying keys, tools and other files', 0);
     const root = this.options.folder.path;
     let entries = await backUpFolderFiles(deps, target, { root, from: [''], known, onBytes });
-    const { takenAt, underWay } = await this.source.freeze();
+    const { takenAt, underWay, cursor } = await this.source.freeze();
     for (let walks = 1; ; walks++) {
       const last = entries;
       entries = await backUpFolderFiles(deps, target, { root, from: [''], known: last, onBytes });
@@ -305,7 +339,7 @@ class Backup {
         `These symbolic links lead out of the data folder; what they point to is not in the backup: ${formatTruncatedNameList(links)}.`,
       );
     }
-    return { takenAt, entries };
+    return { takenAt, cursor, entries };
   }
 
   /** Adds an external configuration file, so that it is restored into the data folder and found without --config. */
@@ -325,103 +359,42 @@ class Backup {
     entries.set(config.name, entry);
   }
 
-  private copyStore(
-    bytesBefore: number,
-  ): Promise<{ store: BackupSnapshotTable; list: BackupSnapshotTable; blobs: FileCountAndSize }> {
-    const { deps, target, source } = this;
-    const onBytes = createProgressCounter(deps, 'copying the store', bytesBefore);
-    return withTaskPool(deps.signal, async (begin) => {
-      const [store, list] = [new BackupTableWriter(target, begin), new BackupTableWriter(target, begin)];
-      const blobs: FileCountAndSize = { files: 0, bytes: 0 };
-      for (let rows = await source.rows(); rows.length > 0; rows = await source.rows()) {
-        for (const row of rows) {
-          const place = splitStoreRowKey(row);
-          // Leave out rows that hold a small blob's content: the blob is backed up as a file, like any other.
-          const small = this.options.skipBucket ? undefined : getSmallBlobIdFromDbKey(place);
-          if (small === undefined) await store.add(row);
-          else if (!source.isRunning) this.unsynced.set(small, new Uint8Array(row[1]));
-          // List damaged blobs too: the backup target may have the last good copy, which pruning must keep.
-          const ref = this.options.skipBucket ? undefined : parseBlobRecordRow(place, row[1]);
-          if (ref === undefined) continue;
-          await list.addJson(ref.blob, ref.size);
-          blobs.files += 1;
-          blobs.bytes += ref.size;
-        }
-        onBytes(rows.reduce((sum, row) => sum + getEncodedBackupRowSize(row), 0));
-      }
-      return { store: await store.end(), list: await list.end(), blobs };
-    });
-  }
-
-  /** Copies new blobs to the target. Returns those that could not be read, each with the reason. */
-  private async copyBlobs(
-    list: BackupSnapshotTable,
-    all: FileCountAndSize,
-    folders: readonly string[],
-  ): Promise<Map<string, string>> {
-    const { deps, target } = this;
-    const lacking = new Map<string, string>();
-    // Find the missing blobs first, so that the time estimate covers only the data to be copied.
-    const wanted: BlobRef[] = [];
-    const missing: FileCountAndSize = { files: 0, bytes: 0 };
-    const onChecked = createProgressCounter(deps, 'looking for new user files', all.bytes);
-    await withTaskPool(deps.signal, async (begin) => {
-      for await (const ref of readSnapshotBlobRefs(target, list)) {
-        await begin(async () => {
-          if (!(await target.hasBlob(ref))) {
-            missing.files += 1;
-            missing.bytes += ref.size;
-            if (wanted.length < WANTED_BLOBS_MAX) wanted.push(ref);
-          }
-          onChecked(ref.size);
-        });
-      }
-    });
-    const { bytes } = missing;
-    const isListed = wanted.length === missing.files;
-    const onBytes = bytes === 0 ? () => {} : createProgressCounter(deps, 'copying new user files', bytes);
-    await withTaskPool(deps.signal, async (begin) => {
-      for await (const ref of isListed ? wanted : readSnapshotBlobRefs(target, list)) {
-        await begin(async () => {
-          if (!isListed && (await target.hasBlob(ref))) return;
-          const reason = await this.copyBlob(ref, folders, onBytes);
-          if (reason !== undefined) lacking.set(ref.blob, reason);
-        });
-      }
-    });
-    return lacking;
-  }
-
-  /** Copies a blob from the first location that has it intact. Returns the reason if none does. */
-  private async copyBlob(ref: BlobRef, folders: readonly string[], onBytes: (bytes: number) => void) {
-    const { fromBucket } = this.source;
-    const unsynced = this.unsynced.get(ref.blob);
-    const readers: (() => AsyncIterable<Uint8Array>)[] = [
-      ...folders.map((folder) => () => readFileInPieces(join(folder, ref.blob.slice(-2), ref.blob), BLOB_CHUNK_BYTES)),
-      ...(fromBucket === undefined ? [] : [() => fromBucket(ref)]),
-      ...(unsynced === undefined
-        ? []
-        : [() => readBackupSourceInRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
-    ];
-    let reason = 'the file is missing';
-    for (const content of readers) {
-      try {
-        if (await this.target.putBlob(ref, content(), onBytes)) return undefined;
-        reason = BACKUP_CHECKSUM_MISMATCH_REASON;
-      } catch (error) {
-        if (error instanceof BackupSourceFileReadError && error.isDamage) {
-          if (error.errno !== 'ENOENT') reason = error.message;
-        } else if (!isDomainError(error, 'blobs/damaged') && !isDomainError(error, 'blobs/not-found')) throw error;
-      }
+  /** Copies the store and its blobs: as changes to `base` if possible, and otherwise in full. */
+  private async copyData(base: ChainedSnapshot | undefined, expectedBytes: number) {
+    const { folder, skipBucket = false } = this.options;
+    const deps = { ...this.deps, target: this.target, source: this.source };
+    const store = new StoreCopier(deps, { skipBucket });
+    const addBlobs = async (copied: CopiedStore) => {
+      // The folders are listed after the records, so that a storage folder which was added meanwhile is included.
+      const folders = await listBlobFolders(folder.path);
+      return { ...copied, ...(await copyMissingBlobs({ ...deps, folders, unsynced: store.unsynced }, copied.tables)) };
+    };
+    try {
+      const changes = base && (await store.copyChanges(base));
+      if (changes !== undefined) return await addBlobs(changes);
+    } catch (error) {
+      if (!isDomainError(error, 'backup/damaged')) throw error;
+      this.notes.push('The previous snapshot is damaged, so this is a full backup. Run `backup verify`.');
     }
-    return reason;
+    await this.checkStore(undefined);
+    return addBlobs(await store.copyAll(expectedBytes));
   }
 
-  private list(values: ReadonlyMap<string, unknown>): Promise<BackupSnapshotTable> {
-    return withTaskPool(this.deps.signal, async (begin) => {
-      const table = new BackupTableWriter(this.target, begin);
-      for (const key of [...values.keys()].sort()) await table.addJson(key, values.get(key));
-      return table.end();
-    });
+  private async writeLists(lacking: ReadonlyMap<string, string>, entries: BackupEntriesByPath) {
+    const { lists, pieces, naming, isEncrypted } = this.target;
+    const { signal } = this.deps;
+    const reasons = new Map<string, string>();
+    // A reason can contain the blob's path.
+    for (const [blob, reason] of lacking)
+      reasons.set(naming.nameOfBlob(blob), isEncrypted ? 'the file was missing or damaged' : reason);
+    const tables = {
+      lacking: await writeSortedTable(lists, reasons, signal),
+      files: await writeSortedTable(pieces, entries, signal),
+    };
+    if (!isEncrypted) return tables;
+    const stamps: BackupEntriesByPath = new Map();
+    for (const [path, entry] of entries)
+      if (entry.is === 'file') stamps.set(naming.blind(path), { ...entry, mode: 0, mtimeMs: 0 });
+    return { ...tables, stamps: await writeSortedTable(lists, stamps, signal) };
   }
 }

@@ -7,64 +7,93 @@
  * - `blobs/xx/ID`: a user's file, unmodified
  * - `tmp/`, `locks/`
  *
+ * In an encrypted target, pieces and blobs are age files (objects.ts) with keyed names (naming.ts). The tables that list
+ * those names are in `lists/xx/HASH`, unencrypted, so that backing up, pruning and verifying need no private key.
+ *
  * Every file is written under a temporary name, synced, read back and renamed, and never modified afterwards. The
  * snapshot file is written last. A killed command therefore leaves only complete files, which the next backup reuses.
  */
 import { chmod, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { promisify } from 'node:util';
-import { gunzip, gzip } from 'node:zlib';
-import { z } from 'zod';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
+import { hashSmallBlob } from '../../blobs/manifest.js';
 import type { DataFolderKind } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { fsyncPath } from '../../runtime/folders.js';
-import { randomHex } from '../../runtime/random.js';
 import { formatSchemaProblem, validateWithSchema } from '../../runtime/text/schema-messages.js';
+import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
+import { AgeFiles, type AgeKeyPair } from './age.js';
 import {
-  BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
   BackupSourceFileReadError,
-  createReadBackMismatchError,
+  collectBytes,
   isCausedByFullDisk,
-  writeSynced,
-  writeVerifiedBlobFile,
+  tryParseJsonBytes,
 } from './copying.js';
+import { type BackupKey, getEncryptionLabel } from './encryption.js';
 import { backupErrors } from './errors.js';
 import { acquireBackupLock, BACKUP_LOCKS_FOLDER, type BackupLock } from './lock.js';
+import { type BackupNaming, createKeyedNaming, PLAIN_NAMING } from './naming.js';
+import { type BackupObjects, EncryptedObjects, PlainObjects } from './objects.js';
+import { BackupPieces } from './pieces.js';
 import {
   BACKUP_FORMAT_VERSION,
   type BackupSnapshot,
   type BackupTargetOwnerFile,
-  backupSnapshotSchema,
   backupTargetOwnerFileSchema,
-  blake3Hex,
+  ENCRYPTED_BACKUP_FORMAT_VERSION,
   type FileCountAndSize,
+  isSameEncryption,
 } from './snapshot.js';
+import { fromSnapshotFile, sealSnapshot, toSnapshotFile, unsealSnapshot } from './snapshot-file.js';
+import { BACKUP_TMP_FOLDER, BackupFileWriter } from './target-files.js';
+
+export { tryParseJsonBytes };
 
 const INFO = 'backup.json';
-const TMP = 'tmp';
-export const BACKUP_CONTENT_FOLDERS = ['pieces', 'blobs'] as const;
+export const BACKUP_CONTENT_FOLDERS = ['pieces', 'blobs', 'lists'] as const;
 export type BackupContentFolder = (typeof BACKUP_CONTENT_FOLDERS)[number];
-/** Limit on a piece's decompressed size. It is generous because a piece's last row can be very large. */
-const PIECE_BYTES_MAX = 2 ** 30;
 const NAMED_MAX = 3;
 
-const sealed = z.object({ hash: z.string(), snapshot: z.unknown().refine((value) => value !== undefined) });
-const compress = promisify(gzip);
-const decompress = promisify(gunzip);
-
 export class BackupTarget {
-  /** The number and on-disk size of the files that this instance has written to the backup target. */
+  /** The number and size of the files that this instance has written to the backup target. */
   readonly copied: FileCountAndSize = { files: 0, bytes: 0 };
+  readonly objects: Record<BackupContentFolder, BackupObjects>;
+  readonly pieces: BackupPieces;
+  /** The pieces that are never encrypted. An unencrypted target stores them among the others. */
+  readonly lists: BackupPieces;
+  private readonly writer: BackupFileWriter;
   private lock: BackupLock | undefined;
+  private knownNaming: BackupNaming | undefined;
+  private identity: string | undefined;
 
   private constructor(
     private readonly deps: BackupDeps,
     readonly path: string,
     readonly info: BackupTargetOwnerFile,
-  ) {}
+    private readonly key?: BackupKey,
+  ) {
+    const recipient = info.encryption?.recipient;
+    this.knownNaming = recipient === undefined ? PLAIN_NAMING : key && createKeyedNaming(key.secret);
+    this.writer = new BackupFileWriter(deps, path);
+    const getIdentity = () => this.identity ?? this.throwLocked();
+    const shared = { ...deps, writer: this.writer, age: new AgeFiles(deps), getIdentity };
+    const open = (area: string) =>
+      recipient === undefined
+        ? new PlainObjects(shared, this.file(area))
+        : new EncryptedObjects({ ...shared, recipient }, this.file(area));
+    const lists = new PlainObjects(shared, this.file(recipient === undefined ? 'pieces' : 'lists'));
+    this.objects = { pieces: open('pieces'), blobs: open('blobs'), lists };
+    const reports = {
+      onStored: this.count.bind(this),
+      damage: this.damage.bind(this),
+      readError: this.readError.bind(this),
+    };
+    const blind = (hash: string) => this.naming.blind(hash);
+    this.pieces = new BackupPieces({ ...reports, objects: this.objects.pieces, blind }, { checksExisting: false });
+    this.lists = new BackupPieces({ ...reports, objects: lists, blind: PLAIN_NAMING.blind }, { checksExisting: true });
+  }
 
   /**
    * Opens an existing target without locking it.
@@ -79,21 +108,37 @@ export class BackupTarget {
 
   /**
    * Creates the target folder if needed; `take('write')` then initialises it. The parent is never created, because it
-   * may belong to an unmounted disk.
+   * may belong to an unmounted disk. With `key`, the target must be new or encrypted to it.
    */
   static async prepare(
     deps: BackupDeps,
     path: string,
     { kind, peerId }: Omit<BackupTargetOwnerFile, 'format'>,
+    key?: BackupKey,
   ): Promise<BackupTarget> {
     const target = resolve(path);
     await mkdir(target, { mode: 0o700 }).catch((cause: unknown) => {
       if (getErrnoCode(cause) === 'EEXIST') return;
       throw getErrnoCode(cause) === 'ENOENT' ? backupErrors('no-parent', { target, parent: dirname(target) }) : cause;
     });
-    const prepared = new BackupTarget(deps, target, { format: BACKUP_FORMAT_VERSION, kind, peerId });
+    const encrypted = key && { format: ENCRYPTED_BACKUP_FORMAT_VERSION, encryption: getEncryptionLabel(key) };
+    const prepared = new BackupTarget(deps, target, { format: BACKUP_FORMAT_VERSION, kind, peerId, ...encrypted }, key);
     await prepared.isInitialized();
     return prepared;
+  }
+
+  get isEncrypted(): boolean {
+    return this.info.encryption !== undefined;
+  }
+
+  /** Whether the content of objects can be read. That of an encrypted target needs `unlock`. */
+  get isReadable(): boolean {
+    return !this.isEncrypted || this.identity !== undefined;
+  }
+
+  /** @throws `backup/needs-identity` */
+  get naming(): BackupNaming {
+    return this.knownNaming ?? this.throwLocked();
   }
 
   /**
@@ -117,9 +162,9 @@ export class BackupTarget {
     }
     // Some file systems do not support permissions. `isPrivate` detects that.
     await chmod(this.path, 0o700).catch(() => {});
-    await rm(this.file(TMP), { recursive: true, force: true });
+    await this.writer.clearScratch();
     if (await this.isInitialized()) return;
-    await this.put(this.file(INFO), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
+    await this.writer.put(this.file(INFO), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
     await fsyncPath(this.path);
     await fsyncPath(dirname(this.path));
   }
@@ -140,12 +185,8 @@ export class BackupTarget {
     return join(this.path, ...parts);
   }
 
-  /**
-   * Returns the path of a piece or blob. Subfolders use the name's last two characters, because blob ids share a
-   * prefix.
-   */
   fileOf(area: BackupContentFolder, name: string): string {
-    return this.file(area, name.slice(-2), name);
+    return this.objects[area].fileOf(name);
   }
 
   snapshotFile(id: number): string {
@@ -153,9 +194,8 @@ export class BackupTarget {
   }
 
   /** Returns a new temporary path in the target. The next writer removes any leftovers. */
-  async scratch(): Promise<string> {
-    await mkdir(this.file(TMP), { recursive: true, mode: 0o700 });
-    return this.file(TMP, randomHex(this.deps.random, 12));
+  scratch(): Promise<string> {
+    return this.writer.scratch();
   }
 
   /** Lists the snapshot ids, oldest first. */
@@ -185,13 +225,32 @@ export class BackupTarget {
    */
   async snapshot(id: number): Promise<BackupSnapshot> {
     const what = `snapshot ${id}`;
-    const found = sealed.safeParse(tryParseJsonBytes(await this.read(this.snapshotFile(id), what))).data;
-    if (found === undefined || found.hash !== blake3Hex(Buffer.from(JSON.stringify(found.snapshot)))) {
-      throw this.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
+    const found = fromSnapshotFile(await this.read(this.snapshotFile(id), what));
+    if (typeof found === 'string') throw this.damage(what, found);
+    return { ...found, id };
+  }
+
+  /**
+   * Makes the objects of an encrypted snapshot readable, and returns the snapshot with its encrypted fields.
+   * @throws `backup/needs-identity`, `backup/wrong-identity`, `backup/not-encrypted`, `backup/damaged`
+   */
+  async unlock(snapshot: BackupSnapshot, keys: readonly AgeKeyPair[] | undefined): Promise<BackupSnapshot> {
+    if (!this.isEncrypted) {
+      // An operator who passes a key believes that the backups are encrypted.
+      if (keys !== undefined) throw backupErrors('not-encrypted', { target: this.path });
+      return snapshot;
     }
-    const { data, problem } = validateWithSchema(backupSnapshotSchema, found.snapshot);
-    if (problem !== undefined) throw this.damage(what, formatSchemaProblem(problem));
-    return { ...data, id };
+    const altered = () => this.damage(`snapshot ${snapshot.id}`, 'it does not match its encrypted part');
+    if (snapshot.encryption === undefined) throw altered();
+    const { recipient } = snapshot.encryption;
+    const identity = (keys ?? this.throwLocked()).find((key) => key.recipient === recipient)?.identity;
+    if (identity === undefined) throw backupErrors('wrong-identity', { target: this.path, recipient });
+    const opened = await unsealSnapshot(snapshot, identity);
+    if (!opened || !isSameEncryption(getEncryptionLabel({ recipient, ...opened }), snapshot.encryption))
+      throw altered();
+    this.identity = identity;
+    this.knownNaming = createKeyedNaming(opened.secret);
+    return opened.snapshot;
   }
 
   /** Syncs all data and writes the snapshot file, which completes the backup. */
@@ -203,46 +262,40 @@ export class BackupTarget {
       if (fans.length > 0) await fsyncPath(this.file(area));
     }
     await fsyncPath(this.path);
+    const stored = this.key === undefined ? snapshot : await sealSnapshot(snapshot, this.key);
     await this.assertHeld();
-    const hash = blake3Hex(Buffer.from(JSON.stringify(snapshot)));
-    await this.put(this.snapshotFile(snapshot.id), Buffer.from(`${JSON.stringify({ hash, snapshot })}\n`));
+    await this.writer.put(this.snapshotFile(snapshot.id), toSnapshotFile(stored));
     await fsyncPath(this.file('snapshots'));
     await fsyncPath(this.path);
   }
 
-  async hasPiece(hash: string): Promise<boolean> {
-    return ((await sizeOf(this.fileOf('pieces', hash))) ?? 0) > 0;
+  hasPiece(name: string): Promise<boolean> {
+    return this.pieces.has(name);
   }
 
-  async putPiece(hash: string, bytes: Uint8Array): Promise<void> {
-    if (await this.hasPiece(hash)) return;
-    const compressed = await compress(bytes, { level: 1 });
-    await this.put(this.fileOf('pieces', hash), compressed);
-    this.count(compressed.length);
+  putPiece(name: string, bytes: Uint8Array): Promise<void> {
+    return this.pieces.putPiece(name, bytes);
   }
 
-  /**
-   * Reads, decompresses and verifies a piece.
-   * @throws `backup/damaged`, with `what` as the damaged item
-   */
-  async piece(hash: string, what: string): Promise<Buffer> {
-    const compressed = await this.read(this.fileOf('pieces', hash), what);
-    const bytes = await decompress(compressed, { maxOutputLength: PIECE_BYTES_MAX }).catch(() => undefined);
-    if (bytes === undefined || blake3Hex(bytes) !== hash) throw this.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
-    return bytes;
+  piece(name: string, what: string): Promise<Buffer> {
+    return this.pieces.piece(name, what);
   }
 
-  async hasBlob({ blob, size }: BlobRef): Promise<boolean> {
-    return (await sizeOf(this.fileOf('blobs', blob))) === size;
+  hasBlob({ blob, size }: BlobRef): Promise<boolean> {
+    return this.objects.blobs.has(this.naming.nameOfBlob(blob), size);
   }
 
   /** Stores a blob. Returns false and stores nothing if `content` does not match the blob's id. */
   async putBlob(ref: BlobRef, content: AsyncIterable<Uint8Array>, onBytes: (bytes: number) => void): Promise<boolean> {
-    const isWhole = await this.place(this.fileOf('blobs', ref.blob), (file) =>
-      writeVerifiedBlobFile(this.deps, ref, content, { file, mode: 0o600, onBytes }),
-    );
-    if (isWhole) this.count(ref.size);
-    return isWhole;
+    const name = this.naming.nameOfBlob(ref.blob);
+    if (ref.size <= BLOB_CHUNK_BYTES) {
+      const bytes = await collectBytes(content, ref.size);
+      if (bytes === undefined || hashSmallBlob(bytes).blob !== ref.blob) return false;
+      await this.objects.blobs.putBytes(name, bytes);
+      onBytes(ref.size);
+    } else if (!(await this.objects.blobs.putBlob(name, ref, content, onBytes))) return false;
+    this.count(ref.size);
+    return true;
   }
 
   /** Renames a damaged file so that the next backup rewrites it. Does nothing on a read-only target. */
@@ -271,29 +324,13 @@ export class BackupTarget {
     this.copied.bytes += bytes;
   }
 
-  private async put(file: string, bytes: Buffer): Promise<void> {
-    await this.place(file, async (temporary) => {
-      await writeSynced(this.deps, temporary, [bytes]);
-      if (!bytes.equals(await readFile(temporary))) throw createReadBackMismatchError(temporary);
-      return true;
-    });
-  }
-
-  private async place(file: string, write: (temporary: string) => Promise<boolean>): Promise<boolean> {
-    const temporary = await this.scratch();
-    try {
-      if (!(await write(temporary))) return false;
-      await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-      await rename(temporary, file);
-      return true;
-    } finally {
-      await rm(temporary, { force: true });
-    }
+  private throwLocked(): never {
+    throw backupErrors('needs-identity', { target: this.path, recipient: this.info.encryption?.recipient ?? '' });
   }
 
   /**
-   * Whether the target is initialised; false if it is empty. Throws if it holds unrelated files or another peer's
-   * backups.
+   * Whether the target is initialised; false if it is empty. Throws if it holds unrelated files, or backups of another
+   * peer or with other encryption.
    */
   private async isInitialized(): Promise<boolean> {
     const { path: target, info } = this;
@@ -302,7 +339,15 @@ export class BackupTarget {
     if (found !== undefined && found.peerId !== info.peerId) {
       throw backupErrors('other-peer', { target, kind: info.kind, found: found.peerId });
     }
-    const foreign = names.filter((name) => ![BACKUP_LOCKS_FOLDER, TMP, 'lost+found'].includes(name));
+    if (found !== undefined && !isSameEncryption(found.encryption, info.encryption)) {
+      if (found.encryption === undefined) throw backupErrors('unencrypted-target', { target });
+      const { recipient } = found.encryption;
+      throw backupErrors(recipient === info.encryption?.recipient ? 'other-secret' : 'other-key', {
+        target,
+        recipient,
+      });
+    }
+    const foreign = names.filter((name) => ![BACKUP_LOCKS_FOLDER, BACKUP_TMP_FOLDER, 'lost+found'].includes(name));
     if (found === undefined && foreign.length > 0)
       throw backupErrors('not-a-target', { target, files: formatTruncatedNameList(foreign) });
     return found !== undefined;
@@ -344,22 +389,15 @@ async function infoOf(target: string, kind: DataFolderKind): Promise<BackupTarge
   const value = tryParseJsonBytes(bytes);
   // Check the format first: a newer one may have different fields, which must not be reported as damage.
   const found = backupTargetOwnerFileSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
-  if (found > BACKUP_FORMAT_VERSION)
-    throw backupErrors('newer', { what: target, found, format: BACKUP_FORMAT_VERSION });
+  const isEncrypted = value instanceof Object && 'encryption' in value;
+  const format = isEncrypted ? ENCRYPTED_BACKUP_FORMAT_VERSION : BACKUP_FORMAT_VERSION;
+  if (found > format) throw backupErrors('newer', { what: target, found, format });
   const { data, problem } = validateWithSchema(backupTargetOwnerFileSchema, value);
   if (problem !== undefined) {
     throw backupErrors('unusable', { target, reason: `${basename(file)} is damaged: ${formatSchemaProblem(problem)}` });
   }
   if (data.kind !== kind) throw backupErrors('other-kind', { target, found: data.kind, kind });
   return data;
-}
-
-export function tryParseJsonBytes(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString('utf8'));
-  } catch {
-    return undefined;
-  }
 }
 
 /** Lists a folder's entries, or none if the folder does not exist. */
@@ -373,14 +411,4 @@ export function readdirOrEmpty(folder: string): Promise<string[]> {
 export function formatTruncatedNameList(names: readonly string[]): string {
   const first = [...names].sort().slice(0, NAMED_MAX).join(', ');
   return names.length > NAMED_MAX ? `${first} and ${names.length - NAMED_MAX} more` : first;
-}
-
-function sizeOf(file: string): Promise<number | undefined> {
-  return stat(file).then(
-    ({ size }) => size,
-    (error: unknown) => {
-      if (getErrnoCode(error) === 'ENOENT') return undefined;
-      throw error;
-    },
-  );
 }

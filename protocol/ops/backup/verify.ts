@@ -1,19 +1,19 @@
 /** Lists the snapshots in a backup target, and verifies their content against its hashes. */
 
 import { isDomainError } from '../../runtime/errors.js';
-import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
+import type { AgeKeyPair } from './age.js';
 import {
   BACKUP_CHECKSUM_MISMATCH_REASON,
   type BackupDeps,
   BackupSourceFileReadError,
   createProgressCounter,
   type DamagedBackupItem,
-  readFileInPieces,
   StreamingBlobHasher,
 } from './copying.js';
+import { EncryptedObjects } from './objects.js';
 import { withTaskPool } from './pool.js';
 import { type SnapshotReferencedBackupFile, SnapshotReferencedBackupFiles } from './referenced-files.js';
-import type { BackupSnapshot, FileCountAndSize } from './snapshot.js';
+import { type BackupSnapshot, type FileCountAndSize, isSameEncryption } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
 export type BackupSnapshotListItem =
@@ -44,25 +44,34 @@ export async function listSnapshots(target: BackupTarget, ids: readonly number[]
 
 /**
  * Verifies snapshots, reading each shared file only once. Damaged files are renamed so that the next backup rewrites
- * them.
+ * them. With `keys`, an encrypted target's files are also decrypted.
  */
 export async function verifyBackups(
   deps: BackupDeps,
   target: BackupTarget,
   ids: readonly number[],
+  keys?: readonly AgeKeyPair[],
 ): Promise<BackupVerifyResult> {
   const damage: BackupVerifyResult['damage'] = [];
   const snapshots: BackupSnapshot[] = [];
   const referenced = new SnapshotReferencedBackupFiles(target, deps.signal);
   const unlisted = new Map<number, string>();
-  for (const listed of await listSnapshots(target, ids)) {
-    if (listed.damage !== undefined) {
-      damage.push({ ...listed.damage, file: target.snapshotFile(listed.id) });
-      continue;
+  for (const id of ids) {
+    try {
+      const snapshot = await target.snapshot(id);
+      if (
+        snapshot.folder.peerId !== target.info.peerId ||
+        !isSameEncryption(snapshot.encryption, target.info.encryption)
+      )
+        throw target.damage(`snapshot ${id}`, 'it names another owner or key than backup.json');
+      snapshots.push(keys === undefined ? snapshot : await target.unlock(snapshot, keys));
+    } catch (error) {
+      damage.push({ ...extractBackupDamage(error), file: target.snapshotFile(id) });
     }
-    snapshots.push(listed.snapshot);
-    const problem = await referenced.add(listed.snapshot);
-    if (problem !== undefined) unlisted.set(listed.id, problem);
+  }
+  for (const snapshot of snapshots) {
+    const problem = await referenced.add(snapshot);
+    if (problem !== undefined) unlisted.set(snapshot.id, problem);
   }
 
   const checked: FileCountAndSize = { files: referenced.all.size, bytes: 0 };
@@ -113,19 +122,23 @@ async function checkFile(
   { area, size, what }: SnapshotReferencedBackupFile,
   onBytes: (bytes: number) => void,
 ): Promise<void> {
-  if (area === 'pieces') {
-    await target.piece(name, what);
-    return onBytes(size);
-  }
-  const hash = new StreamingBlobHasher();
+  const objects = target.objects[area];
+  const mismatch = () => target.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
   try {
-    for await (const _ of hash.through(readFileInPieces(target.fileOf(area, name), BLOB_CHUNK_BYTES), onBytes)) {
-      signal.throwIfAborted();
+    if (objects instanceof EncryptedObjects) {
+      if (!(await objects.matchesChecksum(name))) throw mismatch();
+      if (!target.isReadable) return onBytes(size);
     }
+    if (area !== 'blobs') {
+      await target[area].piece(name, what);
+      return onBytes(size);
+    }
+    const hash = new StreamingBlobHasher();
+    for await (const _ of hash.through(objects.read(name, size), onBytes)) signal.throwIfAborted();
+    if (!hash.is({ blob: target.naming.blobOfName(name), size })) throw mismatch();
   } catch (error) {
     throw error instanceof BackupSourceFileReadError ? target.readError(error, what) : error;
   }
-  if (!hash.is({ blob: name, size })) throw target.damage(what, BACKUP_CHECKSUM_MISMATCH_REASON);
 }
 
 /** Extracts the details of a `backup/damaged` error, and rethrows any other error. */

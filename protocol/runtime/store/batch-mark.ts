@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { systemClock } from '../clock.js';
 import { type Random, randomHex } from '../random.js';
 import { readLevelDbLogRecords } from './leveldb-log.js';
 
@@ -20,7 +21,8 @@ export class DatabaseBatchMarkerGenerator {
 
   next(): string {
     this.count += 1;
-    return `${this.opened}-${this.count}.`;
+    // A virtual machine that returns to a snapshot repeats its counts, which the change journal must not confuse.
+    return `${this.opened}-${this.count}.${systemClock.now().toString(36)}`;
   }
 }
 

@@ -86,6 +86,7 @@ export class DataFolderStartHistory {
       commit: (ops) => this.commit(ops),
       onFailure: (listener) => inner.onFailure(listener),
       ...(inner.snapshot && { snapshot: inner.snapshot.bind(inner) }),
+      ...(inner.prepareForBackup && { prepareForBackup: inner.prepareForBackup.bind(inner) }),
       ...(inner.compact && { compact: inner.compact.bind(inner) }),
       ...(inner.share && { share: inner.share.bind(inner) }),
       close: () => inner.close(),

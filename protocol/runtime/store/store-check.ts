@@ -187,12 +187,13 @@ export function* scanLevelDbTablesForDamage(folder: string, bytesMax: number): G
 
 /**
  * Verifies the checksums of all live tables and returns the first problem. The store may be open elsewhere, so tables
- * that disappear are skipped.
+ * that disappear are skipped. `isDue` selects tables by their number.
  */
 export async function verifyLevelDbTableChecksums(
   folder: string,
   signal: AbortSignal,
   onBytes: (bytes: number) => void,
+  isDue: (table: number) => boolean = () => true,
 ): Promise<string | undefined> {
   const read = (name: string) =>
     readFile(join(folder, name)).catch((error: NodeJS.ErrnoException) => {
@@ -203,6 +204,7 @@ export async function verifyLevelDbTableChecksums(
   const manifest = MANIFEST.test(current) ? await read(current) : undefined;
   for (const number of (manifest && readLiveLevelDbTableSizes(manifest))?.keys() ?? []) {
     signal.throwIfAborted();
+    if (!isDue(number)) continue;
     const name = `${String(number).padStart(6, '0')}.ldb`;
     const table = await read(name);
     const at = table && findLevelDbTableCorruptionOffset(table);

@@ -9,14 +9,13 @@
  * reading and its log is inspected instead: a batch that is not in the log was not saved, and otherwise the result is
  * unknown. Reads wait during a reopening.
  */
-import { open, rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import { type Clock, yieldToEventLoop } from '../clock.js';
+import type { Clock } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
 import { Semaphore } from '../waiting/semaphore.js';
 import { DatabaseBatchMarkerGenerator, isBatchInWriteAheadLog, LAST_WRITE_BATCH_MARKER_KEY } from './batch-mark.js';
+import { ChangeJournal } from './change-journal.js';
 import { collectCommitGroup } from './commit-group.js';
 import {
   compactTables,
@@ -25,6 +24,7 @@ import {
   removeOldLevelDbInfoLog,
   unlinkReplacedTables,
 } from './compaction.js';
+import { describeDamage, tryDisk } from './disk-probes.js';
 import {
   assertStoreIntact,
   DATABASE_KEY_NAMESPACE_SEPARATOR,
@@ -36,7 +36,6 @@ import { readRowBatches } from './row-batches.js';
 import {
   type LevelDbIntegrityCheckOptions,
   removeLevelDbChecksumFile,
-  scanLevelDbTablesForDamage,
   writeLevelDbChecksumFile,
 } from './store-check.js';
 import { getLevelDbErrorCode, getRootCause, keyValueStoreErrors, toStoreWriteError } from './store-errors.js';
@@ -86,12 +85,15 @@ export interface KeyValueStore {
   onBatch?(listener: (event: StoreGroupCommitEvent) => void): () => void;
   /** Returns a point-in-time snapshot of all committed rows. Absent from in-memory stores. */
   snapshot?(): KeyValueStoreSnapshot;
+  /** Starts or trims the change journal, before a backup takes its snapshot. Absent from in-memory stores. */
+  prepareForBackup?(): void;
   /**
    * Rewrites the store's files without deleted rows. For the namespaces in `personalKeys`, deleted keys are removed
-   * from metadata files too. Concurrent calls run in turn.
+   * from metadata files too. Unless `keepsJournal` is set, they also leave the change journal, and the next backup is
+   * a full one, without the deleted rows. Concurrent calls run in turn.
    * @throws `store/failed` while a snapshot is open
    */
-  compact?(personalKeys: readonly string[]): Promise<void>;
+  compact?(personalKeys: readonly string[], options?: { keepsJournal: boolean }): Promise<void>;
   /**
    * Lets one other thread read the database (store-thread.ts). `attach` starts that thread and returns a function that
    * ends it, which the store awaits before it compacts, reopens or closes the database. Only `openSharedStore` has it.
@@ -112,9 +114,6 @@ interface PendingCommit {
 
 /** Iterator read-ahead. Each refill costs an event loop turn, which is slow on a busy node. */
 const READ_AHEAD = { highWaterMarkBytes: 64 * 1024 };
-
-/** The free space needed to open the database, which may flush its write buffer once. */
-const REOPEN_SPACE_BYTES = 4 * 1024 * 1024;
 
 export interface KeyValueStoreDeps {
   /** Opens the database. Tests replace it to inject disk failures. */
@@ -156,6 +155,7 @@ export class LevelStore implements KeyValueStore {
   private readonly iterators = new Set<{ close(): Promise<void> }>();
   private readonly snapshots = new Set<KeyValueStoreSnapshot>();
   private readonly compactions = new Semaphore(1);
+  private readonly journal: ChangeJournal;
   private isReopenDue = false;
   private broken = false;
   private closed = false;
@@ -169,7 +169,9 @@ export class LevelStore implements KeyValueStore {
     private readonly folder: string,
     private readonly deps: KeyValueStoreDeps,
     private db: LevelDatabase,
-  ) {}
+  ) {
+    this.journal = new ChangeJournal(folder);
+  }
 
   async get(ns: string, key: string): Promise<Uint8Array | undefined> {
     for (;;) {
@@ -257,20 +259,25 @@ export class LevelStore implements KeyValueStore {
     return this.batches.add(listener);
   }
 
+  prepareForBackup(): void {
+    this.journal.prepareForBackup();
+  }
+
   snapshot(): KeyValueStoreSnapshot {
     if (this.reopening !== undefined || this.db.status !== 'open') {
       throw keyValueStoreErrors('failed', { folder: this.folder, reason: 'it is not currently open' });
     }
     const snapshot = createStoreSnapshot(this.db, this.folder);
     this.snapshots.add(snapshot);
-    return { next: snapshot.next, close: () => snapshot.close().finally(() => this.snapshots.delete(snapshot)) };
+    return { ...snapshot, close: () => snapshot.close().finally(() => this.snapshots.delete(snapshot)) };
   }
 
-  compact(personalKeys: readonly string[]): Promise<void> {
-    return this.compactions.run(() => this.rewriteFiles(personalKeys));
+  compact(personalKeys: readonly string[], { keepsJournal } = { keepsJournal: false }): Promise<void> {
+    return this.compactions.run(() => this.rewriteFiles(personalKeys, keepsJournal));
   }
 
-  private async rewriteFiles(personalKeys: readonly string[]): Promise<void> {
+  private async rewriteFiles(personalKeys: readonly string[], keepsJournal: boolean): Promise<void> {
+    if (!keepsJournal) await this.journal.clear(() => this.commit([{ ...LAST_WRITE_BATCH_MARKER_KEY, delete: true }]));
     const db = await this.readable();
     const outerRows = LEVELDB_COMPACTION_BOUND_NAMESPACES.map((ns) => ({ ns, key: '' }));
     // The first compaction moves all rows to LevelDB's deepest level, and the second rewrites that level.
@@ -347,7 +354,9 @@ export class LevelStore implements KeyValueStore {
       const batch: LevelDbBatchOperation[] = [];
       for (const { ops } of group) for (const op of ops) batch.push(toLevelOp(op));
       batch.push(toLevelOp({ ns: LAST_WRITE_BATCH_MARKER_KEY.ns, key: LAST_WRITE_BATCH_MARKER_KEY.key, value: mark }));
+      const onSaved = this.journal.isActive ? await this.journal.extend(this.db, batch, mark) : undefined;
       await this.db.batch<string, Uint8Array | string>(batch, { sync: true });
+      onSaved?.();
       return undefined;
     } catch (cause) {
       this.broken = true;
@@ -426,31 +435,6 @@ export class LevelStore implements KeyValueStore {
 
   private isReplaced(db: LevelDatabase): boolean {
     return this.reopening !== undefined || this.db !== db;
-  }
-}
-
-/** Scans all LevelDB table files for damage, yielding to the event loop after each. */
-async function describeDamage(folder: string): Promise<string | undefined> {
-  for (const damage of scanLevelDbTablesForDamage(folder, Number.POSITIVE_INFINITY)) {
-    if (damage !== undefined) return damage;
-    await yieldToEventLoop();
-  }
-  return undefined;
-}
-
-/** Writes a probe file, to detect a full disk before closing the database. */
-async function tryDisk(folder: string): Promise<void> {
-  const path = join(folder, 'room.tmp');
-  try {
-    const file = await open(path, 'w');
-    try {
-      await file.writeFile(Buffer.alloc(REOPEN_SPACE_BYTES));
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-  } finally {
-    await rm(path, { force: true });
   }
 }
 

@@ -1,6 +1,7 @@
 /** The commands for benchmarks of large histories, stores and networks. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { BACKUP_BENCH_PARTS, type BackupBenchOptions, benchBackup } from '../bench-backup.js';
 import { benchCatalog } from '../bench-catalog.js';
 import { benchCoordinator } from '../bench-coordinator.js';
 import { benchDashboard } from '../bench-dashboard.js';
@@ -106,6 +107,19 @@ export function addGrowthBenchmarks(program: Command): void {
       const machine = getBenchMachineInfo();
       const rows = await benchFiles({ ...options, say, signal: interrupted.signal });
       printReport({ bench: 'files', machine, rows }, options);
+    });
+
+  addBenchmark(program, 'backup')
+    .description('Measure a further backup against that of 0.4.0, and an encrypted one of large files against age.')
+    .addOption(new Option('--only <parts...>', 'run only these parts').choices(BACKUP_BENCH_PARTS))
+    .option('--datasets <count>', 'datasets in the first backup; each run adds 1 %', parseCount, 100_000)
+    .option('--encrypted', 'also measure a further backup that is encrypted')
+    .option('--megabytes <count>', 'total size of the large files', parseCount, 4096)
+    .addHelpText('after', '\nExample:\n  npm run bench -- backup --datasets 10000 --megabytes 1024')
+    .action(async (options: CommonOptions & Omit<BackupBenchOptions, 'signal' | 'say'>): Promise<void> => {
+      const machine = getBenchMachineInfo();
+      const rows = await benchBackup({ ...options, say, signal: interrupted.signal });
+      printReport({ bench: 'backup', machine, rows }, options);
     });
 
   addBenchmark(program, 'usage')

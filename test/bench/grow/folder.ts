@@ -48,6 +48,15 @@ export async function generateDataFolder<T>(
   signal?: AbortSignal,
 ): Promise<T> {
   await initFolder('node', path, { name: 'galaxy-node.yml', text: '' }, new Date(earlier.now()));
+  return extendDataFolder(path, fill, signal);
+}
+
+/** Calls `fill` to add to the data folder of a stopped node. */
+export async function extendDataFolder<T>(
+  path: string,
+  fill: (maker: AccountGenerator) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
   const flags = { dataFolder: path };
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: NODE_OPTION_ENV_VAR_PREFIX, flags });
   const runtime = { clock: earlier, random: systemRandom, logger: silentLogger };

@@ -27,6 +27,7 @@ export const CORE_E2E_FILES = {
 /** The other files that test a single node, or a program without a network. */
 export const NODE_E2E_FILES = [
   'api-shapes',
+  'backup-encrypted',
   'bad-input',
   'campus-network',
   'client-controls',

@@ -28,6 +28,8 @@ export const SLOW_INTEGRATION_FILES = [
   'sim/home-selection',
   'sim/long-logs',
   'fuzz/readers',
+  'protocol/ops/backup/encrypted',
+  'protocol/ops/backup/incremental',
   'protocol/ops/monitor/event-loop-blocking',
   'node/import/first-day',
   // HTCondor takes seconds to start each job, and only the full run unpacks it.

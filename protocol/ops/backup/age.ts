@@ -1,0 +1,189 @@
+/**
+ * Encrypts and decrypts in the age format (https://age-encryption.org/v1). Small content goes through age's library.
+ * Large content goes through the `age` program if it is installed, which is many times faster but takes time to start.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { open } from 'node:fs/promises';
+import { buffer, text } from 'node:stream/consumers';
+import { armor, Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { describeError } from '../../runtime/errors.js';
+import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
+import { type BackupDeps, BackupSourceFileReadError, readFileInPieces, writeSynced } from './copying.js';
+import { backupErrors } from './errors.js';
+
+/** A private key, which age calls an identity, with its public key. */
+export interface AgeKeyPair {
+  identity: string;
+  recipient: string;
+}
+
+const KILL = { killSignal: 'SIGKILL' } as const;
+const TRIAL_MS_MAX = 30_000;
+/** The deadline only catches a hung program: it allows an hour, and 100 kB a second. */
+const getDeadlineMs = (bytes: number) => Math.min(2 ** 31 - 1, 3_600_000 + Math.ceil(bytes / 100));
+
+/**
+ * Extracts the keys from a file that `age-keygen` wrote.
+ * @throws `backup/bad-identity`
+ */
+export async function extractAgeKeys(content: string): Promise<AgeKeyPair[]> {
+  const identities = content.match(/^AGE-SECRET-KEY-1\w+/gm) ?? [];
+  const toPair = async (identity: string) => ({ identity, recipient: await identityToRecipient(identity) });
+  // The library's error is dropped, because it quotes the key.
+  const pairs = await Promise.all(identities.map(toPair)).catch(() => []);
+  if (pairs.length === 0) throw backupErrors('bad-identity', { reason: 'it has no valid line AGE-SECRET-KEY-1…' });
+  return pairs;
+}
+
+export async function encryptBytes(recipient: string, bytes: Uint8Array): Promise<Buffer> {
+  return Buffer.from(await createEncrypter(recipient).encrypt(bytes));
+}
+
+/** Encrypts to age's text form, which can be pasted into a terminal. */
+export async function encryptToArmor(recipient: string, message: string): Promise<string> {
+  return armor.encode(await encryptBytes(recipient, Buffer.from(message)));
+}
+
+/** Returns undefined if the content is damaged or for another key. */
+export function decryptBytes(identity: string, bytes: Uint8Array): Promise<Buffer | undefined> {
+  return createDecrypter(identity)
+    .decrypt(bytes)
+    .then(
+      (plain) => Buffer.from(plain),
+      () => undefined,
+    );
+}
+
+/** Whether `age` is on the PATH, and the library can decrypt its output. A backup cannot check that afterwards. */
+export async function isAgeProgramUsable(): Promise<boolean> {
+  const identity = await generateX25519Identity();
+  const child = spawn('age', ['-r', await identityToRecipient(identity)], { timeout: TRIAL_MS_MAX, ...KILL });
+  const ended = waitForExit(child);
+  child.stdin.end('trial');
+  const output = await buffer(child.stdout).catch(() => Buffer.alloc(0));
+  return (await ended) === undefined && (await decryptBytes(identity, output))?.toString() === 'trial';
+}
+
+/** Encrypts and decrypts files of any size in constant memory. */
+export class AgeFiles {
+  private trial: Promise<boolean> | undefined;
+
+  constructor(private readonly deps: Pick<BackupDeps, 'disk' | 'signal'>) {}
+
+  /** Creates and syncs `file`. Each part of `content` is used up before the next is requested. */
+  async encrypt(recipient: string, content: AsyncIterable<Uint8Array>, size: number, file: string): Promise<void> {
+    if (!(await this.hasProgram()))
+      return writeSynced(this.deps, file, await createEncrypter(recipient).encrypt(toWebStream(content)));
+    const output = await open(file, 'wx', 0o600);
+    try {
+      const child = spawn('age', ['-r', recipient], { stdio: ['pipe', output.fd, 'pipe'], ...this.limits(size) });
+      const ended = waitForExit(child);
+      let writeError: unknown;
+      let written = 0;
+      try {
+        for await (const part of content) {
+          writeError = await new Promise((resolve) => child.stdin?.write(part, resolve));
+          if (writeError) break;
+          written += part.length;
+        }
+      } finally {
+        child.stdin?.end();
+        await ended;
+      }
+      this.deps.signal.throwIfAborted();
+      const reason = (await ended) ?? (writeError ? describeError(writeError) : undefined);
+      if (reason !== undefined) throw createProgramError(reason);
+      await output.datasync();
+      if ((await output.stat()).size <= written) throw createProgramError('its output is too short');
+    } finally {
+      await output.close();
+    }
+  }
+
+  /**
+   * Yields a file's decrypted content, of about `size` bytes.
+   * @throws `BackupSourceFileReadError`, also if the file cannot be decrypted
+   */
+  async *decrypt(identity: string, file: string, size: number): AsyncGenerator<Uint8Array> {
+    let done = 0;
+    if (size > BLOB_CHUNK_BYTES && (await this.hasProgram())) {
+      const child = spawn('age', ['-d', '-i', '-', file], this.limits(size));
+      const ended = waitForExit(child);
+      child.stdin.end(`${identity}\n`);
+      try {
+        for await (const part of child.stdout as AsyncIterable<Buffer>) {
+          done += part.length;
+          yield part;
+        }
+        if ((await ended) === undefined) return;
+      } finally {
+        child.kill('SIGKILL');
+      }
+    }
+    // The library also takes over when the program fails, whose exit code does not show whether the file is damaged.
+    const stored = readFileInPieces(file, BLOB_CHUNK_BYTES);
+    try {
+      for await (const part of await createDecrypter(identity).decrypt(toWebStream(stored))) {
+        this.deps.signal.throwIfAborted();
+        if (done < part.length) yield part.subarray(done);
+        done = Math.max(0, done - part.length);
+      }
+    } catch (cause) {
+      if (cause instanceof BackupSourceFileReadError || this.deps.signal.aborted) throw cause;
+      throw new BackupSourceFileReadError(
+        file,
+        Object.assign(new Error('it cannot be decrypted'), { code: 'EBADMSG' }),
+      );
+    } finally {
+      await stored.return();
+    }
+  }
+
+  private hasProgram(): Promise<boolean> {
+    this.trial ??= isAgeProgramUsable();
+    return this.trial;
+  }
+
+  private limits(size: number) {
+    return { signal: this.deps.signal, timeout: getDeadlineMs(size), ...KILL };
+  }
+}
+
+/** Resolves to the reason if the program has failed. */
+async function waitForExit(child: ChildProcess): Promise<string | undefined> {
+  // A write to a program that has failed fails too, and the program's message says why.
+  child.stdin?.on('error', () => {});
+  const message = child.stderr && text(child.stderr).catch(() => '');
+  const end = await new Promise((resolve) => child.on('error', resolve).on('close', (code, by) => resolve(code ?? by)));
+  return end === 0 ? undefined : (await message)?.split('\n')[0] || `it ended with ${String(end)}`;
+}
+
+/** The error has the code EIO, so that it is reported like any other failure to write to the target. */
+function createProgramError(reason: string): Error {
+  return Object.assign(new Error(`the program age failed: ${reason}`), { code: 'EIO' });
+}
+
+/** Copies each part, because a stream reads ahead and the source may reuse its buffer. */
+function toWebStream(content: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
+  const parts = content[Symbol.asyncIterator]();
+  return new ReadableStream({
+    pull: async (controller) => {
+      const next = await parts.next();
+      if (next.done) controller.close();
+      else controller.enqueue(new Uint8Array(next.value));
+    },
+    cancel: async () => void (await parts.return?.()),
+  });
+}
+
+function createEncrypter(recipient: string): Encrypter {
+  const encrypter = new Encrypter();
+  encrypter.addRecipient(recipient);
+  return encrypter;
+}
+
+function createDecrypter(identity: string): Decrypter {
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identity);
+  return decrypter;
+}

@@ -1,0 +1,175 @@
+/**
+ * One folder of a target's objects, stored either as they are or encrypted. An encrypted object is an age file called
+ * `NAME.CHECKSUM.age`. The checksum covers the name and the encrypted bytes, so damage is found without any key.
+ */
+import { rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { BlobRef } from '../../blobs/blob.js';
+import { getErrnoCode } from '../../blobs/disk.js';
+import { type Blake3, createBlake3 } from '../../runtime/blake3.js';
+import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
+import { type AgeFiles, encryptBytes } from './age.js';
+import {
+  type BackupDeps,
+  BackupSourceFileReadError,
+  readFileInPieces,
+  StreamingBlobHasher,
+  writeVerifiedBlobFile,
+} from './copying.js';
+import { type BackupFileWriter, BackupObjectListing } from './target-files.js';
+
+type Content = AsyncIterable<Uint8Array>;
+type OnBytes = (bytes: number) => void;
+
+export interface BackupObjects {
+  fileOf(name: string): string;
+  /** Whether the object's file existed when this command first listed its subfolder. */
+  isListed(name: string): boolean;
+  /** Whether the object's file has a plausible length: for content of `size` bytes, or else for any but none. */
+  has(name: string, size?: number): Promise<boolean>;
+  putBytes(name: string, bytes: Buffer): Promise<void>;
+  /** Returns false and stores nothing if `content` does not match the blob's id. */
+  putBlob(name: string, ref: BlobRef, content: Content, onBytes: OnBytes): Promise<boolean>;
+  /**
+   * Yields the object's unverified content, of about `size` bytes.
+   * @throws `BackupSourceFileReadError`
+   */
+  read(name: string, size: number): Content;
+}
+
+export class PlainObjects implements BackupObjects {
+  private readonly listing: BackupObjectListing;
+
+  constructor(
+    private readonly deps: BackupDeps & { writer: BackupFileWriter },
+    private readonly folder: string,
+  ) {
+    this.listing = new BackupObjectListing(folder);
+  }
+
+  fileOf(name: string): string {
+    return join(this.folder, name.slice(-2), name);
+  }
+
+  isListed(name: string): boolean {
+    return this.listing.find(name, name.length) !== undefined;
+  }
+
+  async has(name: string, size?: number): Promise<boolean> {
+    const found = await sizeOf(this.fileOf(name));
+    return size === undefined ? found > 0 : found === size;
+  }
+
+  putBytes(name: string, bytes: Buffer): Promise<void> {
+    return this.deps.writer.put(this.fileOf(name), bytes);
+  }
+
+  putBlob(name: string, ref: BlobRef, content: Content, onBytes: OnBytes): Promise<boolean> {
+    return this.deps.writer.place(async (file) =>
+      (await writeVerifiedBlobFile(this.deps, ref, content, { file, mode: 0o600, onBytes }))
+        ? this.fileOf(name)
+        : undefined,
+    );
+  }
+
+  read(name: string): Content {
+    return readFileInPieces(this.fileOf(name), BLOB_CHUNK_BYTES);
+  }
+}
+
+const CHECKSUM_BYTES = 16;
+const SUFFIX_CHARS = 2 * CHECKSUM_BYTES + '..age'.length;
+
+interface EncryptedObjectsDeps extends BackupDeps {
+  writer: BackupFileWriter;
+  age: AgeFiles;
+  recipient: string;
+  /** @throws `backup/needs-identity` */
+  getIdentity: () => string;
+}
+
+export class EncryptedObjects implements BackupObjects {
+  private readonly listing: BackupObjectListing;
+
+  constructor(
+    private readonly deps: EncryptedObjectsDeps,
+    private readonly folder: string,
+  ) {
+    this.listing = new BackupObjectListing(folder);
+  }
+
+  fileOf(name: string): string {
+    return join(this.folder, name.slice(-2), this.find(name) ?? `${name}.*.age`);
+  }
+
+  isListed(name: string): boolean {
+    return this.find(name) !== undefined;
+  }
+
+  async has(name: string, size = 0): Promise<boolean> {
+    return this.isListed(name) && (await sizeOf(this.fileOf(name))) > size;
+  }
+
+  async putBytes(name: string, bytes: Buffer): Promise<void> {
+    const encrypted = await encryptBytes(this.deps.recipient, bytes);
+    await this.removeOutdated(name);
+    await this.deps.writer.put(this.pathWith(name, startChecksum(name).update(encrypted)), encrypted);
+  }
+
+  putBlob(name: string, ref: BlobRef, content: Content, onBytes: OnBytes): Promise<boolean> {
+    const { writer, age, recipient } = this.deps;
+    return writer.place(async (file) => {
+      const hash = new StreamingBlobHasher();
+      await age.encrypt(recipient, hash.through(content, onBytes), ref.size, file);
+      if (!hash.is(ref)) return undefined;
+      await this.removeOutdated(name);
+      // A failure to read the new file is the target's, and must not be taken for damage to the blob.
+      return this.computePath(name, file).catch((error: unknown) => {
+        throw error instanceof BackupSourceFileReadError ? error.cause : error;
+      });
+    });
+  }
+
+  read(name: string, size: number): Content {
+    return this.deps.age.decrypt(this.deps.getIdentity(), this.fileOf(name), size);
+  }
+
+  /** @throws `BackupSourceFileReadError` */
+  async matchesChecksum(name: string): Promise<boolean> {
+    const file = this.fileOf(name);
+    return (await this.computePath(name, file)) === file;
+  }
+
+  /** A truncated file's replacement has another checksum, so it would not overwrite that file. */
+  private async removeOutdated(name: string): Promise<void> {
+    if (this.isListed(name)) await rm(this.fileOf(name), { force: true });
+  }
+
+  private find(name: string): string | undefined {
+    return this.listing.find(name, name.length + SUFFIX_CHARS);
+  }
+
+  private async computePath(name: string, file: string): Promise<string> {
+    const checksum = startChecksum(name);
+    for await (const part of readFileInPieces(file, BLOB_CHUNK_BYTES, { reusesBuffer: true })) {
+      this.deps.signal.throwIfAborted();
+      checksum.update(part);
+    }
+    return this.pathWith(name, checksum);
+  }
+
+  private pathWith(name: string, checksum: Blake3): string {
+    const digest = Buffer.from(checksum.digest()).toString('hex', 0, CHECKSUM_BYTES);
+    return join(this.folder, name.slice(-2), `${name}.${digest}.age`);
+  }
+}
+
+const startChecksum = (name: string) => createBlake3().update(Buffer.from(name));
+
+/** Returns -1 for a missing file. */
+function sizeOf(file: string): Promise<number> {
+  return stat(file).then(
+    ({ size }) => size,
+    (error: unknown) => (getErrnoCode(error) === 'ENOENT' ? -1 : Promise.reject(error)),
+  );
+}

@@ -1,0 +1,134 @@
+/** Restores real programs from encrypted backups, and from those of earlier releases, using only their commands. */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { SimulatedUser } from '../../bin/demo/simulated-user.js';
+import { hashSmallBlob } from '../../protocol/blobs/manifest.js';
+import { INCREMENTAL_STORE_ROWS_MIN } from '../../protocol/ops/backup/store-copy.js';
+import { openStore } from '../../protocol/runtime/store/store.js';
+import { killAllPrograms, runProgramToExit, scratchFolder, spawnProgram } from '../support/processes.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import { findTextsInDataFolder } from '../support/traces.js';
+import { ensureReleaseBuilt } from '../support/upgrade/built-release.js';
+import { readAllStoreRows } from '../support/upgrade/stored-folder.js';
+
+const scratch = scratchFolder('galaxy-encrypted-');
+const at = (name: string) => join(scratch.path, name);
+const KEY = at('key.txt');
+
+beforeAll(() => void execFileSync('age-keygen', ['-o', KEY], { stdio: 'ignore' }));
+afterAll(async () => {
+  await killAllPrograms();
+  scratch.remove();
+});
+
+async function run(...[name, args, options]: Parameters<typeof runProgramToExit>) {
+  const { code, stdout, stderr } = await runProgramToExit(name, [...args, '--json'], options);
+  expect(code, stdout + stderr).toBe(0);
+  return JSON.parse(stdout) as { challenge: string; snapshot: { isFull: boolean } };
+}
+const node = (...args: string[]) => run('galaxy-node', args);
+
+/** Adds rows to a stopped program's store. The default makes its backups incremental. */
+async function addRows(folder: string, count = INCREMENTAL_STORE_ROWS_MIN) {
+  const store = await openStore(join(folder, 'store'));
+  await store.commit(Array.from({ length: count }, (_, key) => ({ ns: 'filler', key: `${key}`, value: `${count}` })));
+  await store.close();
+}
+
+it('a node is restored from the backup and the private key alone, and the backup shows no name, content or key', async () => {
+  const [folder, target] = [at('node'), at('encrypted')];
+  await node('init', '--data', folder);
+  await addRows(folder);
+  const original = await startStandaloneTestNode({ folder, listen: '127.0.0.1' });
+  const recipient = String(execFileSync('age-keygen', ['-y', KEY])).trim();
+  const { challenge } = await node('backup', 'encrypt', '--recipient', recipient, '--data', folder);
+  const proof = String(execFileSync('age', ['-d', '-i', KEY], { input: challenge }));
+  await node('backup', 'encrypt', '--proof', proof, '--data', folder);
+  await node('backup', target, '--data', folder);
+
+  const { visitor, history } = await signUpTestUser(original.url, 'oncologist');
+  const content = 'sample 4711 carries BRCA1 c.68_69delAG\n';
+  const { id } = await visitor.paste(history, content, { ext: 'txt', name: 'variants of the cohort' });
+  await eventually(
+    'the upload is done',
+    async () => (await visitor.api<{ state: string }>(`/api/datasets/${id}`)).state === 'ok',
+  );
+  const killed = spawnProgram('galaxy-node', ['backup', target, '--keep', '1', '--data', folder]);
+  const watcher = watch(join(target, 'pieces'), { recursive: true }, () => killed.child.kill('SIGKILL'));
+  await killed.exited.finally(() => watcher.close());
+  expect((await node('backup', target, '--keep', '1', '--data', folder)).snapshot.isFull).toBe(false);
+  await node('backup', at('plain'), '--unencrypted', '--data', folder);
+  await original.program.stop();
+
+  const keys = readdirSync(folder).filter((name) => name.endsWith('.key'));
+  const secrets = [
+    ...['oncologist', 'variants of the cohort', content.trim(), hashSmallBlob(Buffer.from(content)).blob, 'node.key'],
+    ...keys.map((name) => readFileSync(join(folder, name))),
+  ];
+  expect(await findTextsInDataFolder(target, secrets)).toEqual([]);
+  for (const secret of secrets)
+    expect(await findTextsInDataFolder(at('plain'), [secret]), String(secret)).not.toEqual([]);
+  expect(await findTextsInDataFolder(folder, ['AGE-SECRET-KEY'])).toEqual([]);
+
+  for (const lost of [folder, at('plain')]) rmSync(lost, { recursive: true });
+  await node('backup', 'verify', target);
+  mkdirSync(at('empty'));
+  const environment = { HOME: at('empty'), PATH: at('empty') };
+  await run('galaxy-node', ['restore', target, '--identity', KEY, '--data', at('empty')], { environment });
+  const user = new SimulatedUser((await startStandaloneTestNode({ folder: at('empty'), listen: '127.0.0.1' })).url);
+  await user.open('/');
+  await user.signIn('oncologist@example.org', getTestPassword('oncologist'));
+  expect((await user.download(id)).sha256).toBe(createHash('sha256').update(content).digest('hex'));
+  expect(await node('backup', target, '--data', at('empty'))).toMatchObject({ recipient });
+});
+
+it('a coordinator is restored with a key from standard input', async () => {
+  const [folder, target, restored] = [at('coordinator'), at('of-coordinator'), at('new-coordinator')];
+  const coordinator = (...args: string[]) => run('galaxy-coordinator', args, { input: readFileSync(KEY, 'utf8') });
+  await coordinator('init', '--network', 'trial', '--data', folder);
+  await addRows(folder);
+  await coordinator('backup', 'encrypt', '--identity', '-', '--data', folder);
+  const listen = ['lobby', 'network'].flatMap((name) => ['--set', `${name}.listen=["/ip4/127.0.0.1/tcp/0"]`]);
+  const server = spawnProgram('galaxy-coordinator', [
+    'start',
+    '--json',
+    '--data',
+    folder,
+    '--listen',
+    '127.0.0.1:0',
+    ...listen,
+  ]);
+  await server.ready;
+  await coordinator('backup', target, '--data', folder);
+  await coordinator('invite', '--name', 'Uppsala', '--data', folder);
+  await server.stop();
+  expect((await coordinator('backup', target, '--data', folder)).snapshot.isFull).toBe(false);
+  await coordinator('restore', target, '--identity', '-', '--data', restored);
+  const rows = Object.entries(await readAllStoreRows(folder)).filter(([key]) => !key.startsWith('store.changes'));
+  expect(await readAllStoreRows(restored)).toEqual(Object.fromEntries(rows));
+});
+
+it("0.4.0's backup is restored and continued, and 0.4.0 rejects only the incremental snapshots", async () => {
+  const [folder, target] = [at('old'), at('of-old')];
+  const old = { packageFolder: ensureReleaseBuilt('0.4.0') };
+  await run('galaxy-node', ['init', '--data', folder], old);
+  await addRows(folder);
+  await run('galaxy-node', ['backup', target, '--data', folder], old);
+  await node('backup', target, '--data', folder);
+  await addRows(folder, 1);
+  await node('backup', target, '--data', folder);
+  for (const args of [
+    ['restore', target, '--data', at('old-3')],
+    ['backup', 'prune', target, '--keep', '1'],
+  ])
+    expect((await runProgramToExit('galaxy-node', args, old)).stderr).toMatch(/snapshot 3/);
+  await node('backup', 'verify', target);
+  await node('restore', target, '--snapshot', '1', '--data', at('old-1'));
+  await run('galaxy-node', ['restore', target, '--snapshot', '2', '--data', at('old-2')], old);
+  const rows = await readAllStoreRows(at('old-1'));
+  expect(Object.keys(rows).length).toBeGreaterThan(INCREMENTAL_STORE_ROWS_MIN);
+  expect(await readAllStoreRows(at('old-2'))).toEqual(rows);
+});
